@@ -111,6 +111,7 @@ mod id;
 #[doc(hidden)]
 pub mod inspect;
 mod join;
+mod journal;
 mod member;
 mod node;
 mod paths;

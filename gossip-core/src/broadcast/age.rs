@@ -1,7 +1,5 @@
 //! The ages of messages: a node owes its application nothing from before its own start.
 
-use core::time::Duration;
-
 use super::Broadcast;
 use super::delegate::Delegations;
 use super::draft::Draft;
@@ -10,13 +8,6 @@ use crate::context::Context;
 use crate::{Address, NodeId};
 
 impl Broadcast {
-    /// Returns whether a message of this age was published since this node started. After a window every one was:
-    /// nobody passes on what is older.
-    pub(super) fn is_young<A>(&self, cx: &Context<'_, A>, age: u32) -> bool {
-        let uptime = cx.now.saturating_duration_since(self.started);
-        Duration::from_millis(age.into()).min(cx.config.broadcast.window) <= uptime
-    }
-
     /// Returns whether this node does not believe yet that a copy is older than itself. Then the copy counts as a
     /// name, and the node asks the origin at once.
     ///
@@ -29,10 +20,11 @@ impl Broadcast {
         copy: &Copy<'_>,
         from: Option<NodeId>,
     ) -> bool {
-        if cx.table.proofs.is_none() || from == Some(id) || self.is_young(cx, copy.age) {
+        if cx.table.proofs.is_none() || from == Some(id) || self.journal.is_young(cx.now, copy.age)
+        {
             return false;
         }
-        let Some(origin) = self.window.get_mut(&id) else { return false };
+        let Some(origin) = self.journal.window.get_mut(&id) else { return false };
         if !origin.dispute(cx.now, copy.sequence, from) {
             return false;
         }

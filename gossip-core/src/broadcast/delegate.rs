@@ -16,11 +16,11 @@ use hashbrown::HashMap;
 use super::draft::Draft;
 use super::message::{Part, Range};
 use super::ring::{self, PARTS, Ring};
-use super::window::Window;
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
 use crate::id::ShortId;
+use crate::journal::window::Window;
 use crate::member::Slot;
 use crate::{Address, Instant, NodeId, queue};
 

@@ -96,8 +96,10 @@ impl Broadcast {
                 false
             }
             Draft::Ask { origin } => {
+                let settled = cx.now.saturating_sub(Self::patience(cx) / 2);
+                let asks = self.journal.window.get(origin).map(|origin| origin.asks(settled));
                 let items: SmallVec<[_; 16]> =
-                    self.asks(cx, origin).into_iter().map(Ask::to_bytes).collect();
+                    asks.unwrap_or_default().into_iter().map(Ask::to_bytes).collect();
                 write_items(writer, ASK, &items);
                 // A node that has not verified this one answers with at most three times as much.
                 writer.pad(cx.config.datagram_budget / 3 + 1);
@@ -133,7 +135,7 @@ impl Broadcast {
         part: Part,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let Some(origin) = self.window.get(id) else { return true };
+        let Some(origin) = self.journal.window.get(id) else { return true };
         let Some(kept) = origin.get(sequence) else { return true };
         let signature = kept.signature.as_deref().map_or(&[][..], |signature| signature);
         let copy = kept.copy(origin.name, cx.now, part);
@@ -143,7 +145,7 @@ impl Broadcast {
     /// Writes how far this node has published, and how much of it members may still hold.
     fn write_own<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
         let own = cx.table.local().member.id;
-        let kept = self.window.get(&own).map_or(0, |origin| origin.kept.len());
+        let kept = self.journal.window.get(&own).map_or(0, |origin| origin.kept.len());
         let count = u16::try_from(kept).unwrap_or(u16::MAX);
         let origin = self.own_name(cx);
         let have = Have { origin, high: self.own_last(), count, age: 0 };
@@ -156,7 +158,7 @@ impl Broadcast {
         cx: &Context<'_, A>,
         writer: &mut Writer<'_>,
     ) {
-        if self.window.is_empty() {
+        if self.journal.window.is_empty() {
             return;
         }
         let items: SmallVec<[_; 16]> = self.summary(cx).into_iter().map(Have::to_bytes).collect();

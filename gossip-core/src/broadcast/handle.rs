@@ -39,12 +39,12 @@ impl<A: Address> Node<A> {
 
     /// Reports the messages on a topic from now on, as [`TopicEvent`](crate::TopicEvent)s.
     pub fn subscribe(&mut self, topic: Topic) {
-        self.broadcast.subscribe(topic);
+        self.broadcast.journal.subscribe(topic);
     }
 
     /// Ends the reports of messages on a topic. The node still passes them on.
     pub fn unsubscribe(&mut self, topic: Topic) {
-        self.broadcast.unsubscribe(topic);
+        self.broadcast.journal.unsubscribe(topic);
     }
 
     pub(crate) fn on_broadcast_message(

@@ -225,6 +225,11 @@ impl<'a> Copy<'a> {
         })
     }
 
+    /// Returns the number up to which the origin had dropped its messages when it published this one.
+    pub(crate) fn floor(&self) -> u64 {
+        self.sequence - self.recent - 1
+    }
+
     /// Returns the fields that the origin signs with the payload: all that no other node changes.
     pub(crate) fn signed(&self) -> impl Serialize + use<> {
         let Self { sequence, predecessor, recent, topic, .. } = *self;

@@ -10,50 +10,44 @@
 //! - *Summaries*: pings and acks name the newest message of each origin, so all members come to have
 //!   what any of them has.
 //! - *Stability checks*: an origin keeps its messages until all members have them.
-//! - *Order and gaps*: a node reports the messages of a topic in the order of publication, and each hole
-//!   that nobody could fill.
+//!
+//! Order and gaps are the business of the [journal](crate::journal).
 
 mod age;
 mod delegate;
 pub(crate) mod draft;
 pub(crate) mod event;
 pub(crate) mod handle;
-mod kept;
 pub(crate) mod message;
-mod origin;
 mod payload;
 mod publish;
 mod receipts;
 mod repair;
 mod ring;
-mod seen;
 mod stability;
 pub(crate) mod stats;
 pub(crate) mod topic;
-mod window;
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use delegate::{Delegations, Doubt, Forward, parts};
 use event::TopicEvent;
-use kept::Kept;
-use message::{Copy, Fragment, OriginName, Part, Range, Receipt};
-use origin::{Origin, Whole};
+use message::{Copy, OriginName, Part, Range, Receipt};
 use publish::Publisher;
 use repair::Repair;
-use seen::{Lost, Mark};
-use smallvec::SmallVec;
 use stability::Calls;
+use stats::BroadcastStats;
 use topic::Topic;
-use window::Window;
 
 use crate::context::{Context, Machine, State};
 use crate::hash::Key;
+use crate::journal::kept::Kept;
+use crate::journal::origin::{Origin, Whole};
+use crate::journal::{Arrival, Host, Journal};
 use crate::member::Table;
 use crate::node::effect::Effect;
-use crate::{Address, Config, Event, Instant, NodeId, time};
+use crate::{Address, BroadcastConfig, Config, Event, Instant, NodeId, time};
 
 /// The outcome of a copy that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,10 +66,7 @@ pub(crate) enum Taken {
 /// The messages to all members, as one node knows them.
 #[derive(Clone, Debug)]
 pub(crate) struct Broadcast {
-    /// When this node started. It owes its application nothing that is older.
-    started: Instant,
-    topics: Vec<Topic>,
-    window: Window,
+    pub(crate) journal: Journal<NodeId>,
     delegations: Delegations,
     publisher: Publisher,
     calls: Calls,
@@ -92,9 +83,7 @@ impl Broadcast {
         secret: Key,
     ) -> Self {
         Self {
-            started: now,
-            topics: Vec::from([Topic::QUERIES]),
-            window: Window::new(own, secret, config.broadcast.window),
+            journal: Journal::new(now, own, Topic::QUERIES, config.broadcast.window, secret),
             delegations: Delegations::new(secret),
             publisher: Publisher::default(),
             calls: Calls::new(secret),
@@ -103,21 +92,9 @@ impl Broadcast {
         }
     }
 
-    pub(crate) fn subscribe(&mut self, topic: Topic) {
-        if let Err(index) = self.topics.binary_search(&topic) {
-            self.topics.insert(index, topic);
-        }
-    }
-
-    pub(crate) fn unsubscribe(&mut self, topic: Topic) {
-        if let Ok(index) = self.topics.binary_search(&topic) {
-            self.topics.remove(index);
-        }
-    }
-
     /// Returns whether this node keeps no message.
     pub(crate) fn is_idle(&self) -> bool {
-        self.window.is_empty()
+        self.journal.window.is_empty()
     }
 
     /// Returns the time within which a member should answer.
@@ -139,47 +116,26 @@ impl Broadcast {
         if id == cx.table.local().member.id {
             return self.on_own(cx, copy.sequence);
         }
-        let floor = copy.sequence - copy.recent - 1;
+        let floor = copy.floor();
         let origin = self.meet(cx, id, copy.origin, floor);
         origin.active = cx.now;
         origin.begin(floor, copy.surplus);
         if self.doubts_age(cx, id, copy, from) {
             return Taken::Refused;
         }
-        let origin = self.window.get_mut(&id).expect("it was met");
-        if copy.fragment.is_some() {
-            origin.streamed = Some(cx.now);
-        }
-        // The first one that is not gone ends the hole before it.
-        if !origin.seen.has_room_for(copy.sequence) && copy.sequence != origin.gone + 1 {
-            cx.stats.broadcast.refused += 1;
-            return Taken::Refused;
-        }
-        let Copy { sequence, surplus, fragment, .. } = *copy;
-        let continues = fragment.is_some_and(Fragment::continues);
-        let mark = Mark { sequence, surplus: surplus.total, continues };
-        let Some(total) = origin.seen.insert(cx.now, mark) else {
-            cx.stats.broadcast.repeated += 1;
-            let kept = origin.get_mut(copy.sequence).filter(|kept| !kept.is_served);
-            if let (Some(kept), Part::Range(range)) = (kept, copy.part) {
-                kept.is_served = true;
-                let forward = forward(id, copy.origin, kept, 0);
-                self.pass_on(cx, forward, range);
+        let mut kept = match self.journal.note(cx, id, copy) {
+            Arrival::New(kept) => kept,
+            Arrival::Refused => return Taken::Refused,
+            Arrival::Repeated => {
+                self.on_repeated(cx, id, copy);
+                return Taken::Here;
             }
-            return Taken::Here;
         };
-        cx.stats.broadcast.learned += 1;
-        origin.asked = 0;
-        origin.gone = origin.gone.max(floor);
-        let gone = if origin.gone < copy.sequence { origin.gone } else { floor };
-        let mut kept = Kept::of(copy, cx.now);
-        kept.surplus.total = total;
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.checked()));
         let forward = forward(id, copy.origin, &kept, 0);
         let base = kept.base();
         let may_release = self.keep(cx, id, kept);
-        self.give_up(cx, id, gone);
-        if !self.window.has(&id, copy.sequence) {
+        if !self.journal.window.has(&id, copy.sequence) {
             // There was no room.
             self.seek(cx, id, from);
             return Taken::Refused;
@@ -191,11 +147,22 @@ impl Broadcast {
             self.doubt(cx, id);
         }
         if may_release {
-            self.release(cx, id, base);
+            self.journal.release(cx, id, base);
         }
         self.answer_call(cx, id);
         self.seek(cx, id, from);
         Taken::Here
+    }
+
+    /// Passes on a message that this node had already, if the copy brings the first range for it.
+    fn on_repeated<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, copy: &Copy<'_>) {
+        let kept =
+            self.journal.window.get_mut(&id).and_then(|origin| origin.get_mut(copy.sequence));
+        if let (Some(kept), Part::Range(range)) = (kept.filter(|kept| !kept.is_served), copy.part) {
+            kept.is_served = true;
+            let forward = forward(id, copy.origin, kept, 0);
+            self.pass_on(cx, forward, range);
+        }
     }
 
     /// Returns whether a copy is no news: this node has dealt with the message, or published it.
@@ -208,7 +175,7 @@ impl Broadcast {
         if *id == cx.table.local().member.id {
             return copy.sequence <= self.own_last() && copy.origin == self.own_name(cx);
         }
-        self.window.get(id).is_some_and(|origin| {
+        self.journal.window.get(id).is_some_and(|origin| {
             let is_met = origin.name == copy.origin && origin.is_confirmed;
             is_met && origin.seen.contains(copy.sequence)
         })
@@ -224,7 +191,7 @@ impl Broadcast {
         for receipt in receipts {
             self.delegations.on_received(cx, from, receipt.origin, receipt.sequence);
         }
-        self.delegations.send_waiting(cx, &self.window);
+        self.delegations.send_waiting(cx, &self.journal.window);
         self.send_fragments(cx);
         self.report_room(cx);
     }
@@ -250,154 +217,57 @@ impl Broadcast {
         name: OriginName,
         floor: u64,
     ) -> &mut Origin {
-        if self.window.get(&id).is_some_and(|origin| origin.name != name) {
-            self.end(cx, &id);
+        if let Some(other) = self.journal.displaced_by(id, name, cx.config.broadcast.max_origins) {
+            self.end(cx, &other);
         }
-        if self.window.get(&id).is_none() {
-            if self.window.len() >= cx.config.broadcast.max_origins as usize
-                && let Some(least) = self.window.least_active()
-            {
-                self.end(cx, &least);
-            }
-            self.window.insert(Origin::new(cx.now, id, name, floor));
-        }
-        self.window.get_mut(&id).expect("it was inserted")
+        self.journal.meet(cx.now, id, name, floor)
     }
 
-    /// Ends the life of an origin: what is missing of it stays so.
+    /// Ends the life of an origin, and its stability check.
     fn end<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
-        let Some(top) = self.window.get(id).map(|origin| origin.seen.top()) else { return };
-        self.give_up(cx, *id, top);
-        self.release(cx, *id, 0);
-        self.lose_payloads(cx, id);
-        self.window.remove(id);
+        self.journal.end(cx, id);
         self.calls.remove(id);
     }
 
-    /// Gives up all payloads of an origin that are incomplete.
-    fn lose_payloads<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
-        while let Some(base) =
-            self.window.get(id).and_then(|origin| Some(origin.first_waiting()?.base))
-        {
-            self.lose_payload(cx, *id, base);
-            self.release(cx, *id, 0);
-        }
-    }
-
-    /// Keeps a message of an origin for others, and makes room for it. Returns whether the application may
-    /// have messages now.
+    /// Keeps a message, and asks again for what had to make room. Returns whether the application may have messages
+    /// now.
     fn keep<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, kept: Kept) -> bool {
-        let is_young = self.is_young(cx, kept.age(cx.now));
-        let is_owed = is_young && self.topics.binary_search(&kept.topic).is_ok();
-        let sequence = kept.sequence;
-        let may_release = self.window.keep(&id, kept, is_owed);
-        if let Some(origin) = self.window.get_mut(&id).filter(|_| !is_young) {
-            // Nor is anything before it owed.
-            while origin.seen.give_up(sequence).is_some() {}
-        }
-        let max = cx.config.broadcast.window_bytes;
-        let (dropped, forgotten) = self.window.make_room(cx.now, &id, max);
-        cx.stats.broadcast.evicted += dropped;
-        forgotten.iter().for_each(|origin| self.seek(cx, *origin, None));
-        may_release
+        let entry = self.journal.keep(cx, id, kept);
+        entry.forgotten.iter().for_each(|origin| self.seek(cx, *origin, None));
+        entry.may_release
+    }
+}
+
+impl<A> Host<NodeId> for Context<'_, A> {
+    fn now(&self) -> Instant {
+        self.now
     }
 
-    /// Drops messages that have been kept for long enough.
-    fn expire<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.drop_own(cx);
-        while let Some((origin, sequence)) = self.window.expired(cx.now) {
-            self.drop(cx, origin, sequence);
-        }
+    fn limits(&self) -> &BroadcastConfig {
+        &self.config.broadcast
     }
 
-    /// Drops a message. If the application does not have it yet, it does not wait any longer for what is
-    /// before.
-    fn drop<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, sequence: u64) {
-        if self.window.get(&id).is_some_and(|origin| origin.is_waiting(sequence)) {
-            self.give_up(cx, id, sequence);
-            self.release(cx, id, 0);
-            let kept = self.window.get(&id).and_then(|origin| origin.get(sequence)).map(Kept::base);
-            if let Some(base) = kept.filter(|_| self.is_waiting(&id, sequence)) {
-                self.lose_payload(cx, id, base);
-                self.release(cx, id, 0);
-            }
-        }
-        self.window.drop(&id, sequence);
+    fn stats(&mut self) -> &mut BroadcastStats {
+        &mut self.stats.broadcast
     }
 
-    fn is_waiting(&self, id: &NodeId, sequence: u64) -> bool {
-        self.window.get(id).is_some_and(|origin| origin.is_waiting(sequence))
-    }
-
-    /// Gives up a payload of which fragments are missing, and tells the application.
-    fn lose_payload<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, base: u64) {
-        let lost = self.window.change(&id, |origin| origin.give_up_payload(base)).flatten();
-        if let Some((topic, number)) = lost {
-            self.report_gap(cx, id, topic, (number, number));
+    fn deliver(&mut self, origin: NodeId, whole: Whole) {
+        let Whole { topic, number: sequence, age, hops, payload } = whole;
+        if topic == Topic::QUERIES {
+            self.push(Effect::Question { from: origin, age, question: payload });
+        } else {
+            self.emit(Event::Topic(TopicEvent::Published {
+                topic,
+                origin,
+                sequence,
+                hops,
+                payload,
+            }));
         }
     }
 
-    /// Gives up the holes of an origin that end up to a number, one after the other: what waits between two is
-    /// reported between them.
-    fn give_up<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, number: u64) {
-        while let Some(lost) =
-            self.window.get_mut(&id).and_then(|origin| origin.seen.give_up(number))
-        {
-            self.lose(cx, id, lost);
-            self.release(cx, id, 0);
-        }
-    }
-
-    /// Tells the application which messages are lost with some numbers, for each topic on which they may be.
-    fn lose<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, lost: Lost) {
-        let Lost { span, number: first, count } = lost;
-        cx.stats.broadcast.lost = cx.stats.broadcast.lost.saturating_add(span.len());
-        let Some(origin) = self.window.get(&id) else { return };
-        // Nobody has signed the count, so it hides no loss: the hole may belong to the message before it.
-        let is_hidden = count == 0 && !origin.may_continue(span);
-        let (first, count) = if is_hidden { ((first - 1).max(1), 1) } else { (first, count) };
-        let is_lost = |topic: &Topic| {
-            count > 0 && *topic != Topic::QUERIES && origin.may_include(span, *topic)
-        };
-        let topics: SmallVec<[Topic; 4]> =
-            self.topics.iter().copied().filter(|topic| is_lost(topic)).collect();
-        let payloads = self.window.change(&id, |origin| origin.lose(span)).unwrap_or_default();
-        for (topic, number) in payloads {
-            if !topics.contains(&topic) || !(first..first + count).contains(&number) {
-                self.report_gap(cx, id, topic, (number, number));
-            }
-        }
-        for topic in topics {
-            self.report_gap(cx, id, topic, (first, first + count - 1));
-        }
-    }
-
-    /// Tells the application that messages on a topic are lost. Questions come again.
-    fn report_gap<A: Address>(
-        &self,
-        cx: &mut Context<'_, A>,
-        origin: NodeId,
-        topic: Topic,
-        (first, last): (u64, u64),
-    ) {
-        if topic != Topic::QUERIES && self.topics.binary_search(&topic).is_ok() {
-            cx.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
-        }
-    }
-
-    /// Reports the messages of an origin from a number on that wait for nothing any more.
-    fn release<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, from: u64) {
-        let topics = &self.topics;
-        let now = cx.now;
-        let report = |Whole { topic, number: sequence, age, hops, payload }| {
-            if topic == Topic::QUERIES {
-                cx.push(Effect::Question { from: id, age, question: payload });
-            } else if topics.binary_search(&topic).is_ok() {
-                let event = TopicEvent::Published { topic, origin: id, sequence, hops, payload };
-                cx.emit(Event::Topic(event));
-            }
-        };
-        self.window.change(&id, |origin| origin.release(now, from, report));
+    fn report_gap(&mut self, origin: NodeId, topic: Topic, (first, last): (u64, u64)) {
+        self.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
     }
 }
 
@@ -424,7 +294,7 @@ impl<A: Address> Machine<A> for Broadcast {
             self.calls.next(),
             self.receipts.next_timeout(),
             self.repair.next_timeout(),
-            self.window.next_timeout(),
+            self.journal.window.next_timeout(),
         ])
     }
 
@@ -434,21 +304,22 @@ impl<A: Address> Machine<A> for Broadcast {
         }
         let cx = &mut state.cx();
         self.send_receipts(cx);
-        self.delegations.on_timeout(cx, &self.window);
-        self.delegations.send_waiting(cx, &self.window);
+        self.delegations.on_timeout(cx, &self.journal.window);
+        self.delegations.send_waiting(cx, &self.journal.window);
         self.note_doubts(cx);
         self.send_fragments(cx);
         self.go_on_with_calls(cx);
         self.name(cx);
         self.repair_holes(cx);
-        self.expire(cx);
+        self.drop_own(cx);
+        self.journal.expire(cx);
         self.report_room(cx);
     }
 
     fn postpone(&mut self, _: &State<A>, pause: Duration) {
         self.delegations.postpone(pause);
         self.repair.postpone(pause);
-        self.window.postpone(pause);
+        self.journal.window.postpone(pause);
         self.calls.postpone(pause, |call| call.postpone(pause));
     }
 }

@@ -1,13 +1,12 @@
 //! The payload of several datagrams that this node is publishing.
 
-use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::Broadcast;
 use super::delegate::Delegations;
-use super::message::{Copy, Fragment, MAX_FRAGMENTS};
-use super::topic::{Order, Topic};
+use super::message::{Copy, MAX_FRAGMENTS};
 use crate::context::Context;
+use crate::journal::numbering::Large;
 use crate::proof::Signature;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, Config, Instant};
@@ -28,26 +27,12 @@ const STREAMING: Duration = Duration::from_millis(100);
 /// Time for which this node lets another one go first that sends nothing.
 const STALLED: Duration = Duration::from_millis(500);
 
-/// A payload that leaves in fragments.
-#[derive(Clone, Debug)]
-pub(super) struct Large {
-    pub(super) topic: Topic,
-    pub(super) order: Order,
-    pub(super) payload: Box<[u8]>,
-    pub(super) predecessor: u64,
-    /// The sequence number of the first fragment.
-    pub(super) base: u64,
-    /// The number of fragments sent, and of all.
-    pub(super) sent: u32,
-    pub(super) count: u32,
-    /// Bytes per second, if that is bounded.
-    pub(super) pace: Option<u32>,
-}
-
 /// The fragments that leave: one payload after the other.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stream {
     pub(super) large: Option<Large>,
+    /// Its pace in bytes per second, if that is bounded.
+    pub(super) pace: Option<u32>,
     /// When to look at it again.
     pub(super) next_timeout: Option<Instant>,
     /// When the last fragment left.
@@ -105,14 +90,13 @@ impl Broadcast {
         }
         while self.delegations.has_room()
             && self.publisher.unconfirmed < self.publisher.stream.allowance
-            && let Some(mut large) =
-                self.publisher.stream.large.take_if(|large| {
-                    large.pace.is_none() || self.publisher.stream.paid_at <= cx.now
-                })
+            && let Some(mut large) = self.publisher.stream.large.take_if(|_| {
+                self.publisher.stream.pace.is_none() || self.publisher.stream.paid_at <= cx.now
+            })
         {
             self.send_fragment(cx, &mut large);
-            if large.sent == large.count {
-                self.publisher.note(large.topic, self.publisher.last);
+            if large.is_sent() {
+                self.publisher.note(large.heading.topic, self.publisher.numbering.last);
                 self.publisher.stream.next_timeout = None;
                 self.search(cx);
                 return;
@@ -139,7 +123,7 @@ impl Broadcast {
         let Some(large) = &self.publisher.stream.large else { return 0 };
         let own = cx.table.local().member.id;
         let (mut streams, mut before) = (1, 0);
-        for other in self.window.origins().iter().filter(|origin| origin.id != own) {
+        for other in self.journal.window.origins().iter().filter(|origin| origin.id != own) {
             let Some(streamed) = other.streamed else { continue };
             streams += usize::from(streamed + STREAMING > cx.now);
             let is_before = other.place_in_line().is_some_and(|place| place < (large.base, own));
@@ -159,19 +143,12 @@ impl Broadcast {
 
     fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut Large) {
         let size = fragment_size(cx);
-        if let Some(rate) = large.pace {
+        if let Some(rate) = self.publisher.stream.pace {
             let micros = (size as u64 * 1_000_000).div_ceil(rate.into());
             let paid_at = self.publisher.stream.paid_at.max(cx.now.saturating_sub(TICK));
             self.publisher.stream.paid_at = paid_at + Duration::from_micros(micros);
         }
-        let (index, count) = (large.sent, large.count);
-        let distance = self.publisher.last + 1 - large.base;
-        let fragment = Fragment { distance, index, count };
-        let from = index as usize * size;
-        let payload = &large.payload[from..large.payload.len().min(from + size)];
-        let Large { topic, order, predecessor, .. } = *large;
-        self.send_out(cx, topic, order, predecessor, Some(fragment), payload);
+        self.send_out(cx, large.next(size, &self.publisher.numbering));
         self.publisher.stream.sent_at = Some(cx.now);
-        large.sent += 1;
     }
 }

@@ -11,15 +11,16 @@ use alloc::vec::Vec;
 use super::delegate::parts;
 use super::draft::Draft;
 use super::event::TopicEvent;
-use super::kept::Kept;
-use super::message::{Copy, Fragment, OriginName, Part, Range, Surplus};
-use super::payload::{Large, Stream, fragment_size, is_mixed, max_payload, pace};
-use super::seen::{Mark, Seen};
+use super::message::{OriginName, Range};
+use super::payload::{Stream, fragment_size, is_mixed, max_payload, pace};
 use super::stability::Call;
 use super::topic::{Order, Topic};
 use super::{Broadcast, Taken, forward};
 use crate::context::Context;
 use crate::id::ShortIds;
+use crate::journal::kept::Kept;
+use crate::journal::numbering::{Heading, Large, Numbering, Piece};
+use crate::journal::seen::Seen;
 use crate::proof::Statement;
 use crate::{Address, CommandError, Event, Instant, NodeId, time};
 
@@ -41,12 +42,7 @@ const MAX_TOPICS: usize = 1_024;
 pub(super) struct Publisher {
     /// The life in which it was published.
     life: u32,
-    /// The last sequence number used.
-    pub(super) last: u64,
-    /// The numbers up to it that continue a payload, and whether this node counts them: it does from the first
-    /// payload on for which all members passed them on.
-    surplus: u64,
-    has_surplus: bool,
+    pub(super) numbering: Numbering,
     /// The number up to which all members have everything, as far as this node waits for them.
     confirmed: u64,
     /// Bytes of the messages above it.
@@ -105,25 +101,24 @@ impl Broadcast {
             return Err(CommandError::TooLarge { limit });
         }
         self.begin_life(cx);
-        let waits = |large: &Large| is_large || large.topic == topic;
+        let waits = |large: &Large| is_large || large.heading.topic == topic;
         let count = payload.len().div_ceil(fragment_size(cx));
         if !self.has_room(cx, count) || self.publisher.stream.large.as_ref().is_some_and(waits) {
             self.publisher.is_busy = true;
             return Err(CommandError::Busy);
         }
         cx.stats.broadcast.published += 1;
-        let sequence = self.publisher.last + 1;
-        let number = sequence - self.publisher.surplus;
-        let predecessor = self.publisher.predecessor(topic);
+        let number = self.publisher.numbering.next_message();
+        let heading = Heading { topic, order, predecessor: self.publisher.predecessor(topic) };
         if is_large {
-            self.publisher.has_surplus |= !is_mixed;
-            let (payload, base, count) = (payload.into(), sequence, count as u32);
-            let large = Large { topic, order, payload, predecessor, base, sent: 0, count, pace };
+            self.publisher.numbering.has_surplus |= !is_mixed;
+            self.publisher.stream.pace = pace;
+            let large = Large::new(heading, payload, fragment_size(cx), &self.publisher.numbering);
             self.begin_payload(cx, large);
             self.send_fragments(cx);
         } else {
-            self.send_out(cx, topic, order, predecessor, None, payload);
-            self.publisher.note(topic, sequence);
+            self.send_out(cx, Piece { heading, fragment: None, payload });
+            self.publisher.note(topic, self.publisher.numbering.last);
         }
         self.search(cx);
         Ok(number)
@@ -141,7 +136,7 @@ impl Broadcast {
 
     /// Returns the own messages that some members may lack.
     fn pending(&self) -> vec_deque::Iter<'_, Kept> {
-        let kept = self.window.own().map(|own| {
+        let kept = self.journal.window.own().map(|own| {
             let first = own.kept.partition_point(|kept| kept.sequence <= self.publisher.confirmed);
             own.kept.range(first..)
         });
@@ -149,43 +144,15 @@ impl Broadcast {
     }
 
     /// Sends a message or a fragment to all members, this node included.
-    pub(super) fn send_out<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        topic: Topic,
-        order: Order,
-        predecessor: u64,
-        fragment: Option<Fragment>,
-        payload: &[u8],
-    ) {
+    pub(super) fn send_out<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece<'_>) {
         let own = cx.table.local();
         let (id, short) = (own.member.id, own.short);
         let origin = OriginName { short, life: self.publisher.life };
-        self.publisher.last += 1;
-        let sequence = self.publisher.last;
-        let continues = fragment.is_some_and(Fragment::continues);
-        self.publisher.surplus += u64::from(self.publisher.has_surplus && continues);
-        let total = self.publisher.surplus;
-        let mark = Mark { sequence, surplus: total, continues };
-        let ours = self.meet(cx, id, origin, sequence - 1);
-        ours.begin(sequence - 1, Surplus::default());
-        ours.active = cx.now;
-        ours.seen.insert(cx.now, mark);
-        let first = ours.kept.front().map_or(mark, Kept::mark);
-        let copy = Copy {
-            origin,
-            sequence,
-            predecessor: if predecessor == 0 { 0 } else { sequence - predecessor },
-            recent: sequence - first.sequence,
-            age: 0,
-            hops: 0,
-            order,
-            topic,
-            fragment,
-            part: Part::Leaf,
-            payload,
-            surplus: Surplus { total, recent: total - first.before() },
-        };
+        let Piece { fragment, payload, .. } = piece;
+        let mut numbering = self.publisher.numbering;
+        let ours = self.meet(cx, id, origin, numbering.last);
+        let copy = numbering.number(cx.now, ours, piece);
+        self.publisher.numbering = numbering;
         let mut kept = Kept::of(&copy, cx.now);
         kept.signature = cx
             .table
@@ -203,7 +170,7 @@ impl Broadcast {
             self.doubt(cx, id);
         }
         if may_release {
-            self.release(cx, id, 0);
+            self.journal.release(cx, id, 0);
         }
     }
 
@@ -233,13 +200,13 @@ impl Broadcast {
         if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
             self.settle(last);
         }
-        while let Some(origin) = self.window.get(&own)
+        while let Some(origin) = self.journal.window.get(&own)
             && let Some(first) = origin.kept.front()
             && first.sequence <= self.publisher.confirmed
             && (origin.bytes > max || first.received + window <= cx.now)
         {
             let sequence = first.sequence;
-            self.window.drop(&own, sequence);
+            self.journal.window.drop(&own, sequence);
         }
     }
 
@@ -267,21 +234,21 @@ impl Broadcast {
     /// messages.
     fn stability_check_at(&self) -> Option<Instant> {
         self.unconfirmed().filter(|_| self.publisher.doubted > self.publisher.confirmed)?;
-        Some(self.pending().next()?.received + self.window.time / 2)
+        Some(self.pending().next()?.received + self.journal.window.time / 2)
     }
 
     /// Returns whether a stability check of this node is open.
     pub(super) fn is_calling(&self) -> bool {
-        self.window.own().and_then(|own| self.calls.get(&own.id)).is_some_and(Call::is_open)
+        self.journal.window.own().and_then(|own| self.calls.get(&own.id)).is_some_and(Call::is_open)
     }
 
     /// Returns when to look at the own messages again: when some are to be dropped, or asked for.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
-        let first = self.window.own()?.kept.front()?;
+        let first = self.journal.window.own()?.kept.front()?;
         let is_calling = self.is_calling();
         let high = self.unconfirmed().filter(|_| !is_calling).unwrap_or(self.publisher.confirmed);
         time::earliest([
-            (first.sequence <= high).then_some(first.received + self.window.time),
+            (first.sequence <= high).then_some(first.received + self.journal.window.time),
             self.stability_check_at().filter(|_| !is_calling),
         ])
     }
@@ -312,36 +279,36 @@ impl Broadcast {
     /// continues above it: members ignore smaller numbers.
     pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Taken {
         self.begin_life(cx);
-        if sequence <= self.publisher.last {
+        if sequence <= self.publisher.numbering.last {
             return Taken::Here;
         }
         cx.stats.broadcast.forged += 1;
         if sequence >= super::message::MAX_SEQUENCE / 2 {
             return Taken::Surpasses;
         }
-        self.publisher.last = sequence;
+        self.publisher.numbering.last = sequence;
         let own = cx.table.local().member.id;
-        if let Some(origin) = self.window.get_mut(&own) {
-            origin.seen = Seen::above(sequence, self.publisher.surplus);
+        if let Some(origin) = self.journal.window.get_mut(&own) {
+            origin.seen = Seen::above(sequence, self.publisher.numbering.surplus);
         }
         Taken::Here
     }
 
     /// Notes that a member may lack a message of this node.
     pub(super) fn doubt_own(&mut self) {
-        self.publisher.doubted = self.publisher.last;
+        self.publisher.doubted = self.publisher.numbering.last;
     }
 
     /// Tells a member that was away how far this node has published.
     pub(crate) fn on_return<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
-        if self.publisher.last > 0 {
+        if self.publisher.numbering.last > 0 {
             cx.send(member, Draft::Own);
         }
     }
 
     /// Returns the last number that this node used in its present life.
     pub(super) fn own_last(&self) -> u64 {
-        self.publisher.last
+        self.publisher.numbering.last
     }
 
     pub(super) fn own_name<A: Address>(&self, cx: &Context<'_, A>) -> OriginName {

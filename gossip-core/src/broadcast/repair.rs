@@ -7,15 +7,13 @@ use smallvec::SmallVec;
 
 use super::delegate::{Delegations, Forward};
 use super::draft::Draft;
-use super::kept::Kept;
 use super::message::{Ask, Have, MAX_SEQUENCE, Range};
-use super::origin::Origin;
 use super::ring::Ring;
-use super::seen::Span;
 use super::{Broadcast, Taken, find_origin, forward};
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
+use crate::journal::origin::Origin;
 use crate::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
@@ -27,16 +25,9 @@ const ROUNDS: [usize; 3] = [6, 6, 3];
 const MAX_PARTS: usize = 8;
 const MAX_IN_PART: usize = 256;
 
-/// Number of origins in a summary or in requests, and of the last messages that a summary begins with.
+/// Number of origins in a summary, and of the last messages that a summary begins with.
 const MAX_NAMED: usize = 16;
 const MAX_RECENT: usize = 64;
-
-/// Number of messages in a request.
-const MAX_ASKED: u64 = 128;
-
-/// Number of the first and of the last messages above all that arrived for which a node asks at once. Only
-/// names say that they exist.
-const MAX_ASKED_ABOVE: u64 = 32;
 
 /// Least time for which messages wait for those before them if their origin died or left.
 const ORPHANED: Duration = Duration::from_secs(2);
@@ -100,7 +91,7 @@ impl Broadcast {
         if origin == cx.table.local().member.id {
             self.doubt_own();
         }
-        let Some(origin) = self.window.get_mut(&origin) else { return };
+        let Some(origin) = self.journal.window.get_mut(&origin) else { return };
         origin.is_doubted = true;
         self.repair.round = 0;
         self.repair.next_round.get_or_insert(cx.now + cx.config.rumors.interval / 4);
@@ -113,7 +104,7 @@ impl Broadcast {
         }
         self.repair.next_round = None;
         let Some(&count) = ROUNDS.get(self.repair.round) else {
-            self.window.clear_doubts();
+            self.journal.window.clear_doubts();
             return;
         };
         for to in cx.table.sample(&mut self.repair.rng, count, |_| true) {
@@ -130,8 +121,8 @@ impl Broadcast {
     /// Returns the names of the newest messages of the doubted origins.
     pub(super) fn doubted<A>(&self, cx: &Context<'_, A>) -> Vec<Have> {
         let settled = Delegations::patience(cx);
-        let doubted = self.window.origins().iter().filter(|origin| origin.is_doubted);
-        doubted.filter_map(|origin| self.window.have(origin, cx.now, settled)).collect()
+        let doubted = self.journal.window.origins().iter().filter(|origin| origin.is_doubted);
+        doubted.filter_map(|origin| self.journal.window.have(origin, cx.now, settled)).collect()
     }
 
     /// Returns a summary: the origins of what arrived last, then others in turn. Messages that are
@@ -141,13 +132,13 @@ impl Broadcast {
         let mut named = SmallVec::<[Have; MAX_NAMED]>::new();
         let mut name = |origin: &Origin, most: usize| {
             if named.iter().all(|have| have.origin != origin.name) {
-                named.extend(self.window.have(origin, cx.now, settled));
+                named.extend(self.journal.window.have(origin, cx.now, settled));
             }
             named.len() >= most
         };
-        let mut recent = self.window.recent(cx.now, settled).take(MAX_RECENT);
+        let mut recent = self.journal.window.recent(cx.now, settled).take(MAX_RECENT);
         recent.any(|origin| name(origin, MAX_NAMED / 2));
-        let origins = self.window.origins();
+        let origins = self.journal.window.origins();
         let start = self.repair.next_named % origins.len().max(1);
         let mut looked_at = 0;
         let (behind, before) = (&origins[start..], &origins[..start]);
@@ -178,13 +169,14 @@ impl Broadcast {
             return if is_signed { Taken::Here } else { self.on_own(cx, high) };
         }
         let gone = high - u64::from(count);
-        let floor = if self.is_young(cx, have.age) { gone } else { high };
-        let is_known = self.window.get(&id).is_some_and(|origin| origin.name == have.origin);
+        let floor = if self.journal.is_young(cx.now, have.age) { gone } else { high };
+        let is_known =
+            self.journal.window.get(&id).is_some_and(|origin| origin.name == have.origin);
         self.meet(cx, id, have.origin, floor).lower(floor);
         if from == id && is_known && is_at_its_address {
             self.note_gone(cx, id, gone);
         }
-        if let Some(origin) = self.window.get_mut(&id) {
+        if let Some(origin) = self.journal.window.get_mut(&id) {
             origin.seen.tell(cx.now, high);
         }
         if Duration::from_millis(have.age.into()) >= Delegations::patience(cx) {
@@ -200,17 +192,17 @@ impl Broadcast {
     /// are given up with the next message: a liar must not void what the origin will say, and only
     /// that message shows how many are lost.
     fn note_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, gone: u64) {
-        if let Some(origin) = self.window.get_mut(&id) {
+        if let Some(origin) = self.journal.window.get_mut(&id) {
             origin.gone = gone;
         }
-        self.give_up(cx, id, gone);
+        self.journal.give_up(cx, id, gone);
     }
 
     /// Asks a member at once for what is missing, unless this node has just asked.
     fn seek_now<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, from: NodeId) {
         let patience = Delegations::patience(cx);
         let has_room = self.has_room_for(cx, &id);
-        let Some(origin) = self.window.get_mut(&id) else { return };
+        let Some(origin) = self.journal.window.get_mut(&id) else { return };
         if !origin.seen.has_holes() {
             return;
         }
@@ -230,7 +222,7 @@ impl Broadcast {
         id: NodeId,
         from: Option<NodeId>,
     ) {
-        let Some(origin) = self.window.get(&id) else { return };
+        let Some(origin) = self.journal.window.get(&id) else { return };
         let Some((_, noticed)) = origin.seen.holes().next_back() else {
             self.repair.holes.remove(&id);
             return;
@@ -245,7 +237,7 @@ impl Broadcast {
 
     /// Handles the end of a member: nobody has the rest of what it has begun.
     pub(crate) fn on_gone<A>(&mut self, cx: &Context<'_, A>, id: &NodeId) {
-        if self.window.get(id).is_some_and(|origin| origin.place_in_line().is_some()) {
+        if self.journal.window.get(id).is_some_and(|origin| origin.place_in_line().is_some()) {
             self.repair.holes.set(*id, cx.now + ORPHANED, None);
         }
     }
@@ -253,11 +245,11 @@ impl Broadcast {
     /// Asks for what is missing, and gives up what has been missing for too long.
     pub(super) fn repair_holes<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((id, source)) = self.repair.holes.pop(cx.now) {
-            self.give_up_old(cx, id);
+            self.journal.give_up_old(cx, id, hold(cx, &id));
             let patience = Delegations::patience(cx);
-            if !self.window.get(&id).is_some_and(|origin| origin.seen.has_holes()) {
+            if !self.journal.window.get(&id).is_some_and(|origin| origin.seen.has_holes()) {
                 if !is_live(cx, &id) {
-                    self.lose_payloads(cx, &id);
+                    self.journal.lose_payloads(cx, &id);
                 }
                 continue;
             }
@@ -265,7 +257,7 @@ impl Broadcast {
                 self.repair.holes.set(id, cx.now + patience, source);
                 continue;
             }
-            let Some(origin) = self.window.get_mut(&id) else { continue };
+            let Some(origin) = self.journal.window.get_mut(&id) else { continue };
             // Every other time the origin, which surely has it, and then another member if the source did not
             // help: it may not answer, or lie.
             origin.asks_origin = !origin.asks_origin;
@@ -289,58 +281,10 @@ impl Broadcast {
     /// Returns whether there is room for what is missing of an origin.
     fn has_room_for<A>(&self, cx: &Context<'_, A>, id: &NodeId) -> bool {
         let max = cx.config.broadcast.window_bytes;
-        self.window.get(id).is_some_and(|origin| self.window.has_room_for(origin, max))
-    }
-
-    fn give_up_old<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
-        while let Some(origin) = self.window.get_mut(&id) {
-            let hold = hold(cx, origin);
-            let oldest = origin.seen.holes().next();
-            let Some((hole, _)) = oldest.filter(|(_, noticed)| *noticed + hold <= cx.now) else {
-                return;
-            };
-            if hole.first > origin.seen.top() {
-                // Members named it, but none of them gave it.
-                origin.seen.forget_told();
-            } else {
-                self.give_up(cx, id, hole.last);
-                self.release(cx, id, 0);
-            }
-        }
-    }
-
-    /// Returns the requests for what is missing of an origin, the lowest first.
-    ///
-    /// Above all that arrived it asks for the first messages and for the last ones. The first may have
-    /// left all windows. If so, the last ones turn the names into a hole that this node can give up.
-    pub(super) fn asks<A>(&self, cx: &Context<'_, A>, id: &NodeId) -> SmallVec<[Ask; MAX_NAMED]> {
-        let mut asks = SmallVec::new();
-        let Some(origin) = self.window.get(id) else { return asks };
-        let mut left = MAX_ASKED;
-        let mut ask = |span: Span, most: u64| {
-            let count = span.len().min(most).min(left);
-            if count > 0 && asks.len() < MAX_NAMED {
-                left -= count;
-                asks.push(Ask { origin: origin.name, first: span.first, count: count as u16 });
-            }
-        };
-        let settled = cx.now.saturating_sub(Delegations::patience(cx) / 2);
-        for (mut span, noticed) in origin.seen.holes() {
-            // If all is said to be gone, a liar may have said it.
-            if origin.gone < span.last {
-                span.first = span.first.max(origin.gone + 1);
-            }
-            if span.first <= origin.seen.top() {
-                // A message that overtook others a moment ago leaves them on their way.
-                ask(span, if noticed <= settled { MAX_ASKED } else { 0 });
-            } else if span.len() <= 2 * MAX_ASKED_ABOVE {
-                ask(span, span.len());
-            } else {
-                ask(span, MAX_ASKED_ABOVE);
-                ask(Span { first: span.last - MAX_ASKED_ABOVE + 1, ..span }, MAX_ASKED_ABOVE);
-            }
-        }
-        asks
+        self.journal
+            .window
+            .get(id)
+            .is_some_and(|origin| self.journal.window.has_room_for(origin, max))
     }
 
     /// Returns the numbers of the messages that answer a request, at most `max`, the last first. Others
@@ -359,16 +303,10 @@ impl Broadcast {
             cx.stats.broadcast.unknown_origin += 1;
             return None;
         };
-        let origin = self.window.get(&id).filter(|origin| origin.name == ask.origin)?;
-        let last = ask.first.checked_add(u64::from(ask.count))?;
-        let first = origin.kept.partition_point(|kept| kept.sequence < ask.first);
-        let asked = origin.kept.range(first..).take_while(|kept| kept.sequence < last);
-        // Nobody is to keep for another window what has had its time.
-        let window = cx.config.broadcast.window;
-        let is_young = |kept: &&Kept| Duration::from_millis(kept.age(cx.now).into()) < window;
+        let origin = self.journal.window.get(&id).filter(|origin| origin.name == ask.origin)?;
         let mut numbers = SmallVec::new();
         let mut fragments = SmallVec::<[Forward; 4]>::new();
-        for kept in asked.filter(is_young).take(max) {
+        for kept in origin.answer(ask, cx.now, cx.config.broadcast.window).take(max) {
             if kept.fragment.is_some() && from.is_some() {
                 fragments.push(forward(id, ask.origin, kept, 0));
             } else {
@@ -391,14 +329,14 @@ impl Broadcast {
 /// Returns when this node gives up the oldest hole.
 fn give_up_at<A: Address>(cx: &Context<'_, A>, origin: &Origin) -> Instant {
     let noticed = origin.seen.holes().next().map_or(cx.now, |(_, noticed)| noticed);
-    noticed + hold(cx, origin)
+    noticed + hold(cx, &origin.id)
 }
 
 /// Returns how long messages of an origin wait for those before them: one that is gone has no more to give.
-fn hold<A: Address>(cx: &Context<'_, A>, origin: &Origin) -> Duration {
+fn hold<A: Address>(cx: &Context<'_, A>, origin: &NodeId) -> Duration {
     let hold = cx.config.broadcast.hold.min(cx.config.broadcast.window);
     let orphaned = ORPHANED.max(ORPHANED_PATIENCES * Delegations::patience(cx));
-    if is_live(cx, &origin.id) { hold } else { hold.min(orphaned) }
+    if is_live(cx, origin) { hold } else { hold.min(orphaned) }
 }
 
 fn is_live<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> bool {

@@ -275,14 +275,14 @@ impl Broadcast {
     /// Looks whether this node has what a stability check asks for, after a message of the origin arrived.
     pub(super) fn answer_call<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId) {
         let Some(call) = self.calls.get(&origin).filter(|call| !call.has_all) else { return };
-        if self.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= call.high) {
+        if self.journal.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= call.high) {
             self.go_on(cx, origin);
         }
     }
 
     /// Asks the members that have not answered, and ends a stability check if nothing is left to wait for.
     fn go_on<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId) {
-        let floor = self.window.get(&origin).map_or(0, |origin| origin.seen.floor());
+        let floor = self.journal.window.get(&origin).map_or(0, |origin| origin.seen.floor());
         let Some(mut call) = self.calls.remove(&origin) else { return };
         call.has_all |= floor >= call.high;
         let mut has_ended = false;
@@ -316,7 +316,7 @@ impl Broadcast {
         writer: &mut Writer<'_>,
     ) {
         let Some(call) = self.calls.get(id).filter(|call| call.is_open()) else { return };
-        let Some(known) = self.window.get(id) else { return };
+        let Some(known) = self.journal.window.get(id) else { return };
         let (origin, high) = (known.name, call.high);
         let first = known.kept.front().map_or(high, |first| first.sequence.min(high));
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
@@ -333,7 +333,9 @@ impl Broadcast {
     }
 
     pub(super) fn write_stability_answer(&self, id: &NodeId, writer: &mut Writer<'_>) {
-        let (Some(call), Some(known)) = (self.calls.get(id), self.window.get(id)) else { return };
+        let (Some(call), Some(known)) = (self.calls.get(id), self.journal.window.get(id)) else {
+            return;
+        };
         let (late, is_waiting) = (id_bytes(&call.late, writer), !call.is_over);
         let (origin, high) = (known.name, call.high);
         writer.put(

@@ -9,7 +9,7 @@ mod window;
 use alloc::vec::Vec;
 
 use super::draft::Draft;
-use super::message::Surplus;
+use super::message::{Fragment, Surplus};
 use super::topic::Order;
 use super::*;
 use crate::node::outbox;
@@ -47,7 +47,7 @@ impl Bench {
         let world = World::new(config, peers);
         let mut broadcast =
             Broadcast::new(world.now, id(0), &world.config, &[3; 32], Key::new(1, 2));
-        broadcast.subscribe(NEWS);
+        broadcast.journal.subscribe(NEWS);
         Self { world, broadcast }
     }
 

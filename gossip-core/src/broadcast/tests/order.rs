@@ -98,7 +98,7 @@ fn fragment_behind_a_whole_message_is_no_part_of_it() {
     assert_eq!(bench.reports([one, two]), [told(1)]);
     let four = fragment(bench.copy(4), 1, 0, 1);
     assert_eq!(bench.reports([four, three]), [told(3)]);
-    assert_eq!(bench.broadcast.window.get(&id(1)).unwrap().waiting_bytes, 0);
+    assert_eq!(bench.broadcast.journal.window.get(&id(1)).unwrap().waiting_bytes, 0);
 }
 
 #[test]
@@ -211,9 +211,9 @@ fn payload_that_began_before_subscription_is_not_reported() {
     let mut bench = Bench::new(3);
     let [first, last] = [0, 1].map(|index| fragment(bench.copy(1 + index), index, index as u32, 2));
     let three = Copy { predecessor: 1, ..bench.copy(3) };
-    bench.broadcast.unsubscribe(NEWS);
+    bench.broadcast.journal.unsubscribe(NEWS);
     assert_eq!(bench.reports([first]), []);
-    bench.broadcast.subscribe(NEWS);
+    bench.broadcast.journal.subscribe(NEWS);
     assert_eq!(bench.reports([last, three]), [told(3)]);
 }
 
@@ -280,7 +280,8 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
             let receipt = Receipt { origin: cx.table.local().short, sequence: sequence as u32 };
             bench.broadcast.on_received(cx, id(member), [receipt].into_iter());
         }
-        let kept = bench.broadcast.window.get(&id(0)).and_then(|origin| origin.get(sequence));
+        let kept =
+            bench.broadcast.journal.window.get(&id(0)).and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)
     };
     for number in 0..1_030 {

@@ -103,7 +103,7 @@ fn names_do_not_push_out_origins_with_messages() {
             Taken::Here
         );
     }
-    assert_eq!(bench.broadcast.window.len(), 3);
+    assert_eq!(bench.broadcast.journal.window.len(), 3);
     assert_eq!(bench.reports([one]), [], "not twice");
     assert_eq!(bench.world.stats.broadcast.repeated, 1);
 }

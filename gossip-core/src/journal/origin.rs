@@ -8,13 +8,13 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::kept::Kept;
-use super::message::{Fragment, Have, OriginName, Surplus};
 use super::seen::{Seen, Span};
-use super::topic::{Order, Topic};
+use crate::broadcast::message::{Fragment, Have, OriginName, Surplus};
+use crate::broadcast::topic::{Order, Topic};
 use crate::{Instant, NodeId};
 
 /// Number of messages for which an origin keeps room.
-pub(super) const MIN_ROOM: usize = 32;
+pub(crate) const MIN_ROOM: usize = 32;
 
 /// Number of messages between two fragments behind which a node does not look for the second one.
 const MAX_BETWEEN: usize = 64;
@@ -33,9 +33,9 @@ pub(crate) struct Whole {
 
 /// A message for the application of which a part is missing, or one before it on its topic.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Waiting {
+pub(crate) struct Waiting {
     /// The sequence number of its first fragment.
-    pub(super) base: u64,
+    pub(crate) base: u64,
     /// The last number that arrived of it.
     last: u64,
     /// The number of fragments that have not arrived, and the bytes of those that have.
@@ -50,11 +50,11 @@ pub(super) struct Waiting {
 
 /// The room that kept messages take.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Load {
-    pub(super) count: usize,
-    pub(super) bytes: usize,
+pub(crate) struct Load {
+    pub(crate) count: usize,
+    pub(crate) bytes: usize,
     /// Bytes of those that the application is to have and has not.
-    pub(super) waiting: usize,
+    pub(crate) waiting: usize,
 }
 
 impl Add for Load {
@@ -79,42 +79,42 @@ impl Sub for Load {
 
 /// One life of an origin.
 #[derive(Clone, Debug)]
-pub(crate) struct Origin {
-    pub(crate) id: NodeId,
+pub(crate) struct Origin<K = NodeId> {
+    pub(crate) id: K,
     pub(crate) name: OriginName,
     pub(crate) seen: Seen,
     /// Whether a message has arrived. Before that the node knows names alone, and nobody vouches for them.
-    pub(super) is_confirmed: bool,
+    pub(crate) is_confirmed: bool,
     /// The numbers up to this one are gone, as the origin says.
-    pub(super) gone: u64,
+    pub(crate) gone: u64,
     /// The numbers up to this one are older than this node, as a member other than the origin says.
     disputed: (u64, Option<NodeId>),
     /// The number above which this node last asked the origin for the ages of messages.
-    pub(super) questioned: Option<u64>,
+    pub(crate) questioned: Option<u64>,
     /// The highest number that this node gave up, or never missed.
     lost: u64,
     /// The kept messages, by sequence number.
-    pub(super) kept: VecDeque<Kept>,
+    pub(crate) kept: VecDeque<Kept>,
     /// The messages for which the application waits, by number.
     waiting: VecDeque<Waiting>,
     /// Bytes of all kept messages, and of those that wait.
-    pub(super) bytes: usize,
-    pub(super) waiting_bytes: usize,
-    pub(super) active: Instant,
+    pub(crate) bytes: usize,
+    pub(crate) waiting_bytes: usize,
+    pub(crate) active: Instant,
     /// When the last fragment of a payload arrived.
-    pub(super) streamed: Option<Instant>,
+    pub(crate) streamed: Option<Instant>,
     /// When this node asks again for what is missing, and how often it has asked since it last learned
     /// anything.
-    pub(super) ask_after: Instant,
-    pub(super) asked: u8,
+    pub(crate) ask_after: Instant,
+    pub(crate) asked: u8,
     /// Whether the next request goes to the origin itself.
-    pub(super) asks_origin: bool,
+    pub(crate) asks_origin: bool,
     /// Whether this node doubts that all members have all messages.
-    pub(super) is_doubted: bool,
+    pub(crate) is_doubted: bool,
 }
 
-impl Origin {
-    pub(super) fn new(now: Instant, id: NodeId, name: OriginName, floor: u64) -> Self {
+impl<K: Copy> Origin<K> {
+    pub(crate) fn new(now: Instant, id: K, name: OriginName, floor: u64) -> Self {
         Self {
             id,
             name,
@@ -137,12 +137,12 @@ impl Origin {
         }
     }
 
-    pub(super) fn load(&self) -> Load {
+    pub(crate) fn load(&self) -> Load {
         Load { count: self.kept.len(), bytes: self.bytes, waiting: self.waiting_bytes }
     }
 
     /// Notes that a message has arrived. Of the first one's origin nothing up to `floor` is missing.
-    pub(super) fn begin(&mut self, floor: u64, surplus: Surplus) {
+    pub(crate) fn begin(&mut self, floor: u64, surplus: Surplus) {
         let surplus = surplus.total.saturating_sub(surplus.recent);
         if !core::mem::replace(&mut self.is_confirmed, true) {
             (self.seen, self.lost) = (Seen::above(floor, surplus), floor);
@@ -150,7 +150,7 @@ impl Origin {
     }
 
     /// Takes more as missing, as long as nobody vouches for the floor.
-    pub(super) fn lower(&mut self, floor: u64) {
+    pub(crate) fn lower(&mut self, floor: u64) {
         if !self.is_confirmed && floor < self.seen.floor() {
             (self.seen, self.lost) = (Seen::above(floor, 0), floor);
         }
@@ -158,7 +158,7 @@ impl Origin {
 
     /// Notes that somebody other than the origin calls a message older than this node. That counts once two members
     /// have said so. Returns whether it does not count yet: then the message is missing, and has a name.
-    pub(super) fn dispute(&mut self, now: Instant, sequence: u64, by: Option<NodeId>) -> bool {
+    pub(crate) fn dispute(&mut self, now: Instant, sequence: u64, by: Option<NodeId>) -> bool {
         let (disputed, first) = self.disputed;
         let is_agreed = sequence <= disputed && by.is_some() && by != first;
         if is_agreed || self.seen.contains(sequence) {
@@ -172,7 +172,7 @@ impl Origin {
     }
 
     /// Returns whether a member has said that the first missing message is older than this node, and nobody else has.
-    pub(super) fn is_disputed_by(&self, member: NodeId) -> bool {
+    pub(crate) fn is_disputed_by(&self, member: NodeId) -> bool {
         self.disputed.0 > self.seen.floor() && self.disputed.1 == Some(member)
     }
 
@@ -189,13 +189,13 @@ impl Origin {
         self.index(sequence).ok().map(|index| &self.kept[index])
     }
 
-    pub(super) fn get_mut(&mut self, sequence: u64) -> Option<&mut Kept> {
+    pub(crate) fn get_mut(&mut self, sequence: u64) -> Option<&mut Kept> {
         self.index(sequence).ok().map(|index| &mut self.kept[index])
     }
 
     /// Keeps a message. One that is not `owed` to the application never reaches it, and neither does a
     /// payload with such a fragment. Returns whether this may release messages.
-    pub(super) fn keep(&mut self, kept: Kept, is_owed: bool) -> bool {
+    pub(crate) fn keep(&mut self, kept: Kept, is_owed: bool) -> bool {
         let Err(index) = self.index(kept.sequence) else { return false };
         let base = kept.base();
         let begun = self.place(base).ok().map(|place| self.waiting[place].missing > 0);
@@ -249,7 +249,7 @@ impl Origin {
     }
 
     /// Drops a message for which the application does not wait.
-    pub(super) fn drop(&mut self, sequence: u64) {
+    pub(crate) fn drop(&mut self, sequence: u64) {
         let Some(kept) = self.index(sequence).ok().and_then(|index| self.kept.remove(index)) else {
             return;
         };
@@ -266,32 +266,32 @@ impl Origin {
     }
 
     /// Returns whether the application is to have a message, or the payload of a fragment, and has not.
-    pub(super) fn is_waiting(&self, sequence: u64) -> bool {
+    pub(crate) fn is_waiting(&self, sequence: u64) -> bool {
         self.waiting_with(sequence).is_some_and(|waiting| !waiting.is_told)
     }
 
     /// Returns the place in line of the first message that is missing or incomplete: where there is no room for
     /// all, they get through in this order, which is the same on all nodes.
-    pub(super) fn place_in_line(&self) -> Option<(u64, NodeId)> {
+    pub(crate) fn place_in_line(&self) -> Option<(u64, K)> {
         let missing = self.seen.has_holes().then(|| self.seen.floor() + 1);
         let waiting = self.waiting.front().map(|first| first.base);
         missing.into_iter().chain(waiting).min().map(|number| (number, self.id))
     }
 
     /// Returns the first message that waits.
-    pub(super) fn first_waiting(&self) -> Option<&Waiting> {
+    pub(crate) fn first_waiting(&self) -> Option<&Waiting> {
         self.waiting.front()
     }
 
     /// Returns the last message that the application is to have and has not, if it can come again: with lost numbers
     /// behind its beginning it would be taken for incomplete.
-    pub(super) fn last_waiting(&self) -> Option<&Waiting> {
+    pub(crate) fn last_waiting(&self) -> Option<&Waiting> {
         let last = self.waiting.iter().rfind(|waiting| !waiting.is_told);
         last.filter(|waiting| waiting.base > self.lost)
     }
 
     /// Takes the messages from a number on that the application may have now, in order.
-    pub(super) fn release(&mut self, now: Instant, from: u64, mut deliver: impl FnMut(Whole)) {
+    pub(crate) fn release(&mut self, now: Instant, from: u64, mut deliver: impl FnMut(Whole)) {
         let mut place = self.waiting.partition_point(|waiting| waiting.base < from);
         while let Some(&waiting) = self.waiting.get(place) {
             let is_next = self.is_past(waiting.predecessor, waiting.topic);
@@ -346,7 +346,7 @@ impl Origin {
     }
 
     /// Gives up a payload. Returns its topic and its number if the application is to have it and has not.
-    pub(super) fn give_up_payload(&mut self, base: u64) -> Option<(Topic, u64)> {
+    pub(crate) fn give_up_payload(&mut self, base: u64) -> Option<(Topic, u64)> {
         let place = self.place(base).ok()?;
         let number = self.number(self.waiting[place]);
         let waiting = self.waiting.remove(place).filter(|waiting| !waiting.is_told)?;
@@ -356,7 +356,7 @@ impl Origin {
 
     /// Makes room: forgets the last message that waits, as if nothing of it had arrived. Its origin still
     /// has it.
-    pub(super) fn forget_last(&mut self, now: Instant) {
+    pub(crate) fn forget_last(&mut self, now: Instant) {
         let Some(waiting) = self.last_waiting().copied() else { return };
         self.give_up_payload(waiting.base);
         let parts: Vec<_> = self.parts(waiting).map(Kept::mark).collect();
@@ -368,7 +368,7 @@ impl Origin {
 
     /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
     /// number of each that the application is to have and has not.
-    pub(super) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
+    pub(crate) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
         self.lost = self.lost.max(lost.last);
         let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
         let cut: SmallVec<[u64; 2]> = begun
@@ -389,7 +389,7 @@ impl Origin {
 
     /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
     /// message says that the one before it on the topic came earlier.
-    pub(super) fn may_include(&self, lost: Span, topic: Topic) -> bool {
+    pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
         let from = self.kept.partition_point(|kept| kept.sequence <= lost.last);
         let next = self.kept.range(from..).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
@@ -397,7 +397,7 @@ impl Origin {
 
     /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
     /// around them say.
-    pub(super) fn may_continue(&self, lost: Span) -> bool {
+    pub(crate) fn may_continue(&self, lost: Span) -> bool {
         let from = self.kept.partition_point(|kept| kept.sequence < lost.first);
         let part = |kept: &Kept| Some((kept.base(), kept.fragment?));
         let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(part);
@@ -415,7 +415,7 @@ impl Origin {
 
     /// Returns the name of the highest kept message that is at least `settled` old: those on their way
     /// need no name.
-    pub(super) fn have(&self, now: Instant, settled: Duration) -> Option<Have> {
+    pub(crate) fn have(&self, now: Instant, settled: Duration) -> Option<Have> {
         let old = self.kept.partition_point(|kept| kept.received + settled <= now);
         let high = self.kept.get(old.checked_sub(1)?)?;
         let count = u16::try_from(high.recent + 1).unwrap_or(u16::MAX);

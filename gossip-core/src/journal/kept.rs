@@ -2,39 +2,39 @@
 
 use alloc::boxed::Box;
 
-use super::message::{Copy, Fragment, OriginName, Part, Surplus};
 use super::seen::Mark;
-use super::topic::{Order, Topic};
 use crate::Instant;
+use crate::broadcast::message::{Copy, Fragment, OriginName, Part, Surplus};
+use crate::broadcast::topic::{Order, Topic};
 use crate::proof::Signature;
 
 /// Bytes that a kept message counts besides its payload.
-pub(super) const KEPT: usize = 112;
+pub(crate) const KEPT: usize = 112;
 
 /// A message that this node keeps for members that lack it, or a fragment of one.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept {
-    pub(super) sequence: u64,
+    pub(crate) sequence: u64,
     /// The message before on this topic, or zero.
-    pub(super) predecessor: u64,
-    pub(super) recent: u64,
-    pub(super) surplus: Surplus,
+    pub(crate) predecessor: u64,
+    pub(crate) recent: u64,
+    pub(crate) surplus: Surplus,
     /// When it was published: microseconds, negative before the origin of this node's clock.
-    pub(super) published: i64,
-    pub(super) received: Instant,
-    pub(super) topic: Topic,
-    pub(super) order: Order,
-    pub(super) fragment: Option<Fragment>,
-    pub(super) hops: u8,
+    pub(crate) published: i64,
+    pub(crate) received: Instant,
+    pub(crate) topic: Topic,
+    pub(crate) order: Order,
+    pub(crate) fragment: Option<Fragment>,
+    pub(crate) hops: u8,
     /// Whether this node has passed it on to its part of the ring.
-    pub(super) is_served: bool,
-    pub(super) payload: Box<[u8]>,
+    pub(crate) is_served: bool,
+    pub(crate) payload: Box<[u8]>,
     /// The signature of the origin, in a signed cluster.
-    pub(super) signature: Option<Box<Signature>>,
+    pub(crate) signature: Option<Box<Signature>>,
 }
 
 impl Kept {
-    pub(super) fn of(copy: &Copy<'_>, now: Instant) -> Self {
+    pub(crate) fn of(copy: &Copy<'_>, now: Instant) -> Self {
         let age = i64::from(copy.age) * 1_000;
         Self {
             sequence: copy.sequence,
@@ -79,30 +79,30 @@ impl Kept {
     /// Returns the turn of the tree: which member of a part passes the message on. It stays the same
     /// for long, so that what is known of silent members stays useful. Fragments turn with each one,
     /// so that all members send about as much as they receive (SplitStream, SOSP 2003).
-    pub(super) fn turn(&self) -> usize {
+    pub(crate) fn turn(&self) -> usize {
         let turn = if self.fragment.is_some() { self.sequence } else { self.sequence >> 12 };
         turn as usize % 16
     }
 
-    pub(super) fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         KEPT + self.payload.len()
     }
 
-    pub(super) fn mark(&self) -> Mark {
+    pub(crate) fn mark(&self) -> Mark {
         let continues = self.fragment.is_some_and(Fragment::continues);
         Mark { sequence: self.sequence, surplus: self.surplus.total, continues }
     }
 
     /// Returns the number of the message: it counts payloads, however many fragments they have. One payload leaves
     /// at a time, so those between its first fragment and this one are its own.
-    pub(super) fn number(&self) -> u64 {
+    pub(crate) fn number(&self) -> u64 {
         let continued = self.fragment.map_or(0, |fragment| fragment.index.into());
         let base = self.base();
         base - self.surplus.total.saturating_sub(continued).min(base - 1)
     }
 
     /// Returns the sequence number of the whole payload: that of its first fragment.
-    pub(super) fn base(&self) -> u64 {
+    pub(crate) fn base(&self) -> u64 {
         self.fragment.map_or(self.sequence, |fragment| self.sequence - fragment.distance)
     }
 }

@@ -3,14 +3,15 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::hash::Hash;
 use core::time::Duration;
 
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
 use super::kept::Kept;
-use super::message::Have;
 use super::origin::{Load, Origin};
+use crate::broadcast::message::Have;
 use crate::hash::Key;
 use crate::{Instant, NodeId, queue};
 
@@ -19,29 +20,29 @@ const IN_VAIN: u8 = 3;
 
 /// A kept message of another origin, by its arrival.
 #[derive(Clone, Copy, Debug)]
-struct Arrival {
-    origin: NodeId,
+struct Arrival<K> {
+    origin: K,
     sequence: u64,
     at: Instant,
 }
 
 /// All origins with their kept messages.
 #[derive(Clone, Debug)]
-pub(super) struct Window {
+pub(crate) struct Window<K = NodeId> {
     /// This node. Its messages count apart, so no other one makes them leave.
-    own: NodeId,
-    origins: Vec<Origin>,
-    index: HashMap<NodeId, u32, Key>,
+    own: K,
+    origins: Vec<Origin<K>>,
+    index: HashMap<K, u32, Key>,
     /// The kept messages of others and some that were dropped early, about the oldest first.
-    arrivals: VecDeque<Arrival>,
+    arrivals: VecDeque<Arrival<K>>,
     /// All messages of others.
     load: Load,
     /// How long a message is kept.
-    pub(super) time: Duration,
+    pub(crate) time: Duration,
 }
 
-impl Window {
-    pub(super) fn new(own: NodeId, secret: Key, time: Duration) -> Self {
+impl<K: Copy + Ord + Hash> Window<K> {
+    pub(crate) fn new(own: K, secret: Key, time: Duration) -> Self {
         Self {
             own,
             origins: Vec::new(),
@@ -53,53 +54,53 @@ impl Window {
     }
 
     /// Returns the number of origins.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.origins.len()
     }
 
     /// Returns whether no message is kept.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.load.count == 0 && self.own().is_none_or(|own| own.kept.is_empty())
     }
 
-    pub(super) fn origins(&self) -> &[Origin] {
+    pub(crate) fn origins(&self) -> &[Origin<K>] {
         &self.origins
     }
 
     /// Returns this node as an origin, then those of the messages that arrived last, without those of the
     /// last `settled`.
-    pub(super) fn recent(&self, now: Instant, settled: Duration) -> impl Iterator<Item = &Origin> {
-        let young = move |arrival: &&Arrival| arrival.at + settled > now;
+    pub(crate) fn recent(
+        &self,
+        now: Instant,
+        settled: Duration,
+    ) -> impl Iterator<Item = &Origin<K>> {
+        let young = move |arrival: &&Arrival<K>| arrival.at + settled > now;
         let arrivals = self.arrivals.iter().rev().skip_while(young);
         let others = arrivals.filter_map(|arrival| self.get(&arrival.origin));
         self.own().into_iter().chain(others)
     }
 
-    pub(super) fn get(&self, id: &NodeId) -> Option<&Origin> {
+    pub(crate) fn get(&self, id: &K) -> Option<&Origin<K>> {
         self.index.get(id).map(|&index| &self.origins[index as usize])
     }
 
     /// Returns this node as an origin, if it has published.
-    pub(super) fn own(&self) -> Option<&Origin> {
+    pub(crate) fn own(&self) -> Option<&Origin<K>> {
         self.get(&self.own)
     }
 
     /// Returns whether a message is kept.
-    pub(super) fn has(&self, id: &NodeId, sequence: u64) -> bool {
+    pub(crate) fn has(&self, id: &K, sequence: u64) -> bool {
         self.get(id).is_some_and(|origin| origin.get(sequence).is_some())
     }
 
     /// Returns an origin. What changes its load goes through [`change`](Self::change).
-    pub(super) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Origin> {
+    pub(crate) fn get_mut(&mut self, id: &K) -> Option<&mut Origin<K>> {
         self.index.get(id).map(|&index| &mut self.origins[index as usize])
     }
 
     /// Changes the messages of an origin.
-    pub(super) fn change<T>(
-        &mut self,
-        id: &NodeId,
-        act: impl FnOnce(&mut Origin) -> T,
-    ) -> Option<T> {
+    pub(crate) fn change<T>(&mut self, id: &K, act: impl FnOnce(&mut Origin<K>) -> T) -> Option<T> {
         let is_own = *id == self.own;
         let origin = self.get_mut(id)?;
         let before = origin.load();
@@ -113,7 +114,7 @@ impl Window {
 
     /// Returns whether this node may ask for what is missing of an origin: while there is little room, only if it
     /// is the first in line. One that was asked for in vain is passed over.
-    pub(super) fn has_room_for(&self, origin: &Origin, max: usize) -> bool {
+    pub(crate) fn has_room_for(&self, origin: &Origin<K>, max: usize) -> bool {
         let others = || self.origins.iter().filter(|other| other.id != self.own);
         let lacking = || others().filter(|other| other.seen.has_holes() && other.asked < IN_VAIN);
         let next = || lacking().filter_map(Origin::place_in_line).min();
@@ -121,21 +122,21 @@ impl Window {
     }
 
     /// Extends the time for which holes may last.
-    pub(super) fn postpone(&mut self, pause: Duration) {
+    pub(crate) fn postpone(&mut self, pause: Duration) {
         self.origins.iter_mut().for_each(|origin| origin.seen.postpone(pause));
     }
 
     /// Takes no origin for doubted any more.
-    pub(super) fn clear_doubts(&mut self) {
+    pub(crate) fn clear_doubts(&mut self) {
         self.origins.iter_mut().for_each(|origin| origin.is_doubted = false);
     }
 
-    pub(super) fn insert(&mut self, origin: Origin) {
+    pub(crate) fn insert(&mut self, origin: Origin<K>) {
         self.index.insert(origin.id, self.origins.len() as u32);
         self.origins.push(origin);
     }
 
-    pub(super) fn remove(&mut self, id: &NodeId) {
+    pub(crate) fn remove(&mut self, id: &K) {
         let Some(index) = self.index.remove(id) else { return };
         let origin = self.origins.swap_remove(index as usize);
         if let Some(moved) = self.origins.get(index as usize) {
@@ -147,21 +148,21 @@ impl Window {
     }
 
     /// Returns the origin that has been silent for longest. Those that are but names go first.
-    pub(super) fn least_active(&self) -> Option<NodeId> {
+    pub(crate) fn least_active(&self) -> Option<K> {
         let others = self.origins.iter().filter(|origin| origin.id != self.own);
-        let activity = |origin: &&Origin| (!origin.kept.is_empty(), origin.active, origin.id);
+        let activity = |origin: &&Origin<K>| (!origin.kept.is_empty(), origin.active, origin.id);
         others.min_by_key(activity).map(|origin| origin.id)
     }
 
     /// Returns the name of an origin's newest message that is worth a name.
-    pub(super) fn have(&self, origin: &Origin, now: Instant, settled: Duration) -> Option<Have> {
+    pub(crate) fn have(&self, origin: &Origin<K>, now: Instant, settled: Duration) -> Option<Have> {
         let name = origin.have(now, settled)?;
         (Duration::from_millis(name.age.into()) < self.time).then_some(name)
     }
 
     /// Keeps a message of an origin, which the application may be owed. Returns whether it may have some
     /// now.
-    pub(super) fn keep(&mut self, id: &NodeId, kept: Kept, is_owed: bool) -> bool {
+    pub(crate) fn keep(&mut self, id: &K, kept: Kept, is_owed: bool) -> bool {
         if *id != self.own {
             let (sequence, at) = (kept.sequence, kept.received);
             self.arrivals.push_back(Arrival { origin: *id, sequence, at });
@@ -170,7 +171,7 @@ impl Window {
         self.change(id, |origin| origin.keep(kept, is_owed)).unwrap_or(false)
     }
 
-    pub(super) fn drop(&mut self, id: &NodeId, sequence: u64) {
+    pub(crate) fn drop(&mut self, id: &K, sequence: u64) {
         self.change(id, |origin| origin.drop(sequence));
     }
 
@@ -180,12 +181,12 @@ impl Window {
     /// Those that the application has go first: the oldest, or the oldest of the newest message's origin if
     /// that fills half of the window. Where too much waits for the application, the last one in line
     /// goes, and is fetched again: so the first always gets through.
-    pub(super) fn make_room(
+    pub(crate) fn make_room(
         &mut self,
         now: Instant,
-        newest: &NodeId,
+        newest: &K,
         max: usize,
-    ) -> (u64, SmallVec<[NodeId; 2]>) {
+    ) -> (u64, SmallVec<[K; 2]>) {
         let (before, mut forgotten) = (self.load.count, SmallVec::new());
         while self.load.bytes > max {
             let is_crowded = self.load.waiting > max / 4 * 3;
@@ -200,7 +201,7 @@ impl Window {
         ((before - self.load.count) as u64, forgotten)
     }
 
-    fn oldest_done(&mut self, newest: &NodeId, max: usize) -> Option<(NodeId, u64)> {
+    fn oldest_done(&mut self, newest: &K, max: usize) -> Option<(K, u64)> {
         let busy = self.get(newest).filter(|origin| origin.bytes > max / 2);
         let first = busy.and_then(|origin| Some((origin, origin.kept.front()?.sequence)));
         if let Some((_, first)) = first.filter(|(origin, first)| !origin.is_waiting(*first)) {
@@ -218,7 +219,7 @@ impl Window {
 
     /// Returns the origin of the last message in line of those that wait for the application: of all, or of
     /// the newest message's origin if that fills half of the window.
-    fn last_in_line(&self, newest: &NodeId, max: usize) -> Option<NodeId> {
+    fn last_in_line(&self, newest: &K, max: usize) -> Option<K> {
         let is_busy = self.get(newest).is_some_and(|origin| origin.waiting_bytes > max / 2);
         let others = self.origins.iter().filter(|origin| origin.id != self.own);
         let others = others.filter(|origin| !is_busy || origin.id == *newest);
@@ -226,18 +227,18 @@ impl Window {
         last.max().map(|(_, last)| last)
     }
 
-    pub(super) fn next_timeout(&self) -> Option<Instant> {
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
         self.arrivals.front().map(|first| first.at + self.time)
     }
 
     /// Returns a message of another origin that was kept for long enough.
-    pub(super) fn expired(&mut self, now: Instant) -> Option<(NodeId, u64)> {
+    pub(crate) fn expired(&mut self, now: Instant) -> Option<(K, u64)> {
         let first = self.oldest().filter(|first| first.at + self.time <= now)?;
         Some((first.origin, first.sequence))
     }
 
     /// Returns the arrival of the oldest message that is kept.
-    fn oldest(&mut self) -> Option<Arrival> {
+    fn oldest(&mut self) -> Option<Arrival<K>> {
         while let Some(&first) = self.arrivals.front() {
             if self.is_kept(&first) {
                 return Some(first);
@@ -247,7 +248,7 @@ impl Window {
         None
     }
 
-    fn is_kept(&self, arrival: &Arrival) -> bool {
+    fn is_kept(&self, arrival: &Arrival<K>) -> bool {
         let kept = self.get(&arrival.origin).and_then(|origin| origin.get(arrival.sequence));
         kept.is_some_and(|kept| kept.received == arrival.at)
     }
@@ -264,10 +265,10 @@ impl Window {
 
 #[cfg(test)]
 mod tests {
-    use super::super::message::{Copy, OriginName, Part, Surplus};
     use super::super::origin::MIN_ROOM;
-    use super::super::topic::{Order, Topic};
     use super::*;
+    use crate::broadcast::message::{Copy, OriginName, Part, Surplus};
+    use crate::broadcast::topic::{Order, Topic};
     use crate::id::ShortId;
     use crate::testing::id;
 

@@ -1,0 +1,116 @@
+//! The numbers and fragments of a member's own messages.
+
+use alloc::boxed::Box;
+
+use super::kept::Kept;
+use super::origin::Origin;
+use super::seen::Mark;
+use crate::Instant;
+use crate::broadcast::message::{Copy, Fragment, Part, Surplus};
+use crate::broadcast::topic::{Order, Topic};
+
+/// What all fragments of a message have in common.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Heading {
+    pub(crate) topic: Topic,
+    pub(crate) order: Order,
+    /// The last sequence number of the message before on this topic, or zero.
+    pub(crate) predecessor: u64,
+}
+
+/// A message of one datagram, or a fragment, before it has a number.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Piece<'a> {
+    pub(crate) heading: Heading,
+    pub(crate) fragment: Option<Fragment>,
+    pub(crate) payload: &'a [u8],
+}
+
+/// The sequence numbers that one life of a member has used.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Numbering {
+    pub(crate) last: u64,
+    /// The numbers up to it that continue a payload, and whether they are counted: from the first
+    /// payload on for which all members pass them on.
+    pub(crate) surplus: u64,
+    pub(crate) has_surplus: bool,
+}
+
+impl Numbering {
+    /// Returns the number that the application sees of the next message.
+    pub(crate) fn next_message(&self) -> u64 {
+        self.last + 1 - self.surplus
+    }
+
+    /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin.
+    pub(crate) fn number<'a, K: core::marker::Copy>(
+        &mut self,
+        now: Instant,
+        ours: &mut Origin<K>,
+        piece: Piece<'a>,
+    ) -> Copy<'a> {
+        let Piece { heading: Heading { topic, order, predecessor }, fragment, payload } = piece;
+        ours.begin(self.last, Surplus::default());
+        ours.active = now;
+        let continues = fragment.is_some_and(Fragment::continues);
+        self.last += 1;
+        self.surplus += u64::from(self.has_surplus && continues);
+        let (sequence, total) = (self.last, self.surplus);
+        let mark = Mark { sequence, surplus: total, continues };
+        ours.seen.insert(now, mark);
+        let first = ours.kept.front().map_or(mark, Kept::mark);
+        Copy {
+            origin: ours.name,
+            sequence,
+            predecessor: if predecessor == 0 { 0 } else { sequence - predecessor },
+            recent: sequence - first.sequence,
+            age: 0,
+            hops: 0,
+            order,
+            topic,
+            fragment,
+            part: Part::Leaf,
+            payload,
+            surplus: Surplus { total, recent: total - first.before() },
+        }
+    }
+}
+
+/// A payload that leaves in fragments.
+#[derive(Clone, Debug)]
+pub(crate) struct Large {
+    pub(crate) heading: Heading,
+    pub(crate) payload: Box<[u8]>,
+    /// The sequence number of the first fragment.
+    pub(crate) base: u64,
+    /// The number of fragments sent, and of all.
+    sent: u32,
+    count: u32,
+}
+
+impl Large {
+    /// Cuts a payload into fragments of `size` bytes, of which the first takes the next number.
+    pub(crate) fn new(
+        heading: Heading,
+        payload: &[u8],
+        size: usize,
+        numbering: &Numbering,
+    ) -> Self {
+        let count = payload.len().div_ceil(size) as u32;
+        Self { heading, payload: payload.into(), base: numbering.last + 1, sent: 0, count }
+    }
+
+    /// Takes the fragment for the next number.
+    pub(crate) fn next(&mut self, size: usize, numbering: &Numbering) -> Piece<'_> {
+        let Self { heading, sent: index, count, .. } = *self;
+        self.sent += 1;
+        let fragment = Fragment { distance: numbering.last + 1 - self.base, index, count };
+        let from = index as usize * size;
+        let payload = &self.payload[from..self.payload.len().min(from + size)];
+        Piece { heading, fragment: Some(fragment), payload }
+    }
+
+    pub(crate) fn is_sent(&self) -> bool {
+        self.sent == self.count
+    }
+}
