@@ -4,6 +4,12 @@ use core::time::Duration;
 
 use crate::ConfigError;
 
+const MILLI: Duration = Duration::from_millis(1);
+const CENTI: Duration = Duration::from_millis(10);
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3_600);
+
 /// The configuration of a node. All nodes of a cluster should share one.
 ///
 /// Each field states its unit or bounds, and its values in the presets [`lan`](Self::lan),
@@ -411,11 +417,6 @@ impl Config {
     ///
     /// [`ConfigError::OutOfBounds`] names the first field that is not, and its bounds.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        const MILLI: Duration = Duration::from_millis(1);
-        const CENTI: Duration = Duration::from_millis(10);
-        const SECOND: Duration = Duration::from_secs(1);
-        const MINUTE: Duration = Duration::from_secs(60);
-        const HOUR: Duration = Duration::from_secs(3_600);
         let Self {
             members, keys, broadcast, detector, rumors, repair, join, requests, queues, ..
         } = self;
@@ -441,21 +442,7 @@ impl Config {
                 "keys.max_clock_drift",
                 "0 to 30 days",
             ),
-            check(
-                broadcast.max_payload,
-                1_024..=broadcast.window_bytes / 4,
-                "broadcast.max_payload",
-                "1 KiB to a quarter of broadcast.window_bytes",
-            ),
-            check(broadcast.window, SECOND..=HOUR, "broadcast.window", "1 s to 1 h"),
-            check(
-                broadcast.window_bytes as u64,
-                4_096..=1 << 40,
-                "broadcast.window_bytes",
-                "4 KiB to 2^40",
-            ),
-            check(broadcast.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20"),
-            check(broadcast.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h"),
+            broadcast.validate(),
             check(
                 detector.probe_interval,
                 2 * MILLI..=HOUR,
@@ -497,8 +484,7 @@ impl Config {
             check(requests.timeout, CENTI..=10 * MINUTE, "requests.timeout", "10 ms to 10 min"),
             check(requests.max_frame, 4_096..=1 << 24, "requests.max_frame", "4 KiB to 16 MiB"),
             check(requests.max_in_flight, 1..=4_096, "requests.max_in_flight", "1 to 4,096"),
-            check(queues.max_events, 16..=1 << 24, "queues.max_events", "16 to 2^24"),
-            check(queues.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20"),
+            queues.validate(),
         ];
         checks.into_iter().collect()
     }
@@ -511,7 +497,40 @@ impl Default for Config {
     }
 }
 
-fn check<T: PartialOrd>(
+impl BroadcastConfig {
+    pub(crate) fn validate(&self) -> Result<(), ConfigError> {
+        let checks = [
+            check(
+                self.max_payload,
+                1_024..=self.window_bytes / 4,
+                "broadcast.max_payload",
+                "1 KiB to a quarter of broadcast.window_bytes",
+            ),
+            check(self.window, SECOND..=HOUR, "broadcast.window", "1 s to 1 h"),
+            check(
+                self.window_bytes as u64,
+                4_096..=1 << 40,
+                "broadcast.window_bytes",
+                "4 KiB to 2^40",
+            ),
+            check(self.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20"),
+            check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h"),
+        ];
+        checks.into_iter().collect()
+    }
+}
+
+impl QueuesConfig {
+    pub(crate) fn validate(&self) -> Result<(), ConfigError> {
+        let checks = [
+            check(self.max_events, 16..=1 << 24, "queues.max_events", "16 to 2^24"),
+            check(self.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20"),
+        ];
+        checks.into_iter().collect()
+    }
+}
+
+pub(crate) fn check<T: PartialOrd>(
     value: T,
     range: core::ops::RangeInclusive<T>,
     field: &'static str,

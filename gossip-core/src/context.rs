@@ -4,9 +4,9 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use crate::detector::rules::Rules;
+use crate::event_queue::EventQueue;
 use crate::member::Table;
 use crate::node::effect::Effect;
-use crate::node::event::EventQueue;
 use crate::node::outbox::Draft;
 use crate::paths::Paths;
 use crate::replica::Set;
@@ -27,7 +27,7 @@ pub(crate) struct State<A> {
     pub(crate) paths: Paths,
     pub(crate) stats: Stats,
     pub(crate) effects: VecDeque<Effect<A>>,
-    pub(crate) events: EventQueue<A>,
+    pub(crate) events: EventQueue<Event<A>>,
 }
 
 impl<A> State<A> {
@@ -79,7 +79,7 @@ pub(crate) struct Context<'a, A> {
     pub(crate) paths: &'a mut Paths,
     pub(crate) stats: &'a mut Stats,
     effects: &'a mut VecDeque<Effect<A>>,
-    events: &'a mut EventQueue<A>,
+    events: &'a mut EventQueue<Event<A>>,
 }
 
 impl<'a, A> Context<'a, A> {

@@ -105,6 +105,7 @@ mod deadline;
 mod detector;
 mod direct;
 mod error;
+mod event_queue;
 mod hash;
 mod id;
 #[cfg(feature = "inspect")]

@@ -7,11 +7,11 @@ use core::time::Duration;
 
 use crate::context::State;
 use crate::detector::rules::Rules;
+use crate::event_queue::EventQueue;
 use crate::hash::Key;
 use crate::id::ShortId;
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
 use crate::node::effect::Effect;
-use crate::node::event::EventQueue;
 use crate::paths::Paths;
 use crate::store::{OwnWriter, Store};
 use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Stats};

@@ -1,11 +1,11 @@
-//! All events, and the bounded queue that holds them.
+//! All events.
 
-use alloc::collections::VecDeque;
 use core::fmt::{self, Debug, Display};
 
+use crate::event_queue::Queued;
 use crate::{
     DetectorEvent, JoinEvent, KeyEvent, LocalEvent, MemberEvent, MessageEvent, QueryEvent,
-    SealEvent, TopicEvent, queue,
+    SealEvent, TopicEvent,
 };
 
 /// Something that happened, reported by [`Node::poll_event`](crate::Node::poll_event).
@@ -61,101 +61,20 @@ impl<A: Debug> Display for Event<A> {
     }
 }
 
-/// Events that wait for [`Node::poll_event`](crate::Node::poll_event). A full queue drops new
-/// events and counts them; the reader is then told with [`Event::Lagged`].
-///
-/// Others decide how many payloads come. Payloads therefore have a share of their own, half as large
-/// as that of all other events, and no other event is lost because of them.
-#[derive(Clone, Debug)]
-pub(crate) struct EventQueue<A> {
-    events: VecDeque<Event<A>>,
-    /// The events that are no payloads.
-    others: Share,
-    payloads: Share,
-    /// Bytes of the queued payloads, and their bound.
-    bytes: usize,
-    max_bytes: usize,
-}
-
-/// A part of the queue. After a loss it takes nothing more until the reader has drained the queue.
-#[derive(Clone, Debug)]
-struct Share {
-    len: usize,
-    capacity: usize,
-    lost: u64,
-}
-
-impl Share {
-    fn new(capacity: usize) -> Self {
-        Self { len: 0, capacity, lost: 0 }
+impl<A> Queued for Event<A> {
+    fn lagged(lost: u64) -> Self {
+        Self::Lagged { lost }
     }
 
-    /// Takes a place for an event that `fits` otherwise. Returns whether there was one.
-    fn take(&mut self, fits: bool) -> bool {
-        let has_place = fits && self.lost == 0 && self.len < self.capacity;
-        self.len += usize::from(has_place);
-        self.lost += u64::from(!has_place);
-        has_place
-    }
-}
-
-impl<A> EventQueue<A> {
-    /// Creates a queue for `capacity` events, and in addition for half as many payloads of at most
-    /// `max_bytes` in all.
-    pub(crate) fn new(capacity: usize, max_bytes: usize) -> Self {
-        Self {
-            events: VecDeque::new(),
-            others: Share::new(capacity),
-            payloads: Share::new(capacity / 2),
-            bytes: 0,
-            max_bytes,
+    fn payload_len(&self) -> Option<usize> {
+        match self {
+            Self::Message(MessageEvent::Received { payload, .. })
+            | Self::Topic(TopicEvent::Published { payload, .. })
+            | Self::Query(
+                QueryEvent::Asked { payload, .. } | QueryEvent::Answered { payload, .. },
+            ) => Some(payload.len()),
+            _ => None,
         }
-    }
-
-    /// Queues an event and returns whether it was kept.
-    pub(crate) fn push(&mut self, event: Event<A>) -> bool {
-        let kept = match payload_len(&event) {
-            Some(len) => {
-                let kept = self.payloads.take(self.bytes + len <= self.max_bytes);
-                self.bytes += if kept { len } else { 0 };
-                kept
-            }
-            None => self.others.take(true),
-        };
-        if kept {
-            self.events.push_back(event);
-        }
-        kept
-    }
-
-    pub(crate) fn pop(&mut self) -> Option<Event<A>> {
-        let Some(event) = queue::pop(&mut self.events) else {
-            let lost = [&mut self.others, &mut self.payloads]
-                .map(|share| core::mem::take(&mut share.lost))
-                .iter()
-                .sum();
-            return (lost > 0).then_some(Event::Lagged { lost });
-        };
-        match payload_len(&event) {
-            Some(len) => {
-                self.payloads.len -= 1;
-                self.bytes -= len;
-            }
-            None => self.others.len -= 1,
-        }
-        Some(event)
-    }
-}
-
-/// Returns the length of the payload that an event brings, if it does.
-fn payload_len<A>(event: &Event<A>) -> Option<usize> {
-    match event {
-        Event::Message(MessageEvent::Received { payload, .. })
-        | Event::Topic(TopicEvent::Published { payload, .. })
-        | Event::Query(QueryEvent::Asked { payload, .. } | QueryEvent::Answered { payload, .. }) => {
-            Some(payload.len())
-        }
-        _ => None,
     }
 }
 
@@ -165,6 +84,7 @@ mod tests {
 
     use super::*;
     use crate::NodeId;
+    use crate::event_queue::EventQueue;
 
     fn forgotten(id: u128) -> Event<u16> {
         Event::Member(MemberEvent::Forgotten { id: NodeId::from_u128(id) })
@@ -183,7 +103,7 @@ mod tests {
 
     #[test]
     fn queue_bounds_bytes_of_payloads() {
-        let mut queue = EventQueue::<u16>::new(100, 10);
+        let mut queue = EventQueue::<Event<u16>>::new(100, 10);
         let from = NodeId::from_u128(0);
         let message = || Event::Message(MessageEvent::Received { from, payload: [7; 6].into() });
         assert_eq!([queue.push(message()), queue.push(message())], [true, false]);
@@ -193,7 +113,7 @@ mod tests {
 
     #[test]
     fn payloads_displace_no_other_event() {
-        let mut queue = EventQueue::<u16>::new(4, 10);
+        let mut queue = EventQueue::<Event<u16>>::new(4, 10);
         let from = NodeId::from_u128(0);
         let message = || Event::Message(MessageEvent::Received { from, payload: [7].into() });
         let kept: Vec<_> = (0..9).map(|_| queue.push(message())).collect();

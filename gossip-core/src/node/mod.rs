@@ -52,7 +52,6 @@ use core::time::Duration;
 
 pub use command::Delivery;
 use effect::Effect;
-use event::EventQueue;
 use outbox::{Draft, Outgoing};
 pub use output::Transmit;
 use pacer::Pacer;
@@ -67,6 +66,7 @@ use crate::detector::rules::Rules;
 use crate::detector::{FailureDetector, Verdict};
 use crate::direct::limits::Limits;
 use crate::direct::recent::Recent;
+use crate::event_queue::EventQueue;
 use crate::hash::{Key, Stamp};
 use crate::id::ShortId;
 use crate::join::Seeds;
