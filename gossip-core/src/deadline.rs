@@ -99,6 +99,12 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         self.rebuild();
     }
 
+    /// Frees the memory that no value takes.
+    pub(crate) fn shrink(&mut self) {
+        self.heap.shrink_to_fit();
+        self.values.shrink_to_fit();
+    }
+
     fn tidy(&mut self) {
         if self.heap.len() == self.values.len() {
             return;

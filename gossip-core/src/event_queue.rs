@@ -80,6 +80,11 @@ impl<E: Queued> EventQueue<E> {
         kept
     }
 
+    /// Frees the memory that no event takes.
+    pub(crate) fn shrink(&mut self) {
+        self.events.shrink_to_fit();
+    }
+
     pub(crate) fn pop(&mut self) -> Option<E> {
         let Some(event) = queue::pop(&mut self.events) else {
             let lost = [&mut self.others, &mut self.payloads]

@@ -29,6 +29,12 @@ impl Key {
         Self::of_bytes(&[name.as_bytes(), b"\0signed"].concat())
     }
 
+    /// Returns the key of the swarm with this name. Signed and open swarms, and clusters, ignore each other.
+    pub(crate) fn of_swarm(name: &str, is_signed: bool) -> Self {
+        let kind: &[u8] = if is_signed { b"\0signed swarm" } else { b"\0swarm" };
+        Self::of_bytes(&[name.as_bytes(), kind].concat())
+    }
+
     /// Returns both words, the lowest byte first.
     pub(crate) fn to_bytes(self) -> [u8; 16] {
         (u128::from(self.1) << 64 | u128::from(self.0)).to_le_bytes()

@@ -137,6 +137,13 @@ pub trait Address: Clone + Ord + Debug + Serialize + DeserializeOwned {
     fn is_assignable(&self) -> bool {
         true
     }
+
+    /// Returns a number that addresses have in common if one party probably controls them all. A
+    /// [`Swarm`](crate::Swarm) spreads its contacts over subnets. With `None` each address stands for itself.
+    #[must_use]
+    fn subnet(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// IPv4-mapped IPv6 addresses become IPv4. Flow information and scope, which mean nothing on another
@@ -153,6 +160,14 @@ impl Address for SocketAddr {
         let ip = self.ip();
         let is_broadcast = matches!(ip, IpAddr::V4(ip) if ip.is_broadcast());
         !(ip.is_unspecified() || ip.is_multicast() || is_broadcast || self.port() == 0)
+    }
+
+    /// The /24 of IPv4, or the /48 of IPv6.
+    fn subnet(&self) -> Option<u64> {
+        Some(match self.ip() {
+            IpAddr::V4(ip) => u64::from(ip.to_bits() >> 8),
+            IpAddr::V6(ip) => 1 << 48 | (ip.to_bits() >> 80) as u64,
+        })
     }
 }
 

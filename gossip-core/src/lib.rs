@@ -68,6 +68,9 @@
 //! - **Identity.** The node handles restarts, changes of address, a clock that went back, and two
 //!   processes with one id. There is no trait to implement.
 //!
+//! Where there are too many members for each to know all others, [`Swarm`] carries messages with a few dozen
+//! contacts per member.
+//!
 //! # Guarantees
 //!
 //! - No input from the wire makes a node panic or grow without bound. Every collection that others
@@ -128,6 +131,7 @@ mod rtt;
 mod rumor;
 mod seal;
 mod store;
+pub mod swarm;
 mod tags;
 #[cfg(test)]
 mod testing;
@@ -152,6 +156,8 @@ pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
 pub use store::Scope;
 pub use store::command::{Keys, Value};
+#[doc(no_inline)]
+pub use swarm::Swarm;
 pub use tags::Tags;
 pub use time::Instant;
 

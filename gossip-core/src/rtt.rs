@@ -33,6 +33,26 @@ impl Rtt {
     }
 }
 
+/// An [`Rtt`] in four bytes, for those who keep many: in tenths of a millisecond, up to 6.5 s.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PackedRtt([u16; 2]);
+
+impl PackedRtt {
+    const NANOS: u64 = 100_000;
+
+    pub(crate) fn get(self) -> Rtt {
+        let [smooth, variation] = self.0.map(|units| u64::from(units) * Self::NANOS);
+        Rtt { smooth, variation }
+    }
+
+    pub(crate) fn sample(&mut self, sample: Duration) {
+        let mut rtt = self.get();
+        rtt.sample(sample);
+        let units = |nanos: u64| ((nanos + Self::NANOS / 2) / Self::NANOS).clamp(1, 0xffff) as u16;
+        self.0 = [units(rtt.smooth), units(rtt.variation)];
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use super::Broadcast;
 use super::message::{ASK, Ask, COPY, HAVE, Have, Part, RECEIVED, Range, Receipt, write_items};
 use crate::context::Context;
-use crate::wire::{CHECK, ENVELOPE, HEADER, Rest, Writer};
+use crate::wire::{CHECK, ENVELOPE, HEADER, Writer};
 use crate::{Address, NodeId};
 
 /// A message of broadcasts, not yet written.
@@ -137,9 +137,7 @@ impl Broadcast {
     ) -> bool {
         let Some(origin) = self.journal.window.get(id) else { return true };
         let Some(kept) = origin.get(sequence) else { return true };
-        let signature = kept.signature.as_deref().map_or(&[][..], |signature| signature);
-        let copy = kept.copy(origin.name, cx.now, part);
-        writer.put(COPY, &(copy, Rest(signature), copy.surplus))
+        writer.put(COPY, &kept.signed_copy(origin.name, cx.now, part))
     }
 
     /// Writes how far this node has published, and how much of it members may still hold.

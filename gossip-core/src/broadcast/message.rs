@@ -55,7 +55,7 @@ impl<'a> Message<'a> {
 }
 
 /// One life of an origin, as messages name it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct OriginName {
     pub(crate) short: ShortId,
     /// The target tag of the life.
@@ -307,6 +307,11 @@ pub(crate) struct Have {
 
 impl Have {
     pub(crate) const SIZE: usize = 22;
+
+    /// Returns whether an origin can have such numbers.
+    pub(crate) fn is_sound(self) -> bool {
+        (self.count.into()..=MAX_SEQUENCE).contains(&self.high)
+    }
 
     pub(crate) fn from_bytes(bytes: [u8; Self::SIZE]) -> Self {
         let mut reader = Reader(&bytes);

@@ -42,7 +42,7 @@ use topic::Topic;
 
 use crate::context::{Context, Machine, State};
 use crate::hash::Key;
-use crate::journal::kept::Kept;
+use crate::journal::kept::{Duty, Kept};
 use crate::journal::origin::{Origin, Whole};
 use crate::journal::{Arrival, Host, Journal};
 use crate::member::Table;
@@ -158,8 +158,10 @@ impl Broadcast {
     fn on_repeated<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, copy: &Copy<'_>) {
         let kept =
             self.journal.window.get_mut(&id).and_then(|origin| origin.get_mut(copy.sequence));
-        if let (Some(kept), Part::Range(range)) = (kept.filter(|kept| !kept.is_served), copy.part) {
-            kept.is_served = true;
+        if let (Some(kept), Part::Range(range)) =
+            (kept.filter(|kept| kept.duty == Duty::Open), copy.part)
+        {
+            kept.duty = Duty::Done;
             let forward = forward(id, copy.origin, kept, 0);
             self.pass_on(cx, forward, range);
         }

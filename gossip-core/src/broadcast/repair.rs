@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use super::delegate::{Delegations, Forward};
 use super::draft::Draft;
-use super::message::{Ask, Have, MAX_SEQUENCE, Range};
+use super::message::{Ask, Have, Range};
 use super::ring::Ring;
 use super::{Broadcast, Taken, find_origin, forward};
 use crate::context::Context;
@@ -160,7 +160,7 @@ impl Broadcast {
             cx.stats.broadcast.unknown_origin += 1;
             return Taken::UnknownOrigin;
         };
-        if high > MAX_SEQUENCE || u64::from(count) > high {
+        if !have.is_sound() {
             return Taken::Here;
         }
         if id == cx.table.local().member.id {

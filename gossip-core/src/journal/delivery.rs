@@ -58,7 +58,7 @@ impl<K: Copy + Ord + Hash> Journal<K> {
 
     /// Drops a message. If the application does not have it yet, it does not wait any longer for what is
     /// before.
-    fn drop(&mut self, host: &mut impl Host<K>, id: K, sequence: u64) {
+    pub(crate) fn drop(&mut self, host: &mut impl Host<K>, id: K, sequence: u64) {
         if self.window.get(&id).is_some_and(|origin| origin.is_waiting(sequence)) {
             self.give_up(host, id, sequence);
             self.release(host, id, 0);

@@ -2,14 +2,38 @@
 
 use alloc::boxed::Box;
 
+use serde::Serialize;
+
 use super::seen::Mark;
 use crate::Instant;
-use crate::broadcast::message::{Copy, Fragment, OriginName, Part, Surplus};
+use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
 use crate::broadcast::topic::{Order, Topic};
 use crate::proof::Signature;
+use crate::wire::Rest;
 
 /// Bytes that a kept message counts besides its payload.
 pub(crate) const KEPT: usize = 112;
+
+/// Whether a member has passed a message on to the members for which it answers. It does so once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Duty {
+    /// No copy has brought a duty yet.
+    Open,
+    Done,
+    /// Nobody gets the message unless the application accepts it. Then copies go to the subtrees from this level on.
+    HeldCopies(u8),
+    /// The same for a message that this member asked for: then names go there.
+    HeldNames(u8),
+}
+
+impl Duty {
+    /// Ends the hold. Returns what was held back, which the member has to do now.
+    pub(crate) fn lift(&mut self) -> Self {
+        let next =
+            if matches!(self, Self::Open | Self::HeldNames(_)) { Self::Open } else { Self::Done };
+        core::mem::replace(self, next)
+    }
+}
 
 /// A message that this node keeps for members that lack it, or a fragment of one.
 #[derive(Clone, Debug)]
@@ -26,8 +50,7 @@ pub(crate) struct Kept {
     pub(crate) order: Order,
     pub(crate) fragment: Option<Fragment>,
     pub(crate) hops: u8,
-    /// Whether this node has passed it on to its part of the ring.
-    pub(crate) is_served: bool,
+    pub(crate) duty: Duty,
     pub(crate) payload: Box<[u8]>,
     /// The signature of the origin, in a signed cluster.
     pub(crate) signature: Option<Box<Signature>>,
@@ -47,7 +70,7 @@ impl Kept {
             order: copy.order,
             fragment: copy.fragment,
             hops: copy.hops,
-            is_served: matches!(copy.part, Part::Range(_)),
+            duty: if matches!(copy.part, Part::Range(_)) { Duty::Done } else { Duty::Open },
             payload: copy.payload.into(),
             signature: None,
         }
@@ -71,6 +94,17 @@ impl Kept {
         }
     }
 
+    /// Returns the copy with all that follows it on the wire.
+    pub(crate) fn signed_copy(
+        &self,
+        origin: OriginName,
+        now: Instant,
+        part: Part,
+    ) -> impl Serialize {
+        let signature = self.signature.as_deref().map_or(&[][..], |signature| signature);
+        (self.copy(origin, now, part), Rest(signature), self.surplus)
+    }
+
     pub(crate) fn age(&self, now: Instant) -> u32 {
         let micros = now.as_signed_micros().saturating_sub(self.published).max(0) as u64;
         u32::try_from(micros / 1_000).unwrap_or(u32::MAX)
@@ -82,6 +116,16 @@ impl Kept {
     pub(crate) fn turn(&self) -> usize {
         let turn = if self.fragment.is_some() { self.sequence } else { self.sequence >> 12 };
         turn as usize % 16
+    }
+
+    /// Returns the name of this message.
+    pub(crate) fn have(&self, origin: OriginName, now: Instant) -> Have {
+        let count = u16::try_from(self.recent + 1).unwrap_or(u16::MAX);
+        Have { origin, high: self.sequence, count, age: self.age(now) }
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        matches!(self.duty, Duty::HeldCopies(_) | Duty::HeldNames(_))
     }
 
     pub(crate) fn weight(&self) -> usize {

@@ -1,7 +1,8 @@
 //! The journal of messages to all members: their numbers and fragments, the window that keeps them, their order and
 //! their gaps.
 //!
-//! It knows no member and sends nothing. The way of a copy is the business of its host.
+//! It knows no member and sends nothing. The way of a copy is the business of its host: a node
+//! hands it around the ring of all members, a swarm down the subtrees of its contacts.
 
 mod delivery;
 pub(crate) mod kept;

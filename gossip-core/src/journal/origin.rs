@@ -46,6 +46,8 @@ pub(crate) struct Waiting {
     topic: Topic,
     /// Whether the application has it, since it needs no order. Ordered ones behind it still wait.
     is_told: bool,
+    /// Whether it waits for the verdict of the application.
+    is_held: bool,
 }
 
 /// The room that kept messages take.
@@ -221,9 +223,18 @@ impl<K: Copy> Origin<K> {
         let place = self.place(base).unwrap_or_else(|place| {
             let Kept { sequence, predecessor, order, topic, .. } = *kept;
             let missing = kept.fragment.map_or(1, |fragment| fragment.count);
-            let (last, is_told) = (sequence, false);
-            let waiting =
-                Waiting { base, last, missing, bytes: 0, predecessor, order, topic, is_told };
+            let (last, is_told, is_held) = (sequence, false, kept.is_held());
+            let waiting = Waiting {
+                base,
+                last,
+                missing,
+                bytes: 0,
+                predecessor,
+                order,
+                topic,
+                is_told,
+                is_held,
+            };
             self.waiting.insert(place, waiting);
             place
         });
@@ -294,9 +305,10 @@ impl<K: Copy> Origin<K> {
     pub(crate) fn release(&mut self, now: Instant, from: u64, mut deliver: impl FnMut(Whole)) {
         let mut place = self.waiting.partition_point(|waiting| waiting.base < from);
         while let Some(&waiting) = self.waiting.get(place) {
-            let is_next = self.is_past(waiting.predecessor, waiting.topic);
-            if !waiting.is_told && waiting.missing == 0 && (is_next || waiting.order == Order::None)
-            {
+            let is_next =
+                !self.waiting[0].is_held && self.is_past(waiting.predecessor, waiting.topic);
+            let is_ready = waiting.missing == 0 && !waiting.is_held;
+            if !waiting.is_told && is_ready && (is_next || waiting.order == Order::None) {
                 deliver(self.put_together(now, waiting));
                 self.waiting_bytes -= waiting.bytes;
                 self.waiting[place].is_told = true;
@@ -307,6 +319,38 @@ impl<K: Copy> Origin<K> {
                 place += 1;
             }
         }
+    }
+
+    /// Returns the place of a message that waits with all of its fragments.
+    fn place_of_whole(&self, base: u64) -> Option<usize> {
+        self.place(base).ok().filter(|&place| self.waiting[place].missing == 0)
+    }
+
+    /// Returns whether a message waits with all of its fragments.
+    pub(crate) fn is_whole(&self, base: u64) -> bool {
+        self.place_of_whole(base).is_some()
+    }
+
+    /// Returns a message that is whole, and waits for the verdict of the application.
+    pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
+        let waiting = self.waiting[self.place_of_whole(base)?];
+        waiting.is_held.then(|| self.put_together(now, waiting))
+    }
+
+    /// Notes the verdict on a pending message, and returns the numbers of its parts. One that is not accepted keeps
+    /// its place in the order, as if the application had it.
+    pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
+        let place = self.place_of_whole(base).filter(|&place| self.waiting[place].is_held)?;
+        let waiting = &mut self.waiting[place];
+        (waiting.is_held, waiting.is_told) = (false, !is_accepted);
+        self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
+        Some(self.parts(self.waiting[place]).map(|kept| kept.sequence).collect())
+    }
+
+    /// Returns the first hole if nothing has arrived before it.
+    pub(crate) fn backlog(&self) -> Option<Span> {
+        let (first, _) = self.seen.holes().next()?;
+        (self.seen.floor() == self.lost).then_some(first)
     }
 
     /// Returns whether no message on a topic need wait for the one before it. If that was on another topic, the
@@ -417,8 +461,6 @@ impl<K: Copy> Origin<K> {
     /// need no name.
     pub(crate) fn have(&self, now: Instant, settled: Duration) -> Option<Have> {
         let old = self.kept.partition_point(|kept| kept.received + settled <= now);
-        let high = self.kept.get(old.checked_sub(1)?)?;
-        let count = u16::try_from(high.recent + 1).unwrap_or(u16::MAX);
-        Some(Have { origin: self.name, high: high.sequence, count, age: high.age(now) })
+        Some(self.kept.get(old.checked_sub(1)?)?.have(self.name, now))
     }
 }

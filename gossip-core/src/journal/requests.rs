@@ -63,6 +63,7 @@ impl<K> Origin<K> {
         let end = ask.first.saturating_add(ask.count.into());
         let first = self.kept.partition_point(|kept| kept.sequence < ask.first);
         let asked = self.kept.range(first..).take_while(move |kept| kept.sequence < end);
-        asked.filter(move |kept| Duration::from_millis(kept.age(now).into()) < window)
+        let is_young = move |kept: &Kept| Duration::from_millis(kept.age(now).into()) < window;
+        asked.filter(move |kept| is_young(kept) && !kept.is_held())
     }
 }

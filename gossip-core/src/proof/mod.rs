@@ -59,6 +59,7 @@ pub(crate) enum Statement {
     Key = 3,
     Copy = 4,
     Admission = 5,
+    SwarmCopy = 6,
 }
 
 /// Reason why a node refused a claim.
@@ -188,9 +189,25 @@ impl Proofs {
         signature: &Signature,
     ) -> bool {
         let Some(member) = self.members.get(by) else { return false };
-        let text = text(self.cluster, statement, fields, &digest(data));
         self.checked = *signature;
-        is_valid(&member.key, &text, signature)
+        self.is_signed_with(&member.key, statement, fields, data, signature)
+    }
+
+    /// Returns whether the holder of a key signed a statement.
+    pub(crate) fn is_signed_with(
+        &self,
+        key: &PublicKey,
+        statement: Statement,
+        fields: &impl Serialize,
+        data: &[u8],
+        signature: &Signature,
+    ) -> bool {
+        is_valid(key, &text(self.cluster, statement, fields, &digest(data)), signature)
+    }
+
+    /// Returns what others need to check and admit this node.
+    pub(crate) fn credentials(&self) -> (PublicKey, Option<Certificate>) {
+        (self.identity.public_key(), self.identity.certificate().copied())
     }
 
     /// Returns the signature that was checked last.
@@ -307,7 +324,11 @@ impl Proofs {
     }
 
     /// Admits a newcomer, or returns the reason why not.
-    fn admit(&self, id: &NodeId, certificate: Option<&Certificate>) -> Result<(), Refusal> {
+    pub(crate) fn admit(
+        &self,
+        id: &NodeId,
+        certificate: Option<&Certificate>,
+    ) -> Result<(), Refusal> {
         let (is_admitted, refusal) = match self.identity.admission() {
             Admission::Anyone => return Ok(()),
             Admission::Listed(ids) => (ids.contains(id), Refusal::NotAdmitted),

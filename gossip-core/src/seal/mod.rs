@@ -221,6 +221,15 @@ impl Seal {
         }
     }
 
+    /// Returns why a member without keys refuses sealed bytes.
+    pub(crate) fn refusal_without_keys(bytes: &[u8], cluster: [u8; 4]) -> Reject {
+        match bytes.first_chunk().map(|head| Marks::read(head, cluster)) {
+            Some(Ok(marks)) => Reject::UnknownKey(marks.key),
+            Some(Err(reject)) => reject,
+            None => Reject::TooShort,
+        }
+    }
+
     /// Opens sealed bytes in place. `life` is the tag of this node's life.
     pub(crate) fn open<'b>(
         &mut self,

@@ -1,0 +1,132 @@
+//! What a member is told at its start.
+
+use alloc::string::String;
+use core::time::Duration;
+
+use crate::config::check;
+use crate::proof::Identity;
+use crate::{BroadcastConfig, ConfigError, KeyRing, NodeId, QueuesConfig};
+
+/// Description of a member of a swarm at its start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Local {
+    /// The id that others see as the origin of the member's messages.
+    pub id: NodeId,
+    /// The name of the swarm. Members of different swarms ignore each other.
+    pub name: String,
+    /// The secret keys of the swarm. Without any, everybody who knows its name can join.
+    pub key_ring: KeyRing,
+    pub(super) identity: Option<Identity>,
+}
+
+impl Local {
+    /// Describes a member of the swarm with the empty name.
+    #[must_use]
+    pub fn new(id: NodeId) -> Self {
+        Self { id, name: String::new(), key_ring: KeyRing::default(), identity: None }
+    }
+
+    /// Sets the name of the swarm.
+    #[must_use]
+    pub fn name(self, name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..self }
+    }
+
+    /// Sets the secret keys. The primary one seals all that the member sends, and each of them opens.
+    #[must_use]
+    pub fn key_ring(self, keys: impl Into<KeyRing>) -> Self {
+        Self { key_ring: keys.into(), ..self }
+    }
+
+    /// Makes the member sign its messages, and refuse those that no origin has signed which the identity admits. The id
+    /// becomes that of the identity. All members of a swarm sign, or none.
+    #[cfg(feature = "signed")]
+    #[must_use]
+    pub fn signed(self, identity: Identity) -> Self {
+        Self { id: identity.id(), identity: Some(identity), ..self }
+    }
+}
+
+/// The configuration of a member of a swarm. All members should share one.
+///
+/// There are no presets, because the waits for answers follow the round trips that a member measures.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Config {
+    /// Largest datagram to send, in bytes; 512 to 65,000. A member cannot pass on what others published with a larger
+    /// one. Default: 1,200.
+    pub datagram_budget: usize,
+    /// Time between two pings, which also find the messages that a member has missed; 10 ms to 1 min. A contact that
+    /// leaves eight in a row unanswered is dropped. Default: 500 ms.
+    pub ping_interval: Duration,
+    /// Silence of a contact after which it is pinged out of turn; `ping_interval` to 10 min. Keep it well below the
+    /// time after which address translations forget a peer. Default: 20 s.
+    pub keep_alive: Duration,
+    /// Time between two attempts to reach a lost contact; `ping_interval` to 1 h. These attempts heal splits. Default:
+    /// 10 s.
+    pub reconnect_interval: Duration,
+    /// Longest time that leaving may take; 0 to 1 h. Default: 5 s.
+    pub leave_timeout: Duration,
+    /// Pace at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
+    /// Nobody knows the slowest member of a swarm, so choose what that one can take. Default: 1 MiB.
+    pub bytes_per_second: u32,
+    /// Whether the messages of others wait for a [verdict](super::Swarm::judge) of the application before they travel
+    /// on. Default: `false`.
+    pub judge: bool,
+    /// Sizes of messages, and the window in which they are kept. An origin does not learn who has its messages, so it
+    /// keeps them as it keeps those of others. Default: as for a node.
+    pub broadcast: BroadcastConfig,
+    /// Bounds of the output queues. Default: as for a node.
+    pub queues: QueuesConfig,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        let crate::Config { datagram_budget, leave_timeout, broadcast, queues, .. } =
+            crate::Config::lan();
+        Self {
+            datagram_budget,
+            ping_interval: Duration::from_millis(500),
+            keep_alive: Duration::from_secs(20),
+            reconnect_interval: Duration::from_secs(10),
+            leave_timeout,
+            bytes_per_second: 1 << 20,
+            judge: false,
+            broadcast,
+            queues,
+        }
+    }
+}
+
+impl Config {
+    /// Applies `change` and returns the result.
+    #[must_use]
+    pub fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
+        change(&mut self);
+        self
+    }
+
+    /// Checks that every field is within its bounds.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::OutOfBounds`] names the first field that is not, and its bounds.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        const MINUTE: Duration = Duration::from_secs(60);
+        let ping = self.ping_interval;
+        check(self.datagram_budget, 512..=65_000, "datagram_budget", "512 to 65,000")?;
+        check(ping, Duration::from_millis(10)..=MINUTE, "ping_interval", "10 ms to 1 min")?;
+        check(self.keep_alive, ping..=10 * MINUTE, "keep_alive", "ping_interval to 10 min")?;
+        check(
+            self.reconnect_interval,
+            ping..=60 * MINUTE,
+            "reconnect_interval",
+            "ping_interval to 1 h",
+        )?;
+        check(self.leave_timeout, Duration::ZERO..=60 * MINUTE, "leave_timeout", "0 to 1 h")?;
+        check(self.bytes_per_second, 1 << 12..=1 << 30, "bytes_per_second", "4 KiB to 1 GiB")?;
+        self.broadcast.validate()?;
+        self.queues.validate()
+    }
+}

@@ -1,0 +1,213 @@
+//! The rounds in which a member pings its contacts, drops the silent ones and calls those that it has lost.
+//!
+//! Silence is counted in rounds, not in time. So a member that was suspended blames nobody.
+
+use alloc::collections::VecDeque;
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::contact::Contact;
+use super::table::WANTED;
+use crate::rng::Rng;
+use crate::swarm::Swarm;
+use crate::swarm::config::Config;
+use crate::swarm::event::Parting;
+use crate::swarm::output::{Draft, Errand};
+use crate::swarm::subtree::Name;
+use crate::{Address, Instant};
+
+/// Number of pings without an answer after which a contact is dropped. At 20 % loss that befalls a live one once in
+/// 3,500 probes.
+const MAX_PINGS: u8 = 8;
+
+/// Number of contacts that are pinged in a round for being quiet.
+const MAX_QUIET: usize = 4;
+
+/// Number of lost contacts that a member calls, and for how long.
+const MAX_LOST: usize = 8;
+const MOURNING: Duration = Duration::from_secs(24 * 3_600);
+
+/// Number of bad messages after which a contact is banned, the numbers of strikes and bans that are remembered, and
+/// the time of both.
+const STRIKES: usize = 3;
+const MAX_BANNED: usize = 64;
+const BAN: Duration = Duration::from_secs(600);
+
+/// Number of messages for which the outbox of an idle member has room.
+const IDLE_OUTBOX: usize = 8;
+
+/// The last few addresses of some kind, each for a time.
+#[derive(Clone, Debug)]
+struct Recent<A, const MAX: usize>(VecDeque<(A, Instant)>);
+
+impl<A: Address, const MAX: usize> Recent<A, MAX> {
+    fn push(&mut self, address: A, until: Instant) {
+        self.0.truncate(MAX - 1);
+        self.0.push_front((address, until));
+    }
+
+    fn count(&self, address: &A) -> usize {
+        self.0.iter().filter(|(known, _)| known == address).count()
+    }
+
+    fn expire(&mut self, now: Instant) {
+        self.0.retain(|(_, until)| *until > now);
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Upkeep<A> {
+    pub(crate) next_round: Instant,
+    next_reconnect: Instant,
+    /// The median wait for an answer of a contact.
+    pub(crate) patience: Duration,
+    lost: Recent<A, MAX_LOST>,
+    /// By address, so that a contact does not shed them by parting.
+    strikes: Recent<A, MAX_BANNED>,
+    banned: Recent<A, MAX_BANNED>,
+}
+
+impl<A: Address> Upkeep<A> {
+    pub(crate) fn new(now: Instant, config: &Config, rng: &mut Rng) -> Self {
+        Self {
+            next_round: now + rng.within(config.ping_interval),
+            next_reconnect: now + rng.within(config.reconnect_interval),
+            patience: config.ping_interval / 4,
+            lost: Recent(VecDeque::new()),
+            strikes: Recent(VecDeque::new()),
+            banned: Recent(VecDeque::new()),
+        }
+    }
+
+    pub(super) fn on_answer(&mut self, address: &A) {
+        self.lost.0.retain(|(lost, _)| lost != address);
+    }
+}
+
+impl<A: Address> Swarm<A> {
+    /// Does a round, if one is due.
+    pub(crate) fn keep_up(&mut self) {
+        let now = self.state.now;
+        if self.upkeep.next_round > now {
+            return;
+        }
+        self.upkeep.next_round = now + self.state.config.ping_interval;
+        self.upkeep.banned.expire(now);
+        self.expire_messages();
+        if self.journal.window.is_empty() {
+            self.free_memory();
+        }
+        self.drop_silent();
+        self.ping_contacts();
+        self.find_patience();
+        self.search();
+        self.reconnect();
+    }
+
+    /// Gives back what the last burst has taken.
+    fn free_memory(&mut self) {
+        self.outbox.shrink_to(IDLE_OUTBOX);
+        self.state.events.shrink();
+        self.delegations.shrink();
+        self.repair.shrink();
+    }
+
+    fn drop_silent(&mut self) {
+        while let Some(silent) = self.table.all().iter().find(|contact| contact.pings >= MAX_PINGS)
+        {
+            self.state.stats.contacts.lost += 1;
+            self.upkeep.lost.push(silent.address().clone(), self.state.now + MOURNING);
+            self.part(silent.name, Parting::Silent);
+        }
+    }
+
+    /// Pings the contacts that owe an answer, and those that have been quiet for longest.
+    fn ping_contacts(&mut self) {
+        // Where several fall silent together, many more are gone.
+        let is_alarmed = self.table.all().iter().filter(|contact| contact.is_silent()).count() >= 3;
+        for place in 0..self.table.all().len() {
+            let contact = &mut self.table.all_mut()[place];
+            contact.quiet_rounds = contact.quiet_rounds.saturating_add(1);
+            let is_doubted = is_alarmed && contact.quiet_rounds > 2 * u16::from(MAX_PINGS);
+            if contact.pings > 0 || contact.missed_copies > 0 || is_doubted {
+                self.ping(place, Errand::Probe);
+            }
+        }
+        let Config { ping_interval, keep_alive, .. } = self.state.config;
+        for turn in 0..MAX_QUIET {
+            let others =
+                self.table.all().iter().enumerate().filter(|(_, contact)| contact.pings == 0);
+            let Some((place, quiet)) = others.max_by_key(|(_, contact)| contact.quiet_rounds)
+            else {
+                return;
+            };
+            if turn > 0 && ping_interval * quiet.quiet_rounds.into() < keep_alive {
+                return;
+            }
+            let errand = if self.rng.below(4) == 0 { Errand::Search } else { Errand::Probe };
+            self.ping(place, errand);
+        }
+    }
+
+    fn ping(&mut self, place: usize, errand: Errand) {
+        let contact = &mut self.table.all_mut()[place];
+        contact.pings += 1;
+        let peer = contact.peer();
+        self.send_to(peer, Draft::Ping(errand));
+    }
+
+    /// Notes the round trip to a contact. A newcomer does not wait for its next round to go by it.
+    pub(crate) fn measure(&mut self, name: Name, round_trip: Duration) {
+        if let Some(contact) = self.table.get_mut(name) {
+            contact.rtt.sample(round_trip);
+        }
+        if self.table.all().len() <= WANTED {
+            self.find_patience();
+        }
+    }
+
+    /// Takes the median of a sample of the contacts.
+    fn find_patience(&mut self) {
+        const SAMPLE: usize = 16;
+        let sample = self.table.all().iter().step_by(self.table.all().len() / SAMPLE + 1);
+        let mut waits: SmallVec<[Duration; SAMPLE]> = sample.map(Contact::patience).collect();
+        waits.sort_unstable();
+        if let Some(median) = waits.get(waits.len() / 2) {
+            self.upkeep.patience = *median;
+        }
+    }
+
+    /// Begins a walk at one of the lost contacts, which may be in the other part of a split swarm.
+    fn reconnect(&mut self) {
+        let now = self.state.now;
+        if self.upkeep.next_reconnect > now {
+            return;
+        }
+        self.upkeep.next_reconnect = now + self.state.config.reconnect_interval;
+        self.upkeep.lost.expire(now);
+        let lost = &self.upkeep.lost.0;
+        if let Some((address, _)) = lost.get(self.rng.below(lost.len())) {
+            self.walk_from(address.clone());
+        }
+    }
+
+    /// Counts a bad message against the contact that brought it.
+    pub(crate) fn strike(&mut self, name: Name) {
+        let Some(contact) = self.table.get(name) else { return };
+        let strikes = &mut self.upkeep.strikes;
+        strikes.expire(self.state.now);
+        strikes.push(contact.address().clone(), self.state.now + BAN);
+        if strikes.count(contact.address()) >= STRIKES {
+            self.upkeep.banned.push(contact.address().clone(), self.state.now + BAN);
+            self.state.stats.contacts.banned += 1;
+            self.send(name, Draft::Bye { has_left: false });
+            self.part(name, Parting::Banned);
+        }
+    }
+
+    /// Returns whether a contact could be at an address.
+    pub(crate) fn may_meet(&self, address: &A) -> bool {
+        address.is_assignable() && self.upkeep.banned.count(address) == 0
+    }
+}

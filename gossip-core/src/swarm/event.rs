@@ -1,0 +1,178 @@
+//! What a member of a swarm reports.
+
+use alloc::vec::Vec;
+use core::fmt::{self, Debug, Display};
+
+use super::subtree::Name;
+use crate::NodeId;
+use crate::event_queue::Queued;
+use crate::text::Bytes;
+
+/// Something that happened, reported by [`Swarm::poll_event`](super::Swarm::poll_event).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum Event<A> {
+    /// A member published a message, this one included. Each is reported at most once.
+    Message(Message),
+    /// This member missed messages of an origin, and no contact could bring them in time. Reported before the later
+    /// messages that waited for them.
+    Gap {
+        /// The member that published what is missing.
+        origin: NodeId,
+        /// Its [life](Message::life).
+        life: u32,
+        /// The first sequence number that is missing.
+        first: u64,
+        /// The last sequence number that is missing.
+        last: u64,
+    },
+    /// A message waits for a [verdict](super::Swarm::judge), because [`Config::judge`](super::Config::judge) is set.
+    /// These come as they arrive. An accepted one comes again as [`Message`](Self::Message), in its order.
+    Pending {
+        /// What the verdict refers to.
+        #[cfg_attr(feature = "serde", serde(skip))]
+        ticket: Ticket,
+        /// The message.
+        message: Message,
+    },
+    /// A change of the contacts. It says little about who is in the swarm.
+    Contact(ContactEvent<A>),
+    /// This member can publish, after it was busy or had no contact.
+    Ready,
+    /// This member has lost its last contact. It goes on to ask its seeds and the contacts that it lost.
+    Isolated,
+    /// This member has a contact again.
+    Reconnected,
+    /// This member has left, and stopped.
+    Left,
+    /// The queue of events was full, so the member dropped some.
+    Lagged {
+        /// Number of events dropped.
+        lost: u64,
+    },
+}
+
+/// A message to all members.
+#[derive(Clone, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Message {
+    /// The member that published it. Only signatures authenticate it.
+    pub origin: NodeId,
+    /// A number that the origin draws at each start.
+    pub life: u32,
+    /// The number of the message in that life, from 1 on.
+    pub sequence: u64,
+    /// The number of hops from the origin to this member, 0 for own messages.
+    pub hops: u8,
+    /// The payload.
+    pub payload: Vec<u8>,
+}
+
+/// Names a pending message, and the contact that brought it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Ticket {
+    pub(super) origin: Name,
+    pub(super) base: u64,
+    pub(super) from: Name,
+}
+
+/// A change of the contacts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum ContactEvent<A> {
+    /// A member has become a contact.
+    Up {
+        /// Where its datagrams come from.
+        address: A,
+    },
+    /// A member is no contact any more.
+    Down {
+        /// Where its datagrams came from.
+        address: A,
+        /// The reason.
+        why: Parting,
+    },
+}
+
+/// The reason why a member is no contact any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum Parting {
+    /// It does not answer.
+    Silent,
+    /// It said goodbye, or another member answers at its address.
+    Left,
+    /// One of the two has enough other contacts.
+    Spare,
+    /// It brought three messages that were rejected or forged, and is refused for ten minutes.
+    Banned,
+}
+
+impl<A> Queued for Event<A> {
+    fn lagged(lost: u64) -> Self {
+        Self::Lagged { lost }
+    }
+
+    fn payload_len(&self) -> Option<usize> {
+        match self {
+            Self::Message(message) | Self::Pending { message, .. } => Some(message.payload.len()),
+            _ => None,
+        }
+    }
+}
+
+/// Writes one line in plain words, with at most 64 bytes of a payload.
+impl<A: Debug> Display for Event<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Message(message) => Display::fmt(message, f),
+            Self::Gap { origin, first, last, .. } => {
+                write!(f, "messages {first} to {last} of {origin:.8} are missing")
+            }
+            Self::Pending { message, .. } => write!(f, "{message}, which waits for a verdict"),
+            Self::Contact(ContactEvent::Up { address }) => write!(f, "{address:?} is a contact"),
+            Self::Contact(ContactEvent::Down { address, why }) => {
+                write!(f, "{address:?} is no contact any more: {why}")
+            }
+            Self::Ready => f.write_str("we can publish"),
+            Self::Isolated => f.write_str("we have lost the last contact"),
+            Self::Reconnected => f.write_str("we have a contact again"),
+            Self::Left => f.write_str("we have left"),
+            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+        }
+    }
+}
+
+impl Display for Parting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Silent => "it does not answer",
+            Self::Left => "it has left",
+            Self::Spare => "there are enough others",
+            Self::Banned => "it brought bad messages",
+        })
+    }
+}
+
+impl Display for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.8} publishes {}", self.origin, Bytes(&self.payload))
+    }
+}
+
+/// Writes all fields, with at most 64 bytes of the payload.
+impl Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Message")
+            .field("origin", &self.origin)
+            .field("life", &self.life)
+            .field("sequence", &self.sequence)
+            .field("hops", &self.hops)
+            .field("payload", &Bytes(&self.payload))
+            .finish()
+    }
+}

@@ -1,0 +1,159 @@
+//! Datagrams that arrive, and what a member believes of whom.
+
+use super::Swarm;
+use super::event::Parting;
+use super::subtree::Name;
+use super::wire::{Message, Peer};
+use crate::broadcast::message::Ask;
+use crate::seal::Unsealed;
+use crate::wire::{Unread, frames};
+use crate::{Address, Instant, Reject};
+
+/// Factor by which the answer to a stranger may exceed its question: its address may be forged.
+const AMPLIFICATION: usize = 3;
+
+/// Number of copies and names that one datagram can ask for.
+const MAX_ANSWERS: usize = 64;
+
+/// The sender of a datagram, and what is left of its rights.
+struct Source<A> {
+    address: A,
+    /// Its name, if it is a contact.
+    contact: Option<Name>,
+    /// Its name, if it is a contact or has just answered a ping.
+    verified: Option<Name>,
+    /// Whether the next referral is a step of a walk.
+    is_walk: bool,
+    /// Whether the datagram was made for this life of this member, or has no seal.
+    is_ours: bool,
+    /// Bytes that an answer may have. One ping, ack or punch of a datagram counts.
+    allowance: Option<usize>,
+    answers: usize,
+}
+
+impl<A: Address> Swarm<A> {
+    /// Returns whether a datagram has the tag of this swarm. With it several swarms can share a socket.
+    #[must_use]
+    pub fn recognizes(&self, bytes: &[u8]) -> bool {
+        bytes.get(1..5) == Some(&self.stamp.tag)
+    }
+
+    /// Handles a datagram. A sealed one is decrypted in place.
+    ///
+    /// # Errors
+    ///
+    /// The reason why it was refused as a whole. Then only a counter has changed.
+    pub fn handle_datagram(
+        &mut self,
+        now: Instant,
+        from: &A,
+        bytes: &mut [u8],
+    ) -> Result<(), Reject> {
+        self.advance(now);
+        let len = bytes.len();
+        let content =
+            self.open(bytes).inspect_err(|reject| self.state.stats.rejected.count(*reject))?;
+        self.state.stats.datagrams.received += 1;
+        self.state.stats.datagrams.bytes_received += len as u64;
+        let mut source = self.source(from.clone().canonical(), &content, len);
+        for (kind, body) in frames(content.messages).flatten() {
+            let Ok(message) = Message::read(kind, body) else { continue };
+            let is_believed =
+                self.may_meet(&source.address) && self.on_message(message, &mut source).is_some();
+            self.state.stats.datagrams.unsolicited += u64::from(!is_believed);
+        }
+        self.go_on();
+        Ok(())
+    }
+
+    /// Opens a datagram and reads all of it once, so that a refused one changes nothing.
+    fn open<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
+        if self.is_stopped() {
+            return Err(Reject::Stopped);
+        }
+        if bytes.len() > u16::MAX.into() {
+            return Err(Reject::TooLong);
+        }
+        let content = self.unseal(bytes)?;
+        for frame in frames(content.messages) {
+            let (kind, body) = frame?;
+            if matches!(Message::<A>::read(kind, body), Err(Unread::Malformed)) {
+                return Err(Reject::Malformed { kind });
+            }
+        }
+        Ok(content)
+    }
+
+    fn source(&mut self, address: A, content: &Unsealed<'_>, len: usize) -> Source<A> {
+        let is_ours = content.is_ours;
+        let contact =
+            self.table.sender(content.sender, &address).filter(|_| is_ours).map(|contact| {
+                contact.on_heard();
+                contact.name
+            });
+        let (allowance, answers) = (Some(AMPLIFICATION * len), MAX_ANSWERS);
+        Source { address, contact, verified: contact, is_walk: false, is_ours, allowance, answers }
+    }
+
+    /// Handles a message. Returns `None` if its sender has no right to it.
+    fn on_message(&mut self, message: Message<'_, A>, source: &mut Source<A>) -> Option<()> {
+        let peer = |name| Peer { name, address: source.address.clone() };
+        match message {
+            Message::Ping(ping) => {
+                let allowance = source.allowance.take()?;
+                let is_contact = source.contact == Some(ping.from);
+                self.on_ping(peer(ping.from), ping, (!is_contact).then_some(allowance));
+            }
+            // It may be a recording.
+            _ if !source.is_ours => return None,
+            Message::Ack(ack) => {
+                source.allowance.take()?;
+                let round_trip =
+                    ack.echo.round_trip(self.secret, self.state.now, &source.address)?;
+                source.contact = self.on_ack(peer(ack.from), ack, round_trip).then_some(ack.from);
+                (source.verified, source.is_walk) = (Some(ack.from), ack.is_walk);
+            }
+            Message::Referral(referred) => {
+                self.on_referral(
+                    referred,
+                    peer(source.verified?),
+                    core::mem::take(&mut source.is_walk),
+                );
+            }
+            Message::PunchRequest { from, to } => {
+                source.allowance.take()?;
+                self.on_punch_request(peer(from), to);
+            }
+            Message::Punch(caller) => {
+                source.contact.and(source.allowance.take())?;
+                self.on_punch(caller);
+            }
+            Message::Bye { has_left } => {
+                self.part(
+                    source.contact.take()?,
+                    if has_left { Parting::Left } else { Parting::Spare },
+                );
+            }
+            Message::Copy(parcel) => self.on_copy(source.contact?, &parcel),
+            Message::Receipt(receipt) => {
+                let round_trip =
+                    receipt.echo.round_trip(self.secret, self.state.now, &source.address)?;
+                self.on_receipt(source.contact?, receipt, round_trip);
+            }
+            Message::Have { level, have } => self.on_have(source.contact?, level, have),
+            Message::Ask(asks) => {
+                for ask in asks.iter().map(Ask::from_bytes) {
+                    source.answers -= self.on_ask(source.contact?, ask, source.answers);
+                }
+            }
+            Message::Help(help) => {
+                source.answers = source.contact.and(source.answers.checked_sub(1))?;
+                self.on_help(help);
+            }
+            Message::Summary(summary) => {
+                self.on_summary(source.contact?, summary, core::mem::take(&mut source.answers));
+            }
+        }
+        Some(())
+    }
+}

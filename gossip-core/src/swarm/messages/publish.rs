@@ -1,0 +1,192 @@
+//! The messages that this member publishes, and their pace.
+
+use alloc::boxed::Box;
+use core::fmt::{self, Display};
+use core::time::Duration;
+
+use crate::broadcast::message::MAX_FRAGMENTS;
+use crate::journal::kept::Kept;
+use crate::journal::numbering::{Heading, Large, Numbering, Piece};
+use crate::swarm::event::Event;
+use crate::swarm::subtree::Subtree;
+use crate::swarm::wire::{Parcel, TOPIC};
+use crate::swarm::{Phase, Swarm, author};
+use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::{Address, Instant, Order};
+
+/// Number of own copies without a receipt at which a member publishes no more.
+const MAX_UNACKNOWLEDGED: usize = 128;
+
+/// Bytes that a datagram counts against the pace besides its payload.
+const TOLL: usize = 256;
+
+/// Time by which a member may be ahead of its pace.
+const BURST: Duration = Duration::from_millis(50);
+
+/// Reason why a member of a swarm refused to publish. Nothing changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum PublishError {
+    /// Nobody would get the message. [`Event::Ready`] follows the first contact.
+    NoContact,
+    /// The payload exceeds [`max_payload`](crate::BroadcastConfig::max_payload), or what leaves at the member's
+    /// [pace](crate::swarm::Config::bytes_per_second) in half of a [window](crate::BroadcastConfig::window).
+    TooLarge {
+        /// The largest size that fits, in bytes.
+        limit: usize,
+    },
+    /// The member is ahead of its pace, or too much is on its way. [`Event::Ready`] follows when there is room.
+    Busy,
+    /// The member is leaving, or has left.
+    Stopped,
+}
+
+impl Display for PublishError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoContact => f.write_str("no other member of the swarm is in contact"),
+            Self::TooLarge { limit } => write!(f, "larger than the limit of {limit} bytes"),
+            Self::Busy => f.write_str("earlier messages are still leaving"),
+            Self::Stopped => f.write_str("this member has stopped"),
+        }
+    }
+}
+
+impl core::error::Error for PublishError {}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Publisher {
+    numbering: Numbering,
+    large: Option<Box<Large>>,
+    /// When all that was published would have left at the pace.
+    paid_at: Instant,
+    pub(crate) next_timeout: Option<Instant>,
+    /// Whether the application was told to wait.
+    owes_ready: bool,
+}
+
+impl<A: Address> Swarm<A> {
+    /// Publishes a message to all members, this one included. Returns its sequence number.
+    ///
+    /// A payload that does not fit into a datagram leaves in several.
+    ///
+    /// # Errors
+    ///
+    /// See [`PublishError`].
+    pub fn publish(
+        &mut self,
+        now: Instant,
+        payload: &[u8],
+        order: Order,
+    ) -> Result<u64, PublishError> {
+        self.advance(now);
+        let limit = self.max_payload();
+        if self.phase != Phase::Running {
+            return Err(PublishError::Stopped);
+        } else if payload.len() > limit {
+            return Err(PublishError::TooLarge { limit });
+        } else if self.publisher.large.is_some() || !self.has_room() {
+            self.publisher.owes_ready = true;
+            self.go_on_publishing();
+            let is_alone = self.table.all().is_empty();
+            return Err(if is_alone { PublishError::NoContact } else { PublishError::Busy });
+        }
+        self.state.stats.broadcast.published += 1;
+        let (size, numbering) = (self.fragment_size(), &mut self.publisher.numbering);
+        let number = numbering.next_message();
+        let heading = Heading { topic: TOPIC, order, predecessor: numbering.last };
+        if payload.len() > size {
+            numbering.has_surplus = true;
+            self.publisher.large = Some(Box::new(Large::new(heading, payload, size, numbering)));
+        } else {
+            self.send_out(Piece { heading, fragment: None, payload });
+        }
+        self.go_on_publishing();
+        Ok(number)
+    }
+
+    /// Returns the bytes of a payload that fit into a datagram.
+    fn fragment_size(&self) -> usize {
+        let overhead = SEAL + ENVELOPE + HEADER + Parcel::OVERHEAD + self.state.own.overhead();
+        self.state.config.datagram_budget - overhead
+    }
+
+    fn max_payload(&self) -> usize {
+        let (config, size) = (&self.state.config, self.fragment_size());
+        let in_time = u64::from(config.bytes_per_second) * config.broadcast.window.as_secs() / 2;
+        let fragments = (in_time / (size + TOLL) as u64).clamp(1, MAX_FRAGMENTS.into());
+        config.broadcast.max_payload.min(size.saturating_mul(fragments as usize))
+    }
+
+    /// Returns whether a datagram may leave.
+    fn has_room(&self) -> bool {
+        !self.table.all().is_empty()
+            && self.delegations.own < MAX_UNACKNOWLEDGED
+            && self.publisher.paid_at <= self.state.now + BURST
+    }
+
+    /// Sends the fragments that may leave, and tells the application once that it may publish again.
+    pub(crate) fn go_on_publishing(&mut self) {
+        while self.has_room()
+            && let Some(mut large) = self.publisher.large.take()
+        {
+            self.send_out(large.next(self.fragment_size(), &self.publisher.numbering));
+            self.publisher.large = Some(large).filter(|large| !large.is_sent());
+        }
+        if self.has_room()
+            && core::mem::take(&mut self.publisher.owes_ready)
+            && self.phase == Phase::Running
+        {
+            self.state.emit(Event::Ready);
+        }
+        let Publisher { ref large, paid_at, owes_ready, .. } = self.publisher;
+        let due = paid_at.saturating_sub(BURST / 2);
+        let waits = (large.is_some() || owes_ready) && due > self.state.now;
+        self.publisher.next_timeout = waits.then_some(due);
+    }
+
+    /// Sends a message or a fragment to all members, this one included.
+    fn send_out(&mut self, piece: Piece<'_>) {
+        let (now, own) = (self.state.now, self.name);
+        let Publisher { numbering, paid_at, .. } = &mut self.publisher;
+        let is_busy = numbering.last > 0 && now < *paid_at + BURST;
+        let toll = Duration::from_secs((piece.payload.len() + TOLL) as u64)
+            / self.state.config.bytes_per_second;
+        *paid_at = now.max(*paid_at) + toll;
+        self.state.authors.entry(own).or_insert_with(|| self.state.own.clone());
+        let copy = numbering.number(now, self.journal.meet(now, own, own, 0), piece);
+        let mut kept = Kept::of(&copy, now);
+        kept.signature = self.proofs.as_ref().map(|proofs| author::sign(proofs, &copy));
+        if self.journal.keep(&mut self.state, own, kept).may_release {
+            self.journal.release(&mut self.state, own, 0);
+        }
+        // The root of a message sends twenty copies. A busy origin leaves that to its contacts in turn.
+        if is_busy || piece.fragment.is_some() {
+            self.delegate(own, copy.sequence, [Subtree::ALL]);
+        } else {
+            self.delegate(own, copy.sequence, self.table.subtrees(0));
+        }
+        self.expire_messages();
+    }
+
+    /// Drops the messages that have had their time, and own ones for which there is no room.
+    pub(crate) fn expire_messages(&mut self) {
+        self.journal.expire(&mut self.state);
+        let (window, max) = (self.journal.window.time, self.state.config.broadcast.window_bytes);
+        while let Some(own) = self.journal.window.own()
+            && let Some(first) = own.kept.front()
+            && (own.bytes > max || first.received + window <= self.state.now)
+        {
+            self.journal.drop(&mut self.state, self.name, first.sequence);
+        }
+    }
+
+    /// Returns when the swarm no longer needs this member for its messages, once contacts have acknowledged them all:
+    /// after its checks, and the requests that follow these.
+    pub(crate) fn heard_at(&self) -> Option<Instant> {
+        let has_messages = self.journal.window.own().is_some_and(|own| !own.kept.is_empty());
+        let linger = if has_messages { 4 * self.settling() } else { Duration::ZERO };
+        (self.publisher.large.is_none() && self.delegations.own == 0)
+            .then(|| self.state.now + linger)
+    }
+}

@@ -1,0 +1,69 @@
+//! The verdicts of the application on messages. There are no scores: only the application knows what is bad.
+
+use crate::swarm::Swarm;
+use crate::swarm::event::{Event, Ticket};
+use crate::swarm::subtree::Name;
+use crate::{Address, Instant};
+
+/// What the application says of a pending message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Verdict {
+    /// It travels on, and is reported in its order.
+    Accept,
+    /// It ends here, through nobody's fault: it may be outdated.
+    Ignore,
+    /// It ends here, and no honest member would have accepted it. The contact that brings three of these is refused for
+    /// ten minutes.
+    Reject,
+}
+
+impl<A: Address> Swarm<A> {
+    /// Gives the verdict on a [pending](Event::Pending) message. Returns `false` if it waits for none: it has one, or
+    /// has left the [window](crate::BroadcastConfig::window) and become a gap.
+    ///
+    /// Members that never get a message take it for lost. So later ordered ones of its origin wait there for
+    /// [`hold`](crate::BroadcastConfig::hold), and then follow a gap.
+    pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
+        self.advance(now);
+        if self.is_stopped() {
+            return false;
+        }
+        let Ticket { origin, base, from } = ticket;
+        let parts = self
+            .journal
+            .window
+            .change(&origin, |origin| origin.judge(base, verdict == Verdict::Accept));
+        let Some(parts) = parts.flatten() else { return false };
+        match verdict {
+            Verdict::Accept => {
+                parts.into_iter().for_each(|sequence| self.let_through(origin, sequence));
+            }
+            Verdict::Ignore => self.state.stats.screening.ignored += 1,
+            Verdict::Reject => {
+                self.state.stats.screening.rejected += 1;
+                self.strike(from);
+            }
+        }
+        self.journal.release(&mut self.state, origin, base);
+        true
+    }
+
+    fn let_through(&mut self, origin: Name, sequence: u64) {
+        let kept = self.journal.window.get_mut(&origin).and_then(|origin| origin.get_mut(sequence));
+        if let Some(duty) = kept.map(|kept| kept.duty.lift()) {
+            self.carry_out(origin, sequence, duty);
+        }
+    }
+
+    /// Asks the application for its verdict on a message, if that is whole now.
+    pub(super) fn submit(&mut self, from: Name, origin: Name, base: u64) {
+        let whole = self
+            .journal
+            .window
+            .get(&origin)
+            .and_then(|origin| origin.pending(self.state.now, base));
+        if let Some(message) = whole.and_then(|whole| self.state.message(origin, whole)) {
+            self.state.emit(Event::Pending { ticket: Ticket { origin, base, from }, message });
+        }
+    }
+}

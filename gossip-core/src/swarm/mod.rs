@@ -1,0 +1,277 @@
+//! Messages among members that do not know each other: a hundred thousand of them, at a few KiB each.
+//!
+//! Each member has a random *name* of 32 digits of two bits. Those that share its first digits and differ in the next
+//! one are a *subtree*, and it keeps four *contacts* in each subtree that has members. To publish, it hands the message
+//! to one contact in each subtree, with the *duty* for all members there, and that contact does the same further down.
+//! So each member gets one copy, from the first message on, and there is no tree to learn or to mend.
+//!
+//! A [`Swarm`] is driven like a [`Node`](crate::Node), with datagrams alone:
+//!
+//! ```
+//! use gossip_core::swarm::{Config, Event, Local, Swarm};
+//! use gossip_core::{Instant, NodeId, Order};
+//!
+//! let now = Instant::ORIGIN;
+//! let mut members = [0, 1].map(|number: u8| {
+//!     let local = Local::new(NodeId::from_u128(number.into())).name("chat");
+//!     let entropy = [number; 32]; // fresh for each start of a real process
+//!     Swarm::<u8>::new(now, local, Config::default(), entropy).unwrap()
+//! });
+//! let talk = |members: &mut [Swarm<u8>; 2]| {
+//!     for from in [1, 0, 1] {
+//!         while let Some(transmit) = members[from].poll_transmit(now, &mut [0; 1_200]) {
+//!             let receiver = &mut members[usize::from(transmit.to)];
+//!             receiver.handle_datagram(now, &(from as u8), &mut transmit.bytes.to_vec()).unwrap();
+//!         }
+//!     }
+//! };
+//!
+//! members[1].set_seeds(now, [0]);
+//! talk(&mut members);
+//! members[1].publish(now, b"hello", Order::Fifo)?;
+//! talk(&mut members);
+//!
+//! let last = std::iter::from_fn(|| members[0].poll_event()).last();
+//! assert!(matches!(last, Some(Event::Message(message)) if message.payload == b"hello"));
+//! # Ok::<(), gossip_core::swarm::PublishError>(())
+//! ```
+
+mod author;
+mod config;
+mod contacts;
+mod event;
+mod input;
+mod messages;
+mod output;
+mod seal;
+mod state;
+mod stats;
+mod subtree;
+mod token;
+pub(crate) mod wire;
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+
+use author::Author;
+pub use config::{Config, Local};
+pub use contacts::contact::Contact;
+use contacts::search::Search;
+use contacts::table::Table;
+use contacts::upkeep::Upkeep;
+pub use event::{ContactEvent, Event, Message, Parting, Ticket};
+use messages::delegate::Delegations;
+pub use messages::publish::PublishError;
+use messages::publish::Publisher;
+use messages::repair::Repair;
+pub use messages::verdict::Verdict;
+use output::{Draft, Outgoing};
+use state::State;
+pub use stats::{ContactStats, DatagramStats, ScreeningStats, Stats};
+use subtree::Name;
+
+use crate::hash::{Key, Stamp};
+use crate::journal::Journal;
+use crate::proof::Proofs;
+use crate::rng::Rng;
+use crate::seal::Seal;
+use crate::{Address, ConfigError, Instant, NodeId, time};
+
+/// One member of a swarm: a state machine without clock, socket, thread or entropy of its own.
+///
+/// It has the [contract of a node](crate::Node#contract), without requests. It needs no address of its own, because
+/// others know it by the source of its datagrams. What a partial view cannot know is absent: there is no list of
+/// members, and there are no keys and no queries. Nor are there topics: each topic is a swarm.
+#[derive(Clone, Debug)]
+pub struct Swarm<A = core::net::SocketAddr> {
+    state: State<A>,
+    name: Name,
+    /// The marks of the swarm on each datagram.
+    stamp: Stamp,
+    /// The key of this member's tokens.
+    secret: Key,
+    rng: Rng,
+    seal: Option<Box<Seal>>,
+    proofs: Option<Box<Proofs>>,
+    table: Table<A>,
+    search: Search<A>,
+    upkeep: Upkeep<A>,
+    journal: Journal<Name>,
+    publisher: Publisher,
+    delegations: Delegations,
+    repair: Repair,
+    outbox: VecDeque<Outgoing<A>>,
+    phase: Phase,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Running,
+    /// The member waits for its own messages to get out, until this time at most.
+    Leaving(Instant),
+    Stopped,
+}
+
+impl<A: Address> Swarm<A> {
+    /// Creates a member without contacts. `seed` is entropy that must be fresh for each start of a process: else others
+    /// take its messages for those that they have.
+    ///
+    /// # Errors
+    ///
+    /// A field of `config` is out of its bounds, the key ring does not require seals, or the member does not admit
+    /// itself.
+    pub fn new(
+        now: Instant,
+        local: Local,
+        config: Config,
+        seed: [u8; 32],
+    ) -> Result<Self, ConfigError> {
+        config.validate()?;
+        let now = now.min(Instant::LAST);
+        let mut rng = Rng::new(&seed, "swarm");
+        // Others see choices of `rng`, so no key comes from it.
+        let mut keys = Rng::new(&seed, "keys");
+        let [secret, tables] = [(); 2].map(|()| Key::new(keys.next_u64(), keys.next_u64()));
+        let cluster = Key::of_signed_cluster(&local.name);
+        let proofs =
+            local.identity.map(|identity| Proofs::new(identity, cluster, tables)).map(Box::new);
+        if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
+            return Err(ConfigError::NotAdmitted);
+        }
+        let author = Author::own(local.id, keys.next_u32(), proofs.as_deref());
+        let name = author.name();
+        Ok(Self {
+            name,
+            stamp: Key::of_swarm(&local.name, proofs.is_some()).stamp(),
+            secret,
+            seal: seal::of(local.key_ring, &seed, author.id, tables)?,
+            proofs,
+            table: Table::new(name),
+            search: Search::new(now),
+            upkeep: Upkeep::new(now, &config, &mut rng),
+            rng,
+            journal: Journal::new(now, name, wire::TOPIC, config.broadcast.window, tables),
+            publisher: Publisher::default(),
+            delegations: Delegations::new(tables),
+            repair: Repair::new(tables),
+            outbox: VecDeque::new(),
+            phase: Phase::Running,
+            state: State::new(now, config, author, tables),
+        })
+    }
+
+    /// Returns the id that others see as the origin of this member's messages.
+    #[must_use]
+    pub fn id(&self) -> NodeId {
+        self.state.own.id
+    }
+
+    /// Returns the [life](Message::life) in which this member publishes.
+    #[must_use]
+    pub fn life(&self) -> u32 {
+        self.state.own.life
+    }
+
+    /// Returns the place of this member among all others: its name, with the first digit in the highest two bits. Each
+    /// start draws another one.
+    #[must_use]
+    pub fn position(&self) -> u64 {
+        self.name.position()
+    }
+
+    /// Iterates over the contacts, by position.
+    pub fn contacts(&self) -> impl ExactSizeIterator<Item = &Contact<A>> {
+        self.table.all().iter()
+    }
+
+    /// Returns the counters of this member.
+    #[must_use]
+    pub fn stats(&self) -> &Stats {
+        &self.state.stats
+    }
+
+    /// Returns the configuration of this member.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.state.config
+    }
+
+    /// Returns whether this member has left. Once its outputs are drained, it produces no more.
+    #[must_use]
+    pub fn is_stopped(&self) -> bool {
+        self.phase == Phase::Stopped
+    }
+
+    /// Leaves the swarm: waits for [`Config::leave_timeout`] at most until contacts have taken over this member's
+    /// messages, says goodbye to them, reports [`Event::Left`] and stops.
+    pub fn leave(&mut self, now: Instant) {
+        self.advance(now);
+        if self.phase == Phase::Running {
+            self.phase = Phase::Leaving(self.state.now + self.state.config.leave_timeout);
+            self.go_on();
+        }
+    }
+
+    /// Does what is due. A call that comes too early does no harm.
+    pub fn handle_timeout(&mut self, now: Instant) {
+        self.advance(now);
+        if self.is_stopped() {
+            return;
+        }
+        self.keep_up();
+        self.repeat_attempts();
+        self.hand_over();
+        self.send_names();
+        self.repair_holes();
+        self.go_on();
+    }
+
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout) if no other input comes first, or `None` once the
+    /// member has stopped.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let end = match self.phase {
+            Phase::Running => None,
+            Phase::Leaving(end) => Some(end),
+            Phase::Stopped => return None,
+        };
+        time::earliest([
+            end,
+            Some(self.upkeep.next_round),
+            self.search.next_timeout(),
+            self.publisher.next_timeout,
+            self.delegations.next_timeout(),
+            self.repair.next_timeout(),
+        ])
+    }
+
+    /// Returns the next event, oldest first.
+    #[must_use = "an event is returned once"]
+    pub fn poll_event(&mut self) -> Option<Event<A>> {
+        self.state.events.pop()
+    }
+
+    fn advance(&mut self, now: Instant) {
+        self.state.now = now.clamp(self.state.now, Instant::LAST);
+    }
+
+    /// Does what an input may have made room for.
+    fn go_on(&mut self) {
+        self.send_waiting();
+        self.go_on_publishing();
+        let Phase::Leaving(end) = self.phase else { return };
+        if end <= self.state.now {
+            self.stop();
+        } else if let Some(heard) = self.heard_at() {
+            self.phase = Phase::Leaving(end.min(heard));
+        }
+    }
+
+    fn stop(&mut self) {
+        self.phase = Phase::Stopped;
+        while let Some(contact) = self.table.pop() {
+            self.send_to(contact.peer(), Draft::Bye { has_left: true });
+        }
+        self.state.emit(Event::Left);
+    }
+}

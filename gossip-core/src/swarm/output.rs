@@ -1,0 +1,184 @@
+//! Datagrams that leave. They are written when the driver takes them, and messages for one contact share one.
+
+use alloc::boxed::Box;
+
+use super::Swarm;
+use super::subtree::Name;
+use super::token::Token;
+use super::wire::{self, Help, Interest, Peer, Receipt};
+use crate::seal::Carrier;
+use crate::wire::Writer;
+use crate::{Address, Instant, Transmit, queue};
+
+/// Number of queued messages among which a member looks for more to the same contact.
+const LOOKAHEAD: usize = 128;
+
+/// What a ping asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Errand {
+    /// Referrals for the subtrees without a contact.
+    Probe,
+    /// Referrals for the subtrees with too few.
+    Search,
+    /// Many of these, and the closest relative that the receiver knows.
+    Walk,
+}
+
+/// An ack that is not yet written.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Answer {
+    pub(super) echo: Token,
+    pub(super) interest: Interest,
+    pub(super) is_walk: bool,
+    /// Whether the receiver has to prove its address.
+    pub(super) has_token: bool,
+    /// The subtrees of the receiver for which it gets no referrals.
+    pub(super) filled: u64,
+    /// Bytes that the datagram may have.
+    pub(super) allowance: Option<u16>,
+}
+
+/// A message that is not yet written.
+#[derive(Clone, Debug)]
+pub(crate) enum Draft<A> {
+    Ping(Errand),
+    Ack(Answer),
+    Bye {
+        has_left: bool,
+    },
+    Referral(Name),
+    PunchRequest(Name),
+    Punch(Box<Peer<A>>),
+    /// A copy, with the duty from a level on if it is pushed.
+    Copy {
+        origin: Name,
+        sequence: u64,
+        level: Option<u8>,
+    },
+    Receipt(Receipt),
+    Have {
+        origin: Name,
+        sequence: u64,
+        level: u8,
+    },
+    Ask {
+        origin: Name,
+    },
+    Help(Help),
+}
+
+impl<A> Draft<A> {
+    /// Returns whether this may follow other messages in a datagram. A receiver answers one question of each.
+    fn may_follow(&self) -> bool {
+        matches!(self, Self::Copy { .. } | Self::Receipt(_) | Self::Have { .. })
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Outgoing<A> {
+    to: A,
+    /// The receiver, unless only its address is known.
+    name: Option<Name>,
+    draft: Draft<A>,
+}
+
+impl<A: Address> Swarm<A> {
+    /// Returns the next datagram to send, encoded into `buf`.
+    ///
+    /// Returns `None` if no datagram waits, or if `buf` is shorter than
+    /// [`Config::datagram_budget`](super::Config::datagram_budget).
+    #[must_use = "a datagram that is not sent is lost"]
+    pub fn poll_transmit<'b>(
+        &mut self,
+        now: Instant,
+        buf: &'b mut [u8],
+    ) -> Option<Transmit<'b, A>> {
+        self.advance(now);
+        let budget = self.state.config.datagram_budget;
+        let buf = buf.get_mut(..budget)?;
+        loop {
+            let first = queue::pop(&mut self.outbox)?;
+            let envelope = self.envelope(&first.to, first.name);
+            let mut writer = Writer::datagram(buf, budget, envelope, self.name.short);
+            self.state.stats.datagrams.dropped += u64::from(!self.write(&mut writer, &first));
+            self.fill(&mut writer, &first);
+            if writer.is_empty() {
+                continue;
+            }
+            let (len, _) = writer.finish();
+            if let Some(seal) = &self.seal {
+                seal.close(&mut buf[..len], Carrier::Datagram);
+            }
+            self.state.stats.datagrams.sent += 1;
+            self.state.stats.datagrams.bytes_sent += len as u64;
+            return Some(Transmit { to: first.to, bytes: &buf[..len] });
+        }
+    }
+
+    /// Queues a message for a contact, if it still is one.
+    pub(super) fn send(&mut self, contact: Name, draft: Draft<A>) {
+        if let Some(contact) = self.table.get(contact) {
+            self.send_to(contact.peer(), draft);
+        }
+    }
+
+    pub(super) fn send_to(&mut self, peer: Peer<A>, draft: Draft<A>) {
+        self.enqueue(peer.address, Some(peer.name), draft);
+    }
+
+    pub(super) fn enqueue(&mut self, to: A, name: Option<Name>, draft: Draft<A>) {
+        if self.outbox.len() < self.state.config.queues.max_transmits {
+            self.outbox.push_back(Outgoing { to, name, draft });
+        } else {
+            self.state.stats.datagrams.dropped += 1;
+        }
+    }
+
+    /// Adds the queued messages for the same receiver, as far as they fit.
+    fn fill(&mut self, writer: &mut Writer<'_>, first: &Outgoing<A>) {
+        let mut place = 0;
+        while let Some(next) = self.outbox.get(place).filter(|_| place < LOOKAHEAD) {
+            if next.name != first.name || next.to != first.to {
+                place += 1;
+            } else if next.draft.may_follow() && self.write(writer, &next.clone()) {
+                self.outbox.remove(place);
+            } else {
+                return;
+            }
+        }
+    }
+
+    /// Writes a message, unless it is outdated. Returns `false` if it does not fit.
+    fn write(&mut self, writer: &mut Writer<'_>, out: &Outgoing<A>) -> bool {
+        let token = || Token::new(self.secret, self.state.now, &out.to);
+        let peer = || out.name.map(|name| Peer { name, address: out.to.clone() });
+        match out.draft {
+            Draft::Ping(errand) => self.write_ping(writer, peer(), token(), errand),
+            Draft::Ack(answer) => {
+                let token = answer.has_token.then(token);
+                out.name.is_none_or(|to| self.write_ack(writer, to, token, answer))
+            }
+            Draft::Bye { has_left } => writer.put(wire::BYE, &has_left),
+            Draft::Referral(name) => self
+                .table
+                .get(name)
+                .is_none_or(|contact| writer.put(wire::REFERRAL, &contact.peer())),
+            Draft::PunchRequest(to) => writer.put(wire::PUNCH_REQUEST, &(self.name, to)),
+            Draft::Punch(ref caller) => writer.put(wire::PUNCH, &**caller),
+            Draft::Copy { origin, sequence, level } => {
+                self.write_copy(writer, token(), (origin, sequence), level)
+            }
+            Draft::Receipt(receipt) => writer.put(wire::RECEIPT, &receipt),
+            Draft::Have { origin, sequence, level } => {
+                self.kept(origin, sequence).is_none_or(|kept| {
+                    writer.put(wire::HAVE, &(level, kept.have(origin, self.state.now).to_bytes()))
+                })
+            }
+            Draft::Ask { origin } => {
+                self.write_ask(writer, origin);
+                true
+            }
+            Draft::Help(help) => writer.put(wire::HELP, &help),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The seal around the datagrams of a swarm, and the commands that change its keys.
+
+use alloc::boxed::Box;
+
+use super::subtree::Name;
+use super::{Swarm, token};
+use crate::hash::Key;
+use crate::seal::{Carrier, Form, Receiver, Seal, Unsealed};
+use crate::wire::{self, Envelope, SEALED};
+use crate::{
+    Address, ConfigError, KeyRing, NodeId, Reject, SealError, SealKey, SealKeyId, SealMode,
+};
+
+/// Number of senders whose datagrams may overtake each other.
+const MAX_SESSIONS: usize = 1_024;
+
+/// Returns the seal of a key ring, if that has keys.
+pub(super) fn of(
+    ring: KeyRing,
+    entropy: &[u8; 32],
+    id: NodeId,
+    secret: Key,
+) -> Result<Option<Box<Seal>>, ConfigError> {
+    let seal = Seal::new(ring, entropy, &id.0, secret, MAX_SESSIONS);
+    if seal.is_off() {
+        return Ok(None);
+    }
+    if seal.mode() != SealMode::Require || seal.is_automatic {
+        let bounds = "in the mode `require`, without automatic rotation, for a swarm";
+        return Err(ConfigError::OutOfBounds { field: "key_ring", bounds });
+    }
+    Ok(Some(Box::new(seal)))
+}
+
+impl<A: Address> Swarm<A> {
+    /// Adds a key, which opens from now on. To change the key of a swarm, add the new one at all members, then
+    /// [promote](Self::promote_seal_key) it at all, and then [remove](Self::remove_seal_key) the old one. No member can
+    /// tell whether all others are ready.
+    ///
+    /// # Errors
+    ///
+    /// [`SealError::Known`], [`SealError::Full`], or [`SealError::NoKey`] if the member started without any.
+    pub fn add_seal_key(&mut self, key: SealKey) -> Result<(), SealError> {
+        self.seal.as_mut().ok_or(SealError::NoKey)?.add(key)
+    }
+
+    /// Makes a key the primary one, with which this member seals from now on.
+    ///
+    /// # Errors
+    ///
+    /// [`SealError::Unknown`].
+    pub fn promote_seal_key(&mut self, id: SealKeyId) -> Result<(), SealError> {
+        self.seal.as_mut().ok_or(SealError::Unknown(id))?.promote(id)
+    }
+
+    /// Removes a key, which opens nothing any more.
+    ///
+    /// # Errors
+    ///
+    /// [`SealError::Unknown`] or [`SealError::Primary`].
+    pub fn remove_seal_key(&mut self, id: SealKeyId) -> Result<(), SealError> {
+        self.seal.as_mut().ok_or(SealError::Unknown(id))?.remove(id)
+    }
+
+    /// Draws new nonces from fresh entropy. Call it after the memory of this process may have been copied or restored.
+    pub fn reseed(&mut self, entropy: &[u8; 32]) {
+        if let Some(seal) = &mut self.seal {
+            seal.reseed(entropy);
+        }
+    }
+
+    /// Checks a datagram, and decrypts it in place if it is sealed.
+    pub(super) fn unseal<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
+        let tag = self.stamp.tag;
+        if bytes.first() == Some(&SEALED) {
+            let seal = self.seal.as_mut().ok_or_else(|| Seal::refusal_without_keys(bytes, tag))?;
+            return seal.open(self.state.now, bytes, tag, Carrier::Datagram, self.name.life);
+        }
+        let (sender, messages) = wire::open(bytes, self.stamp)?;
+        if self.seal.is_some() {
+            Err(Reject::Unsealed)
+        } else {
+            Ok(Unsealed::plain(sender, messages))
+        }
+    }
+
+    /// Chooses the marks of the next datagram.
+    pub(super) fn envelope(&mut self, to: &A, name: Option<Name>) -> Envelope {
+        let marks = self.seal.as_mut().and_then(|seal| {
+            let receiver = Receiver {
+                member: name.map(|name| (name.short, name.life)),
+                place: token::hash(self.secret, u64::MAX, to),
+                announced: None,
+                // Members announce no keys, so each is taken to have the primary one.
+                answered: seal.keys().first().map(|primary| Form::Sealed(primary.key.id())),
+            };
+            seal.marks(receiver, Carrier::Datagram)
+        });
+        marks.map_or(self.stamp.into(), |marks| Envelope::Seal { cluster: self.stamp.tag, marks })
+    }
+}

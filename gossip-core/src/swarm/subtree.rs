@@ -1,0 +1,92 @@
+//! The tree of all names, as one member sees it.
+
+use core::ops::RangeInclusive;
+
+/// One life of a member: its name as an origin is also its place in the tree.
+pub(crate) use crate::broadcast::message::OriginName as Name;
+
+/// Number of digits of a name.
+pub(super) const LEVELS: u8 = 32;
+
+/// The members whose names have some digits in common with one member's, and then the same other one. There are three
+/// on each level, and they are numbered from the largest on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Subtree(pub(super) u8);
+
+impl Subtree {
+    /// The whole swarm.
+    pub(super) const ALL: Self = Self(u8::MAX);
+
+    /// Returns the number of digits that its members have in common: the first level of their duty.
+    pub(super) fn depth(self) -> u8 {
+        if self == Self::ALL { 0 } else { self.0 / 3 + 1 }
+    }
+
+    /// Returns the number of digits that its members have in common with the member that sees it.
+    pub(super) fn level(self) -> u8 {
+        self.depth().saturating_sub(1)
+    }
+
+    /// Returns its bit in a set of subtrees. Those beyond the 64th have none: they are almost surely empty.
+    pub(super) fn bit(self) -> u64 {
+        1_u64.checked_shl(self.0.into()).unwrap_or(0)
+    }
+}
+
+impl Name {
+    pub(super) fn position(self) -> u64 {
+        u64::from(self.short.0) << 32 | u64::from(self.life)
+    }
+
+    /// Returns the number of first digits that two names have in common.
+    pub(super) fn kinship(self, other: Self) -> u8 {
+        ((self.position() ^ other.position()).leading_zeros() / 2) as u8
+    }
+
+    /// Returns the subtree in which this member sees another one.
+    pub(super) fn subtree_of(self, other: Self) -> Subtree {
+        let level = self.kinship(other).min(LEVELS - 1);
+        let digit = (self.position() ^ other.position()) << (2 * level) >> 62;
+        Subtree(3 * level + digit as u8 - 1)
+    }
+
+    /// Returns the positions in a subtree of this member.
+    pub(super) fn span(self, subtree: Subtree) -> RangeInclusive<u64> {
+        let digit = u64::from(subtree.0 % 3 + 1) << 62 >> (2 * subtree.level());
+        around(self.position() ^ digit, subtree.depth())
+    }
+
+    /// Returns the positions in all subtrees of this member from a level on.
+    pub(super) fn below(self, level: u8) -> RangeInclusive<u64> {
+        around(self.position(), level)
+    }
+}
+
+/// Returns the positions that begin with the same digits as one.
+fn around(position: u64, digits: u8) -> RangeInclusive<u64> {
+    let free = u64::MAX.checked_shr(2 * u32::from(digits)).unwrap_or(0);
+    position & !free..=position | free
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::id::ShortId;
+
+    proptest! {
+        /// This is why each member gets one copy.
+        #[test]
+        fn subtrees_divide_all_others(own: u64, difference: u64, shift in 0..64_u32) {
+            let name = |at: u64| Name { short: ShortId((at >> 32) as u32), life: at as u32 };
+            let (own, other) = (name(own), name(own ^ (difference >> shift).max(1)));
+            let subtree = own.subtree_of(other);
+            for any in (0..3 * LEVELS).map(Subtree) {
+                prop_assert_eq!(own.span(any).contains(&other.position()), any == subtree);
+            }
+            prop_assert_eq!(own.span(subtree), other.below(subtree.depth()));
+            prop_assert_eq!(own.span(Subtree::ALL), 0..=u64::MAX);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Tokens, which an answer repeats. So it proves its source and tells the round trip, and the asker keeps nothing.
+
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::hash::Key;
+use crate::{Address, Instant, MAX_ADDRESS};
+
+/// Time after which an answer proves nothing.
+const LIFETIME: Duration = Duration::from_secs(10);
+
+/// The lower half of the time at which it was made, and a secret hash of that time and its destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
+
+impl Token {
+    pub(super) fn new(secret: Key, now: Instant, to: &impl Address) -> Self {
+        let micros = now.as_micros();
+        Self(hash(secret, micros, to) << 32 | micros & 0xffff_ffff)
+    }
+
+    /// Returns the time since this token was made, if it was made for this address, and lately.
+    pub(super) fn round_trip(
+        self,
+        secret: Key,
+        now: Instant,
+        from: &impl Address,
+    ) -> Option<Duration> {
+        let age =
+            Duration::from_micros((now.as_micros() as u32).wrapping_sub(self.0 as u32).into());
+        (age <= LIFETIME && self == Self::new(secret, now.saturating_sub(age), from)).then_some(age)
+    }
+}
+
+/// Returns a secret hash of a number and an address.
+pub(super) fn hash(secret: Key, number: u64, address: &impl Address) -> u64 {
+    let mut bytes = [0; 10 + MAX_ADDRESS];
+    secret.hash(postcard::to_slice(&(number, address), &mut bytes).unwrap_or_default())
+}

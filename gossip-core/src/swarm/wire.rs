@@ -1,0 +1,201 @@
+//! The messages of a swarm; `docs/protocol.md` lists every byte.
+
+use serde::{Deserialize, Serialize};
+
+use super::author::Byline;
+use super::subtree::{LEVELS, Name};
+use super::token::Token;
+use crate::broadcast::message::{Ask, Copy, Have};
+use crate::member::fits;
+use crate::proof::Signature;
+use crate::wire::{Items, Reader, Unread, take};
+use crate::{Address, Topic};
+
+/// Kinds of the messages of a swarm.
+pub(crate) const ROOM: u8 = 0xc0;
+pub(crate) const PING: u8 = ROOM;
+pub(crate) const ACK: u8 = ROOM | 1;
+pub(crate) const BYE: u8 = ROOM | 2;
+pub(crate) const REFERRAL: u8 = ROOM | 3;
+pub(crate) const PUNCH_REQUEST: u8 = ROOM | 4;
+pub(crate) const PUNCH: u8 = ROOM | 5;
+pub(crate) const COPY: u8 = ROOM | 6;
+pub(crate) const RECEIPT: u8 = ROOM | 7;
+pub(crate) const HAVE: u8 = ROOM | 8;
+pub(crate) const ASK: u8 = ROOM | 9;
+pub(crate) const HELP: u8 = ROOM | 10;
+pub(crate) const SUMMARY: u8 = ROOM | 11;
+
+/// The topic of all copies in a swarm.
+pub(super) const TOPIC: Topic = Topic(1);
+
+/// A message of a swarm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message<'a, A> {
+    Ping(Ping),
+    Ack(Ack),
+    /// The sender does not keep the receiver as a contact.
+    Bye {
+        has_left: bool,
+    },
+    /// A contact of the sender that the receiver may want.
+    Referral(Peer<A>),
+    /// The sender cannot reach a contact of the receiver.
+    PunchRequest {
+        from: Name,
+        to: Name,
+    },
+    /// A member cannot reach the receiver. A ping to it opens the way.
+    Punch(Peer<A>),
+    Copy(Parcel<'a>),
+    Receipt(Receipt),
+    /// The name of a message. A receiver that lacks it asks, and then names it to its subtrees from a level on.
+    Have {
+        level: u8,
+        have: Have,
+    },
+    Ask(Items<'a, { Ask::SIZE }>),
+    Help(Help),
+    Summary(Summary<'a>),
+}
+
+impl<'a, A: Address> Message<'a, A> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+        let message = match kind {
+            PING => take(body).map(Self::Ping),
+            ACK => take(body).map(Self::Ack),
+            BYE => take(body).map(|has_left| Self::Bye { has_left }),
+            REFERRAL => Peer::read(body).map(Self::Referral),
+            PUNCH_REQUEST => take(body).map(|(from, to)| Self::PunchRequest { from, to }),
+            PUNCH => Peer::read(body).map(Self::Punch),
+            COPY => Parcel::read(body).map(Self::Copy).ok_or(Unread::Malformed),
+            RECEIPT => take(body).map(Self::Receipt),
+            HAVE => {
+                take(body).map(|(level, have)| Self::Have { level, have: Have::from_bytes(have) })
+            }
+            ASK => take(body).map(Self::Ask),
+            HELP => take(body).map(Self::Help),
+            SUMMARY => take(body).map(Self::Summary),
+            _ => Err(Unread::Unknown),
+        }?;
+        if message.is_sound() { Ok(message) } else { Err(Unread::Malformed) }
+    }
+
+    fn is_sound(&self) -> bool {
+        match self {
+            Self::Referral(peer) | Self::Punch(peer) => {
+                peer.address.is_assignable() && fits(&peer.address)
+            }
+            Self::Copy(parcel) => parcel.level <= LEVELS && parcel.copy.topic == TOPIC,
+            Self::Have { level, have } => *level <= LEVELS && have.is_sound(),
+            Self::Help(help) => help.subtree < 3 * LEVELS,
+            _ => true,
+        }
+    }
+}
+
+/// How much a member wants another one as a contact, by its other contacts in that subtree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Interest {
+    Refuses,
+    /// It has enough, and takes a guest that needs it.
+    Tolerates,
+    /// It has enough, and room for one that wants it.
+    Accepts,
+    Wants,
+    /// It has one at most.
+    Needs,
+}
+
+impl Interest {
+    /// Returns whether two members are to be contacts.
+    pub(super) fn meets(self, other: Self) -> bool {
+        self as u8 + other as u8 >= Self::Accepts as u8 + Self::Wants as u8
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ping {
+    pub(crate) from: Name,
+    pub(crate) token: Token,
+    pub(crate) interest: Interest,
+    /// Whether the sender looks for its closest relative.
+    pub(crate) is_walk: bool,
+    /// The subtrees of the sender for which it wants no referrals.
+    pub(crate) filled: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ack {
+    pub(crate) from: Name,
+    pub(crate) echo: Token,
+    /// `Refuses`, unless the two are to be contacts.
+    pub(crate) interest: Interest,
+    pub(crate) is_walk: bool,
+    /// What the receiver has to repeat to become a contact of the sender.
+    pub(crate) token: Option<Token>,
+}
+
+/// A member, and where it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Peer<A> {
+    pub(crate) name: Name,
+    pub(crate) address: A,
+}
+
+impl<A: Address> Peer<A> {
+    fn read(body: &[u8]) -> Result<Self, Unread> {
+        take(body).map(|Self { name, address }| Self { name, address: address.canonical() })
+    }
+}
+
+/// A copy, with what a swarm adds to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Parcel<'a> {
+    pub(crate) token: Token,
+    /// The receiver of a pushed copy has the duty for its subtrees from this level on.
+    pub(crate) level: u8,
+    pub(crate) byline: Byline<'a>,
+    pub(crate) copy: Copy<'a>,
+    pub(crate) signature: Option<&'a Signature>,
+}
+
+impl<'a> Parcel<'a> {
+    /// Bytes of the longest one, besides the payload, the byline and the signature.
+    pub(super) const OVERHEAD: usize = 8 + 1 + Copy::OVERHEAD;
+
+    fn read(body: &'a [u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (token, level) = (reader.value()?, reader.byte()?);
+        let (byline, copy) = (Byline::take(&mut reader)?, Copy::take(&mut reader)?);
+        let signature = reader.0.first_chunk().filter(|_| !byline.credentials.is_empty());
+        Some(Self { token, level, byline, copy, signature })
+    }
+}
+
+/// The acknowledgement of a pushed copy, and of its duty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Receipt {
+    pub(crate) echo: Token,
+    pub(crate) level: u8,
+    pub(crate) origin: Name,
+    pub(crate) sequence: u64,
+}
+
+/// The sender's contacts in a subtree are silent. The receiver sees the same subtree, and may have others there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Help {
+    pub(crate) subtree: u8,
+    pub(crate) origin: Name,
+    pub(crate) sequence: u64,
+}
+
+/// The newest message that the sender has of each recent origin, as a Bloom filter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Summary<'a> {
+    /// Age in milliseconds beyond which the sender wants no message.
+    pub(crate) max_age: u32,
+    pub(crate) salt: u8,
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
+    pub(crate) bits: &'a [u8],
+}
