@@ -26,6 +26,7 @@ mod random_messages;
 mod requests;
 mod run;
 mod sim;
+pub mod swarm;
 mod timeline;
 mod topic_checks;
 mod traffic;

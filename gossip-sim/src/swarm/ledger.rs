@@ -1,0 +1,198 @@
+//! What was published, what became of it at each member, and the laws of that.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use gossip_core::NodeId;
+use gossip_core::swarm::{Event, Message};
+
+/// How far messages have come. Each is owed to the live, honest members that had started when it was published, besides
+/// its origin.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reach {
+    /// For each delivery the time since the publication, ascending.
+    pub delays: Vec<Duration>,
+    /// The number of deliveries in whose place a member reported a gap.
+    pub gaps: usize,
+    /// The number of deliveries of which a member has said nothing.
+    pub missing: usize,
+    /// The most hops that a message took.
+    pub last_hop: u8,
+}
+
+/// What became of a message at a member.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Fate {
+    #[default]
+    Missing,
+    Delivered {
+        micros: u32,
+        hops: u8,
+    },
+    Gap,
+    /// The application ignored or rejected it.
+    Refused,
+}
+
+struct Publication {
+    at: u64,
+    by: usize,
+    payload: Box<[u8]>,
+    /// By member.
+    fates: Vec<Fate>,
+}
+
+/// The messages of one life of an origin.
+#[derive(Default)]
+struct Stream {
+    publications: BTreeMap<u64, Publication>,
+    /// By member: the last message that it reported, or zero.
+    last: Vec<u64>,
+}
+
+#[derive(Default)]
+pub(super) struct Ledger {
+    streams: BTreeMap<(NodeId, u32), Stream>,
+}
+
+/// A broken law, as the end of a sentence about a member.
+type Violation = &'static str;
+
+impl Ledger {
+    pub(super) fn on_published(
+        &mut self,
+        at: u64,
+        by: usize,
+        origin: (NodeId, u32),
+        sequence: u64,
+        payload: &[u8],
+    ) {
+        let publication = Publication { at, by, payload: payload.into(), fates: Vec::new() };
+        self.streams.entry(origin).or_default().publications.insert(sequence, publication);
+    }
+
+    pub(super) fn on_refused(&mut self, member: usize, message: &Message) {
+        let stream = self.streams.get_mut(&(message.origin, message.life));
+        if let Some(publication) =
+            stream.and_then(|stream| stream.publications.get_mut(&message.sequence))
+        {
+            *of(&mut publication.fates, member) = Fate::Refused;
+        }
+    }
+
+    pub(super) fn on_event(
+        &mut self,
+        now: u64,
+        member: usize,
+        event: &Event<u32>,
+    ) -> Result<(), Violation> {
+        match *event {
+            Event::Message(Message { origin, life, sequence, hops, ref payload, .. }) => {
+                let stream = self.streams.get_mut(&(origin, life));
+                stream.map_or(Ok(()), |stream| {
+                    stream.on_message(now, member, (sequence, hops), payload)
+                })
+            }
+            Event::Gap { origin, life, first, last } => {
+                let stream = self.streams.get_mut(&(origin, life));
+                stream.map_or(Ok(()), |stream| stream.on_gap(member, first, last))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Sums up for some members, each with the time from which on messages are owed to it.
+    pub(super) fn reach(&self, readers: &[(usize, u64)]) -> Reach {
+        let mut reach = Reach::default();
+        for Publication { at, by, fates, .. } in
+            self.streams.values().flat_map(|stream| stream.publications.values())
+        {
+            for (member, _) in readers.iter().filter(|(member, since)| member != by && since <= at)
+            {
+                match fates.get(*member).copied().unwrap_or_default() {
+                    Fate::Missing => reach.missing += 1,
+                    Fate::Gap => reach.gaps += 1,
+                    Fate::Refused => {}
+                    Fate::Delivered { micros, hops } => {
+                        reach.delays.push(Duration::from_micros(micros.into()));
+                        reach.last_hop = reach.last_hop.max(hops);
+                    }
+                }
+            }
+        }
+        reach.delays.sort_unstable();
+        reach
+    }
+}
+
+impl Stream {
+    fn on_message(
+        &mut self,
+        now: u64,
+        member: usize,
+        (sequence, hops): (u64, u8),
+        payload: &[u8],
+    ) -> Result<(), Violation> {
+        let Some(publication) = self.publications.get_mut(&sequence) else { return Ok(()) };
+        if *publication.payload != *payload {
+            return Err("reports another payload than was published");
+        }
+        let micros = (now - publication.at).try_into().unwrap_or(u32::MAX);
+        publication.settle(member, Fate::Delivered { micros, hops })?;
+        let last = std::mem::replace(of(&mut self.last, member), sequence);
+        if last > sequence {
+            return Err("reports a message after a later one");
+        }
+        let mut between = self.publications.range_mut(last + 1..sequence);
+        if last > 0 && between.any(|(_, other)| *of(&mut other.fates, member) == Fate::Missing) {
+            return Err("skips a message without a gap");
+        }
+        Ok(())
+    }
+
+    fn on_gap(&mut self, member: usize, first: u64, last: u64) -> Result<(), Violation> {
+        self.publications
+            .range_mut(first..=last)
+            .try_for_each(|(_, lost)| lost.settle(member, Fate::Gap))
+    }
+}
+
+impl Publication {
+    fn settle(&mut self, member: usize, fate: Fate) -> Result<(), Violation> {
+        let before = std::mem::replace(of(&mut self.fates, member), fate);
+        if before == Fate::Missing { Ok(()) } else { Err("reports a number twice") }
+    }
+}
+
+/// Returns the value of a member in a list that grows as members come.
+fn of<T: Clone + Default>(values: &mut Vec<T>, member: usize) -> &mut T {
+    values.resize(values.len().max(member + 1), T::default());
+    &mut values[member]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checks the reports of a member: messages, and with a minus gaps.
+    fn check(reports: &[i8], payload: &[u8]) -> Result<(), Violation> {
+        let (mut ledger, origin) = (Ledger::default(), (NodeId::from_u128(0), 0));
+        (1..=4).for_each(|sequence| ledger.on_published(0, 0, origin, sequence, b"true"));
+        let stream = ledger.streams.get_mut(&origin).unwrap();
+        reports.iter().try_for_each(|report| match report.unsigned_abs().into() {
+            number if *report < 0 => stream.on_gap(1, number, number),
+            number => stream.on_message(0, 1, (number, 1), payload),
+        })
+    }
+
+    #[test]
+    fn each_law_can_be_broken() {
+        assert_eq!(check(&[2, -3, 4], b"true"), Ok(()));
+        assert_eq!(check(&[1], b"false"), Err("reports another payload than was published"));
+        assert_eq!(check(&[1, 1], b"true"), Err("reports a number twice"));
+        assert_eq!(check(&[-1, 1], b"true"), Err("reports a number twice"));
+        assert_eq!(check(&[2, 1], b"true"), Err("reports a message after a later one"));
+        assert_eq!(check(&[1, 3], b"true"), Err("skips a message without a gap"));
+    }
+}

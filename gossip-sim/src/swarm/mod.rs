@@ -1,0 +1,257 @@
+//! A swarm in virtual time, with its laws: each member reports each message once and in order, or a gap.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use gossip_core::swarm::Config;
+//! use gossip_sim::swarm::{Machine, SwarmSim};
+//! use gossip_sim::Network;
+//!
+//! let mut sim = SwarmSim::new(7, Network::lan().loss(0.05), Config::default());
+//! for _ in 0..100 {
+//!     sim.start(Machine::default());
+//! }
+//! sim.run_for(Duration::from_secs(10));
+//!
+//! (50..100).for_each(|member| sim.crash(member));
+//! sim.publish(3, b"is anybody left?")?;
+//! sim.run_for(Duration::from_secs(5));
+//! assert_eq!(sim.reach().delays.len(), 49);
+//! # Ok::<(), gossip_core::swarm::PublishError>(())
+//! ```
+
+mod ledger;
+mod machine;
+mod run;
+
+use std::time::Duration;
+
+use gossip_core::swarm::{Config, Event, Local, Message, PublishError, Verdict};
+use gossip_core::{Instant, NodeId, Order, Swarm};
+use ledger::Ledger;
+pub use ledger::Reach;
+pub use machine::Machine;
+use machine::Running;
+use run::Entry;
+
+use crate::network::{Links, Network, micros};
+use crate::random::Random;
+use crate::timeline::Timeline;
+
+/// Number of members that are the seeds of all: the first ones.
+pub const SEEDS: usize = 3;
+
+type Listener = Box<dyn FnMut(usize, &Event<u32>) + Send>;
+type Judge = Box<dyn FnMut(usize, &Message) -> Verdict + Send>;
+
+/// The members of a swarm and their network. Members are numbered as they start, and their number is their address.
+///
+/// A run panics if a member breaks a law, and the message names the seed.
+pub struct SwarmSim {
+    seed: u64,
+    config: Config,
+    /// Microseconds.
+    now: u64,
+    /// `None` after a crash.
+    members: Vec<Option<Box<Running>>>,
+    links: Links,
+    timeline: Timeline<Entry>,
+    entropy: Random,
+    ledger: Ledger,
+    listener: Listener,
+    judge: Judge,
+    buffer: Vec<u8>,
+}
+
+impl SwarmSim {
+    /// Creates a swarm without members. The same seed and the same calls give the same run.
+    #[must_use]
+    pub fn new(seed: u64, network: Network, config: Config) -> Self {
+        Self {
+            seed,
+            now: 0,
+            members: Vec::new(),
+            links: Links::new(network, seed),
+            timeline: Timeline::default(),
+            entropy: Random::new(seed, 2),
+            ledger: Ledger::default(),
+            listener: Box::new(|_, _| ()),
+            judge: Box::new(|_, _| Verdict::Accept),
+            buffer: vec![0; config.datagram_budget],
+            config,
+        }
+    }
+
+    /// Starts a member, which joins through the [seeds](SEEDS). Returns its number, which is its id as well.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the configuration is invalid.
+    pub fn start(&mut self, machine: Machine) -> usize {
+        self.start_as(Local::new(NodeId::from_u128(self.members.len() as u128)), machine)
+    }
+
+    /// Does as [`start`](Self::start), for a member with its own id, keys or identity.
+    pub fn start_as(&mut self, local: Local, machine: Machine) -> usize {
+        // A member that never gives a verdict acknowledges everything, and passes nothing on.
+        let config = self.config.clone().with(|config| config.judge |= machine.is_hostile);
+        let swarm = Swarm::new(self.now(), local, config, self.entropy.bytes());
+        let swarm = swarm.unwrap_or_else(|error| panic!("a member cannot start: {error}"));
+        let member = self.members.len();
+        self.members.push(Some(Box::new(Running::new(swarm, machine, self.now))));
+        self.command(member, |swarm, now| swarm.set_seeds(now, 0..SEEDS as u32));
+        member
+    }
+
+    /// Ends a member without a word.
+    pub fn crash(&mut self, member: usize) {
+        self.members[member] = None;
+    }
+
+    /// Cuts the members for which `side` holds off from the others, until [`heal`](Self::heal).
+    pub fn split(&mut self, side: impl Fn(usize) -> bool + Send + 'static) {
+        self.links.add_cut(Box::new(move |from, to, _| side(from) != side(to)));
+    }
+
+    /// Ends all splits of the network. The members are not told.
+    pub fn heal(&mut self) {
+        self.links.end_cuts();
+    }
+
+    /// Changes the quality of the network.
+    pub fn set_network(&mut self, network: Network) {
+        self.links.set_network(network);
+    }
+
+    /// Calls `listener` with each event from now on, and the number of its member.
+    pub fn on_event(&mut self, listener: impl FnMut(usize, &Event<u32>) + Send + 'static) {
+        self.listener = Box::new(listener);
+    }
+
+    /// Sets the verdicts of all members, if the configuration asks for any. Until then they accept everything.
+    pub fn judge_with(&mut self, judge: impl FnMut(usize, &Message) -> Verdict + Send + 'static) {
+        self.judge = Box::new(judge);
+    }
+
+    /// Lets a member publish in order.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Swarm::publish`].
+    pub fn publish(&mut self, member: usize, payload: &[u8]) -> Result<u64, PublishError> {
+        let now = self.now();
+        let running = self.members[member].as_mut().ok_or(PublishError::Stopped)?;
+        let published = running.swarm.publish(now, payload, Order::Fifo);
+        if let Ok(sequence) = published {
+            self.ledger.on_published(
+                self.now,
+                member,
+                (running.swarm.id(), running.swarm.life()),
+                sequence,
+                payload,
+            );
+        }
+        self.drain(member);
+        published
+    }
+
+    /// Gives a member a command. The laws do not cover what it publishes this way.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the member has crashed.
+    pub fn command<T>(
+        &mut self,
+        member: usize,
+        command: impl FnOnce(&mut Swarm<u32>, Instant) -> T,
+    ) -> T {
+        let now = self.now();
+        let running = self.members[member].as_mut().expect("the member has not crashed");
+        let result = command(&mut running.swarm, now);
+        self.drain(member);
+        result
+    }
+
+    /// Lets time pass.
+    pub fn run_for(&mut self, time: Duration) {
+        self.run_to(self.now.saturating_add(micros(time)));
+    }
+
+    /// Runs until a condition holds, which is tried four times a second. Returns how long that took, or `None` at the
+    /// limit.
+    pub fn run_until(
+        &mut self,
+        limit: Duration,
+        mut condition: impl FnMut(&Self) -> bool,
+    ) -> Option<Duration> {
+        let mut left = limit;
+        while !condition(self) {
+            let step = Some(left.min(Duration::from_millis(250))).filter(|step| !step.is_zero())?;
+            self.run_for(step);
+            left -= step;
+        }
+        Some(limit - left)
+    }
+
+    /// Returns the virtual time.
+    #[must_use]
+    pub fn now(&self) -> Instant {
+        Instant::from_micros(self.now)
+    }
+
+    /// Iterates over the members that have neither crashed nor left, with their numbers.
+    pub fn members(&self) -> impl Iterator<Item = (usize, &Swarm<u32>)> {
+        self.running().map(|(number, running)| (number, &running.swarm))
+    }
+
+    /// Returns how far the messages have come that were [published](Self::publish) so far.
+    #[must_use]
+    pub fn reach(&self) -> Reach {
+        self.reach_among(Duration::ZERO, |_| true)
+    }
+
+    /// Does as [`reach`](Self::reach), for the members on some machines that had been up for a time when a message was
+    /// published.
+    pub fn reach_among(&self, uptime: Duration, counts: impl Fn(Machine) -> bool) -> Reach {
+        let counted = self
+            .running()
+            .filter(|(_, running)| !running.machine.is_hostile && counts(running.machine));
+        let readers: Vec<_> =
+            counted.map(|(number, running)| (number, running.started + micros(uptime))).collect();
+        self.ledger.reach(&readers)
+    }
+
+    /// Returns the number of subtrees, of all members together, that have members and no live contact. Where there is
+    /// none, the swarm is whole, and a message reaches everybody without repair.
+    #[must_use]
+    pub fn blind_spots(&self) -> usize {
+        let mut positions: Vec<u64> = self.members().map(|(_, swarm)| swarm.position()).collect();
+        positions.sort_unstable();
+        let mut is_live = vec![false; self.members.len()];
+        self.members().for_each(|(number, _)| is_live[number] = true);
+        let of_member = |(_, swarm): (usize, &Swarm<u32>)| {
+            let live = swarm.contacts().filter(|contact| is_live[*contact.address() as usize]);
+            let known: Vec<u64> = live.map(|contact| contact.position()).collect();
+            subtrees(swarm.position(), &positions) - subtrees(swarm.position(), &known)
+        };
+        self.members().map(of_member).sum()
+    }
+
+    fn running(&self) -> impl Iterator<Item = (usize, &Running)> {
+        let members = self.members.iter().enumerate();
+        let present = members.filter_map(|(number, running)| Some((number, running.as_deref()?)));
+        present.filter(|(_, running)| !running.swarm.is_stopped())
+    }
+}
+
+/// Returns in how many subtrees of a member there are some ascending positions.
+fn subtrees(own: u64, mut positions: &[u64]) -> usize {
+    let mut count = 0;
+    while let Some(&first) = positions.first() {
+        let free_bits = (first ^ own).checked_ilog2().unwrap_or(0) & !1;
+        positions =
+            &positions[positions.partition_point(|other| (other ^ first) >> free_bits == 0)..];
+        count += usize::from(first != own);
+    }
+    count
+}

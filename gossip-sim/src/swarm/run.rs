@@ -1,0 +1,102 @@
+//! The course of virtual time: datagrams, timers and events.
+
+use gossip_core::swarm::{Event, Verdict};
+
+use super::SwarmSim;
+use crate::network::micros;
+
+pub(super) enum Entry {
+    Timer(usize),
+    /// A datagram, which may have waited for a slow machine already.
+    Datagram {
+        from: u32,
+        to: u32,
+        bytes: Box<[u8]>,
+        has_lagged: bool,
+    },
+}
+
+impl SwarmSim {
+    pub(super) fn run_to(&mut self, end: u64) {
+        while let Some((at, entry)) = self.timeline.pop(end) {
+            self.now = at;
+            if let Some(member) = self.happen(entry) {
+                self.drain(member);
+            }
+        }
+        self.now = end;
+    }
+
+    /// Gives an entry to its member, and returns that, unless the entry comes to nothing.
+    fn happen(&mut self, entry: Entry) -> Option<usize> {
+        let now = self.now();
+        match entry {
+            Entry::Timer(member) => {
+                let running =
+                    self.members[member].as_mut().filter(|running| running.timer == self.now)?;
+                running.timer = u64::MAX;
+                running.swarm.handle_timeout(now);
+                Some(member)
+            }
+            Entry::Datagram { from, to, mut bytes, has_lagged } => {
+                let running = self
+                    .members
+                    .get_mut(to as usize)?
+                    .as_mut()
+                    .filter(|running| running.hears(self.now, from))?;
+                if !has_lagged && !running.machine.lag.is_zero() {
+                    let late = Entry::Datagram { from, to, bytes, has_lagged: true };
+                    self.timeline.push(self.now + micros(running.machine.lag), late);
+                    return None;
+                }
+                running.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| to as usize)
+            }
+        }
+    }
+
+    /// Takes the outputs of a member.
+    pub(super) fn drain(&mut self, member: usize) {
+        self.take_events(member);
+        let now = self.now();
+        let Some(running) = &mut self.members[member] else { return };
+        while let Some(transmit) = running.swarm.poll_transmit(now, &mut self.buffer) {
+            let (from, to, bytes) = (member as u32, transmit.to, transmit.bytes);
+            running.on_sent(self.now, to);
+            let Some(passage) = self.links.send(member, to as usize, bytes.len()) else { continue };
+            for delay in [passage.delay].into_iter().chain(passage.double) {
+                let datagram = Entry::Datagram { from, to, bytes: bytes.into(), has_lagged: false };
+                self.timeline.push(self.now + delay, datagram);
+            }
+        }
+        let deadline =
+            running.swarm.poll_timeout().map_or(u64::MAX, |at| at.as_micros().max(self.now));
+        if deadline < running.timer {
+            running.timer = deadline;
+            self.timeline.push(deadline, Entry::Timer(member));
+        }
+    }
+
+    fn take_events(&mut self, member: usize) {
+        let now = self.now();
+        let Some(running) = &mut self.members[member] else { return };
+        while let Some(event) = running.swarm.poll_event() {
+            if running.machine.is_hostile {
+                continue;
+            }
+            if let Err(law) = self.ledger.on_event(self.now, member, &event) {
+                panic!(
+                    "seed {}, after {} us: member {member} {law}: {event:?}",
+                    self.seed, self.now
+                );
+            }
+            (self.listener)(member, &event);
+            if let Event::Pending { ticket, message } = event {
+                let verdict = (self.judge)(member, &message);
+                if verdict != Verdict::Accept {
+                    self.ledger.on_refused(member, &message);
+                }
+                running.swarm.judge(now, ticket, verdict);
+            }
+        }
+    }
+}
