@@ -2,11 +2,17 @@
 
 mod command;
 
+use std::alloc::System;
 use std::process::ExitCode;
 
 use clap::Parser;
+use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
 use command::Options;
+
+/// Counts the heap, for the scenario `swarm`.
+#[global_allocator]
+static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 fn main() -> ExitCode {
     let options = match Options::try_parse() {

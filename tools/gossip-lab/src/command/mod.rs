@@ -144,5 +144,6 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Zombie(_) => "zombie",
         Scenario::Seal(_) => "seal",
         Scenario::Liar(_) => "liar",
+        Scenario::Swarm(_) => "swarm",
     }
 }

@@ -132,7 +132,7 @@ pub(super) fn probability(text: &str) -> Result<f64, String> {
     }
 }
 
-fn latency(text: &str) -> Result<Latency, String> {
+pub(super) fn latency(text: &str) -> Result<Latency, String> {
     let milliseconds = |text: &str| match text.parse::<f64>() {
         Ok(number) if (0.0..=60_000.0).contains(&number) => {
             Ok(Duration::from_secs_f64(number / 1e3))

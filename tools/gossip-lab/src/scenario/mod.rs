@@ -33,6 +33,7 @@ pub mod state;
 mod statistics;
 pub mod store;
 pub mod stream;
+pub mod swarm;
 mod tally;
 pub mod trace;
 pub mod zombie;
@@ -86,6 +87,8 @@ pub enum Scenario {
     Store(store::Store),
     /// A key is removed while replicas come and go, and must not return.
     Zombie(zombie::Zombie),
+    /// Messages in a swarm, whose members do not know each other.
+    Swarm(swarm::Swarm),
 }
 
 /// The result of one run.
@@ -158,6 +161,7 @@ impl Scenario {
             Self::State(scenario) => scenario.run(seed),
             Self::Store(scenario) => scenario.run(seed),
             Self::Zombie(scenario) => scenario.run(seed),
+            Self::Swarm(scenario) => scenario.run(seed),
             Self::Soak(_) | Self::Liar(_) => Err("it consists of many runs".into()),
         }
     }
@@ -182,7 +186,7 @@ impl Scenario {
     /// Returns whether trials must run alone, as where they measure time and memory.
     #[must_use]
     pub const fn is_alone(&self) -> bool {
-        matches!(self, Self::Scale(_) | Self::Seal(_) | Self::Store(_))
+        matches!(self, Self::Scale(_) | Self::Seal(_) | Self::Store(_) | Self::Swarm(_))
     }
 }
 

@@ -1,0 +1,285 @@
+//! Messages in a swarm, whose members do not know each other.
+
+use std::time::Duration;
+
+use clap::{Args, value_parser};
+use gossip_core::swarm::Config;
+use gossip_sim::raw::{Chance, Random};
+use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
+use gossip_sim::{Latency, Network};
+use serde::Serialize;
+use stats_alloc::{INSTRUMENTED_SYSTEM, Region};
+
+use super::conditions::latency;
+use super::{Curve, Error, Outcome, nodes, probability};
+
+/// Lets a swarm form and rest. Then the faults begin, and random members publish.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Swarm {
+    /// Number of members.
+    #[arg(long, default_value_t = 1_000, value_parser = nodes)]
+    pub nodes: usize,
+    /// Milliseconds within which all members start.
+    #[arg(long, default_value_t = 10_000)]
+    pub start_ms: u32,
+    /// Number of messages.
+    #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
+    pub messages: u32,
+    /// Messages per second.
+    #[arg(long, default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
+    pub rate: u32,
+    /// Bytes of a message.
+    #[arg(long, default_value_t = 64, value_parser = value_parser!(u32).range(..=1 << 20))]
+    pub bytes: u32,
+    /// One-way latency in milliseconds: one number, or a range as in 0.5-2.
+    #[arg(long, default_value = "0.5-2", value_parser = latency)]
+    pub latency: Latency,
+    /// Probability that a datagram is lost, 0 to 1.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub loss: f64,
+    /// Share of the members that crash in the moment of the first message.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub crash: f64,
+    /// Seconds for which two halves are apart, before the messages.
+    #[arg(long, default_value_t = 0)]
+    pub split: u32,
+    /// Share of the members that crash each minute, while as many join. It begins a minute before the messages.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub churn: f64,
+    /// Share of the members behind an address translation.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub nat: f64,
+    /// Share of the members that answer after 300 ms.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub slow: f64,
+    /// Share of the members that acknowledge messages and drop them.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub hostile: f64,
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The figures. A time is absent if the thing did not happen, or not within two minutes.
+#[derive(Serialize)]
+struct Figures {
+    nodes: usize,
+    /// From the start of the last member until each has a contact in each subtree with members.
+    formed_s: Option<f64>,
+    #[serde(flatten)]
+    idle: Idle,
+    /// The same from the end of the split, or from the crash.
+    healed_s: Option<f64>,
+    /// Per member and message: copies received, and datagrams sent beyond those of an idle member.
+    copies: f64,
+    datagrams: f64,
+    last_hop: u8,
+    /// Times of the deliveries to members that are not slow themselves, and had been up for 5 s.
+    p99_s: Option<f64>,
+    all_s: Option<f64>,
+    /// Of the deliveries owed to all live, honest members: the share made, and the numbers of the others with and
+    /// without a gap.
+    reached: f64,
+    gaps: usize,
+    missing: usize,
+}
+
+/// Figures of a member at rest. Traffic is per second, and the heap includes the member itself.
+#[derive(Serialize)]
+struct Idle {
+    contacts: f64,
+    datagrams_idle: f64,
+    bytes_idle: f64,
+    heap_per_member: f64,
+}
+
+/// Counters of the live members.
+struct Totals(Vec<Option<[u64; 3]>>);
+
+impl Totals {
+    fn of(sim: &SwarmSim) -> Self {
+        let mut totals = Vec::new();
+        for (member, stats) in sim.members().map(|(member, swarm)| (member, swarm.stats())) {
+            let copies = stats.broadcast.learned + stats.broadcast.repeated;
+            totals.resize(member, None);
+            totals.push(Some([stats.datagrams.sent, stats.datagrams.bytes_sent, copies]));
+        }
+        Self(totals)
+    }
+
+    /// Returns the datagrams, bytes and copies since then, per member that has stayed.
+    fn since(&self, sim: &SwarmSim) -> [f64; 3] {
+        let pairs: Vec<_> =
+            Self::of(sim).0.iter().zip(&self.0).filter_map(|(now, then)| now.zip(*then)).collect();
+        [0, 1, 2].map(|n| {
+            pairs.iter().map(|(now, then)| now[n] - then[n]).sum::<u64>() as f64
+                / pairs.len() as f64
+        })
+    }
+}
+
+struct Run {
+    options: Swarm,
+    sim: SwarmSim,
+    random: Random,
+    /// The live members but the seeds, which are healthy and stay.
+    mortals: Vec<(usize, Machine)>,
+    /// The members that churn has yet to replace.
+    due: f64,
+}
+
+impl Swarm {
+    pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
+        let network = Network { latency: self.latency, ..Network::lan() };
+        let sim = SwarmSim::new(seed, network, Config::default());
+        let mut run = Run {
+            options: *self,
+            sim,
+            random: Random::new(seed, 9),
+            mortals: Vec::new(),
+            due: 0.0,
+        };
+        let formed_s = run.form();
+        let idle = run.rest();
+        run.sim.set_network(network.loss(self.loss));
+        let reunited_s = if self.split > 0 { run.split() } else { None };
+        if self.churn > 0.0 {
+            run.pass(60 * SECOND);
+        }
+        (0..(self.crash * run.mortals.len() as f64) as usize).for_each(|_| run.crash());
+
+        let (totals, begin) = (Totals::of(&run.sim), run.sim.now());
+        let elapsed = |sim: &SwarmSim| sim.now().saturating_duration_since(begin).as_secs_f64();
+        for _ in 0..self.messages {
+            run.publish()?;
+            run.pass(SECOND / self.rate);
+        }
+        run.sim.run_until(60 * SECOND, |sim| sim.reach().missing == 0);
+        let [datagrams, _, copies] = totals.since(&run.sim);
+        let datagrams = datagrams - idle.datagrams_idle * elapsed(&run.sim);
+        let healed_s = if self.crash > 0.0 {
+            run.until_whole().map(|_| elapsed(&run.sim))
+        } else {
+            reunited_s
+        };
+
+        let (all, timed) =
+            (run.sim.reach(), run.sim.reach_among(5 * SECOND, |machine| machine.lag.is_zero()));
+        let owed = timed.delays.len() + timed.gaps + timed.missing;
+        let time = |percent: usize| {
+            Some(timed.delays.get((owed * percent).div_ceil(100).checked_sub(1)?)?.as_secs_f64())
+        };
+        let figures = Figures {
+            nodes: self.nodes,
+            formed_s,
+            idle,
+            healed_s,
+            copies: copies / f64::from(self.messages),
+            datagrams: datagrams / f64::from(self.messages),
+            last_hop: all.last_hop,
+            p99_s: time(99),
+            all_s: time(100),
+            reached: all.delays.len() as f64 / (all.delays.len() + all.gaps + all.missing) as f64,
+            gaps: all.gaps,
+            missing: all.missing,
+        };
+        let points =
+            (1..=100).filter_map(|percent| Some((time(percent)?, percent as f64))).collect();
+        Outcome::new(figures, Curve { label: "deliveries in percent", points })
+    }
+}
+
+impl Run {
+    fn form(&mut self) -> Option<f64> {
+        let Swarm { nodes, start_ms, .. } = self.options;
+        for member in 0..nodes {
+            let at = u64::from(start_ms) * 1_000 * member as u64 / nodes as u64;
+            self.sim.run_for(Duration::from_micros(at - self.sim.now().as_micros()));
+            if member < SEEDS {
+                self.sim.start(Machine::default());
+            } else {
+                self.join();
+            }
+        }
+        self.until_whole()
+    }
+
+    fn until_whole(&mut self) -> Option<f64> {
+        self.sim
+            .run_until(120 * SECOND, |sim| sim.blind_spots() == 0)
+            .map(|time| time.as_secs_f64())
+    }
+
+    fn join(&mut self) {
+        let Swarm { nat, hostile, slow, .. } = self.options;
+        let [is_behind_nat, is_hostile, is_slow] =
+            [nat, hostile, slow].map(|share| self.random.happens(Chance::new(share)));
+        let machine =
+            Machine { is_behind_nat, is_hostile, lag: Duration::from_millis(300) * is_slow.into() };
+        self.mortals.push((self.sim.start(machine), machine));
+    }
+
+    fn crash(&mut self) {
+        let place = self.random.below(self.mortals.len() as u64);
+        self.sim.crash(self.mortals.swap_remove(place as usize).0);
+    }
+
+    fn rest(&mut self) -> Idle {
+        const SPAN: u32 = 4;
+        self.sim.run_for(30 * SECOND);
+        let totals = Totals::of(&self.sim);
+        self.sim.run_for(SPAN * SECOND);
+        let [datagrams_idle, bytes_idle, _] =
+            totals.since(&self.sim).map(|total| total / f64::from(SPAN));
+        let contacts: usize = self.sim.members().map(|(_, swarm)| swarm.contacts().len()).sum();
+        // What a member frees when it is dropped. A clone goes on in its place.
+        let heap = |swarm: &mut gossip_core::Swarm<u32>, _| {
+            let original = Box::new(std::mem::replace(swarm, swarm.clone()));
+            let region = Region::new(&INSTRUMENTED_SYSTEM);
+            drop(std::hint::black_box(original));
+            region.change().bytes_deallocated
+        };
+        let heap: usize =
+            (0..self.options.nodes).map(|member| self.sim.command(member, heap)).sum();
+        let [contacts, heap_per_member] =
+            [contacts, heap].map(|total| total as f64 / self.options.nodes as f64);
+        Idle { contacts, datagrams_idle, bytes_idle, heap_per_member }
+    }
+
+    fn split(&mut self) -> Option<f64> {
+        self.sim.split(|member| member % 2 == 0);
+        self.pass(self.options.split * SECOND);
+        self.sim.heal();
+        self.until_whole()
+    }
+
+    /// Lets time pass, with churn.
+    fn pass(&mut self, mut time: Duration) {
+        while !time.is_zero() {
+            let step = time.min(SECOND / 100);
+            self.sim.run_for(step);
+            time -= step;
+            self.due += self.options.churn * self.mortals.len() as f64 * step.as_secs_f64() / 60.0;
+            while self.due >= 1.0 {
+                self.due -= 1.0;
+                self.crash();
+                self.join();
+            }
+        }
+    }
+
+    /// Lets a random member publish that is honest and not slow, and has a contact.
+    fn publish(&mut self) -> Result<(), Error> {
+        let payload = vec![7; self.options.bytes as usize];
+        let (before, behind) =
+            self.mortals.split_at(self.random.below(self.mortals.len() as u64) as usize);
+        let fit = behind
+            .iter()
+            .chain(before)
+            .filter(|(_, machine)| !machine.is_hostile && machine.lag.is_zero());
+        let mut members = fit.map(|(member, _)| *member).chain([0]);
+        let has_published = members.any(|member| self.sim.publish(member, &payload).is_ok());
+        has_published
+            .then_some(())
+            .ok_or_else(|| "no member can publish: lower --rate or --bytes".into())
+    }
+}
