@@ -12,7 +12,7 @@ use crate::wire::{Items, Reader, Unread, take};
 use crate::{Address, Topic};
 
 /// Kinds of the messages of a swarm.
-pub(crate) const ROOM: u8 = 0xc0;
+pub(crate) const ROOM: u8 = 0xd0;
 pub(crate) const PING: u8 = ROOM;
 pub(crate) const ACK: u8 = ROOM | 1;
 pub(crate) const BYE: u8 = ROOM | 2;
