@@ -18,32 +18,38 @@ impl Subtree {
     pub(super) const ALL: Self = Self(u8::MAX);
 
     /// Returns the number of digits that its members have in common: the first level of their duty.
+    #[inline]
     pub(super) fn depth(self) -> u8 {
         if self == Self::ALL { 0 } else { self.0 / 3 + 1 }
     }
 
     /// Returns the number of digits that its members have in common with the member that sees it.
+    #[inline]
     pub(super) fn level(self) -> u8 {
         self.depth().saturating_sub(1)
     }
 
     /// Returns its bit in a set of subtrees. Those beyond the 64th have none: they are almost surely empty.
+    #[inline]
     pub(super) fn bit(self) -> u64 {
         1_u64.checked_shl(self.0.into()).unwrap_or(0)
     }
 }
 
 impl Name {
+    #[inline]
     pub(super) fn position(self) -> u64 {
         u64::from(self.short.0) << 32 | u64::from(self.life)
     }
 
     /// Returns the number of first digits that two names have in common.
+    #[inline]
     pub(super) fn kinship(self, other: Self) -> u8 {
         ((self.position() ^ other.position()).leading_zeros() / 2) as u8
     }
 
     /// Returns the subtree in which this member sees another one.
+    #[inline]
     pub(super) fn subtree_of(self, other: Self) -> Subtree {
         let level = self.kinship(other).min(LEVELS - 1);
         let digit = (self.position() ^ other.position()) << (2 * level) >> 62;
@@ -51,18 +57,21 @@ impl Name {
     }
 
     /// Returns the positions in a subtree of this member.
+    #[inline]
     pub(super) fn span(self, subtree: Subtree) -> RangeInclusive<u64> {
         let digit = u64::from(subtree.0 % 3 + 1) << 62 >> (2 * subtree.level());
         around(self.position() ^ digit, subtree.depth())
     }
 
     /// Returns the positions in all subtrees of this member from a level on.
+    #[inline]
     pub(super) fn below(self, level: u8) -> RangeInclusive<u64> {
         around(self.position(), level)
     }
 }
 
 /// Returns the positions that begin with the same digits as one.
+#[inline]
 fn around(position: u64, digits: u8) -> RangeInclusive<u64> {
     let free = u64::MAX.checked_shr(2 * u32::from(digits)).unwrap_or(0);
     position & !free..=position | free

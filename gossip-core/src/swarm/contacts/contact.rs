@@ -17,7 +17,7 @@ pub struct Contact<A> {
     address: A,
     pub(crate) rtt: PackedRtt,
     /// Rounds of upkeep, pings and overdue copies since it was last heard.
-    pub(super) quiet_rounds: u16,
+    pub(super) quiet_rounds: u8,
     pub(super) pings: u8,
     pub(crate) missed_copies: u8,
     /// Whether it is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.

@@ -129,7 +129,7 @@ impl<A: Address> Swarm<A> {
         for place in 0..self.table.all().len() {
             let contact = &mut self.table.all_mut()[place];
             contact.quiet_rounds = contact.quiet_rounds.saturating_add(1);
-            let is_doubted = is_alarmed && contact.quiet_rounds > 2 * u16::from(MAX_PINGS);
+            let is_doubted = is_alarmed && contact.quiet_rounds > 2 * MAX_PINGS;
             if contact.pings > 0 || contact.missed_copies > 0 || is_doubted {
                 self.ping(place, Errand::Probe);
             }
@@ -142,7 +142,9 @@ impl<A: Address> Swarm<A> {
             else {
                 return;
             };
-            if turn > 0 && ping_interval * quiet.quiet_rounds.into() < keep_alive {
+            let is_overdue = quiet.quiet_rounds == u8::MAX
+                || ping_interval * quiet.quiet_rounds.into() >= keep_alive;
+            if turn > 0 && !is_overdue {
                 return;
             }
             let errand = if self.rng.below(4) == 0 { Errand::Search } else { Errand::Probe };
