@@ -145,6 +145,11 @@ impl Kept {
         base - self.surplus.total.saturating_sub(continued).min(base - 1)
     }
 
+    /// Returns the payload of a fragment, and its place in it.
+    pub(crate) fn part(&self) -> Option<(u64, Fragment)> {
+        Some((self.base(), self.fragment?))
+    }
+
     /// Returns the sequence number of the whole payload: that of its first fragment.
     pub(crate) fn base(&self) -> u64 {
         self.fragment.map_or(self.sequence, |fragment| self.sequence - fragment.distance)

@@ -95,6 +95,8 @@ pub(crate) struct Origin<K = NodeId> {
     pub(crate) questioned: Option<u64>,
     /// The highest number that this node gave up, or never missed.
     lost: u64,
+    /// The last fragment that has left the window, with the number of its first one.
+    dropped: Option<(u64, Fragment)>,
     /// The kept messages, by sequence number.
     pub(crate) kept: VecDeque<Kept>,
     /// The messages for which the application waits, by number.
@@ -126,6 +128,7 @@ impl<K: Copy> Origin<K> {
             disputed: (0, None),
             questioned: None,
             lost: floor,
+            dropped: None,
             kept: VecDeque::new(),
             waiting: VecDeque::new(),
             bytes: 0,
@@ -254,6 +257,7 @@ impl<K: Copy> Origin<K> {
         let is_false = |fragment: Fragment| fragment.index == 0 && fragment.distance > 0;
         kept.fragment.is_some_and(|fragment| {
             base <= self.lost
+                || self.dropped.is_some_and(|(dropped, _)| dropped == base)
                 || is_false(fragment)
                 || self.kept.range(from..).any(|other| other.base() == base)
         })
@@ -261,6 +265,12 @@ impl<K: Copy> Origin<K> {
 
     /// Drops a message for which the application does not wait.
     pub(crate) fn drop(&mut self, sequence: u64) {
+        let part = self.get(sequence).and_then(Kept::part);
+        self.dropped = later(self.dropped, part);
+        self.remove(sequence);
+    }
+
+    fn remove(&mut self, sequence: u64) {
         let Some(kept) = self.index(sequence).ok().and_then(|index| self.kept.remove(index)) else {
             return;
         };
@@ -405,7 +415,7 @@ impl<K: Copy> Origin<K> {
         self.give_up_payload(waiting.base);
         let parts: Vec<_> = self.parts(waiting).map(Kept::mark).collect();
         for mark in parts {
-            self.drop(mark.sequence);
+            self.remove(mark.sequence);
             self.seen.forget(now, mark);
         }
     }
@@ -443,10 +453,10 @@ impl<K: Copy> Origin<K> {
     /// around them say.
     pub(crate) fn may_continue(&self, lost: Span) -> bool {
         let from = self.kept.partition_point(|kept| kept.sequence < lost.first);
-        let part = |kept: &Kept| Some((kept.base(), kept.fragment?));
-        let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(part);
-        let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(part);
-        let missing = match (before, behind) {
+        let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
+        let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
+        let dropped = self.dropped.filter(|(base, fragment)| base + fragment.distance < lost.first);
+        let missing = match (later(before, dropped), behind) {
             (Some((base, before)), Some((same, behind))) if base == same => {
                 behind.index.saturating_sub(before.index + 1)
             }
@@ -463,4 +473,9 @@ impl<K: Copy> Origin<K> {
         let old = self.kept.partition_point(|kept| kept.received + settled <= now);
         Some(self.kept.get(old.checked_sub(1)?)?.have(self.name, now))
     }
+}
+
+/// Returns the fragment with the higher sequence number.
+fn later(one: Option<(u64, Fragment)>, other: Option<(u64, Fragment)>) -> Option<(u64, Fragment)> {
+    one.into_iter().chain(other).max_by_key(|(base, fragment)| base + fragment.distance)
 }

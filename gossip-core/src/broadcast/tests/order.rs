@@ -102,6 +102,20 @@ fn fragment_behind_a_whole_message_is_no_part_of_it() {
 }
 
 #[test]
+fn payload_that_left_the_window_is_one_gap() {
+    let mut bench = Bench::new(3);
+    let window = bench.world.config.broadcast.window;
+    let surplus = |total| Surplus { total, recent: 0 };
+    assert_eq!(bench.reports([fragment(bench.copy(1), 0, 0, 3)]), []);
+    bench.pass(window);
+    let late = Copy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
+    assert_eq!(bench.reports([late]), [Gap(1, 1)]);
+    bench.pass(window);
+    let next = Copy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
+    assert_eq!(bench.reports([next]), [Told(2, b"4".to_vec())]);
+}
+
+#[test]
 fn others_may_come_between_fragments() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 2);
