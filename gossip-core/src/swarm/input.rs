@@ -108,8 +108,12 @@ impl<A: Address> Swarm<A> {
             _ if !source.is_ours => return None,
             Message::Ack(ack) => {
                 source.allowance.take()?;
-                let round_trip =
-                    ack.echo.round_trip(self.secret, self.state.now, &source.address)?;
+                let Some(round_trip) =
+                    ack.echo.round_trip(self.secret, self.state.now, &source.address)
+                else {
+                    self.on_stray_ack(peer(ack.from));
+                    return None;
+                };
                 source.contact = self.on_ack(peer(ack.from), ack, round_trip).then_some(ack.from);
                 (source.verified, source.is_walk) = (Some(ack.from), ack.is_walk);
             }

@@ -10,3 +10,4 @@ mod members_hostile;
 mod newer_minor_version;
 #[path = "../support/mod.rs"]
 mod support;
+mod swarm;

@@ -29,6 +29,9 @@ impl<A: Address> Swarm<A> {
         let interest = self.agree(&peer, ping.interest);
         if is_contact {
             self.review(peer.name, interest);
+        } else if let Some(namesake) = self.table.get_mut(peer.name) {
+            // It may have moved, so the next round pings its old address.
+            namesake.pings = namesake.pings.max(1);
         }
         let answer = Answer {
             echo: ping.token,
@@ -52,7 +55,9 @@ impl<A: Address> Swarm<A> {
         let interest = self.agree(&peer, ack.interest);
         let is_contact = interest != Interest::Refuses;
         self.search.on_answer(&peer, ack.is_walk, is_contact);
-        self.upkeep.on_answer(&peer.address);
+        if is_contact || !self.table.all().is_empty() {
+            self.upkeep.on_answer(&peer.address);
+        }
         match ack.token {
             Some(echo) if is_contact => {
                 let (is_walk, has_token, allowance) = (false, false, None);
@@ -74,6 +79,14 @@ impl<A: Address> Swarm<A> {
             self.measure(name, round_trip);
         }
         is_contact
+    }
+
+    /// Handles an ack that proves nothing. A seed with several addresses may answer from another one, so a member
+    /// without contacts tries there.
+    pub(crate) fn on_stray_ack(&mut self, peer: Peer<A>) {
+        if self.table.all().is_empty() {
+            self.send_to(peer, Draft::Ping(Errand::Search));
+        }
     }
 
     /// Returns this member's interest in another one if the two are to be contacts, and else `Refuses`.
@@ -106,6 +119,10 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn part(&mut self, name: Name, why: Parting) {
         let Some(contact) = self.table.remove(name) else { return };
         let address = contact.address().clone();
+        // A member that has moved is refused by all, until they find its old address silent.
+        if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {
+            self.upkeep.on_lost(self.state.now, address.clone());
+        }
         self.state.emit(Event::Contact(ContactEvent::Down { address, why }));
         if self.table.all().is_empty() {
             self.state.emit(Event::Isolated);
@@ -145,6 +162,10 @@ impl<A: Address> Swarm<A> {
             writer.limit(bytes.into());
         }
         let fits = writer.put(ACK, &Ack { from: self.name, echo, interest, is_walk, token });
+        // A member with few contacts is heard too often to be pinged, and may have a message that nobody else has.
+        if allowance.is_none() && interest != Interest::Refuses {
+            self.write_summary(writer);
+        }
         self.write_referrals(writer, to, filled, is_walk);
         fits
     }

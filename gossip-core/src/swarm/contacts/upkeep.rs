@@ -80,6 +80,10 @@ impl<A: Address> Upkeep<A> {
         }
     }
 
+    pub(super) fn on_lost(&mut self, now: Instant, address: A) {
+        self.lost.push(address, now + MOURNING);
+    }
+
     pub(super) fn on_answer(&mut self, address: &A) {
         self.lost.0.retain(|(lost, _)| lost != address);
     }
@@ -117,7 +121,6 @@ impl<A: Address> Swarm<A> {
         while let Some(silent) = self.table.all().iter().find(|contact| contact.pings >= MAX_PINGS)
         {
             self.state.stats.contacts.lost += 1;
-            self.upkeep.lost.push(silent.address().clone(), self.state.now + MOURNING);
             self.part(silent.name, Parting::Silent);
         }
     }

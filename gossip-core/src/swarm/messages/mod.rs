@@ -4,7 +4,7 @@
 //!   silent. If all are, it asks relatives for help.
 //! - *Check*: a contact may acknowledge and then crash, or drop the message. So the member later names the message to
 //!   another contact there. Whoever lacks it asks, and names it further down.
-//! - *Summary*: each ping says what its sender has, and the ack names what it lacks.
+//! - *Summary*: each ping and ack says what its sender has, and the receiver names what it lacks.
 
 pub(super) mod delegate;
 pub(super) mod publish;

@@ -1,4 +1,4 @@
-//! Summaries: with each ping a member asks what it has missed.
+//! Summaries: with each ping and ack a member asks what it has missed.
 //!
 //! A list of names would have room for fifty origins, and a swarm has thousands. So a summary is a Bloom filter with one
 //! hash. What one summary hides by chance the next one shows, because it has another salt.
@@ -12,21 +12,18 @@ use crate::swarm::Swarm;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::Name;
 use crate::swarm::wire::{SUMMARY, Summary};
-use crate::wire::{HEADER, Writer};
+use crate::wire::Writer;
 
 /// Bytes of a filter for each origin, which hide one of sixteen missing messages, and at most.
 const BYTES_PER_ORIGIN: usize = 2;
 const MAX_BYTES: usize = 512;
-
-/// Bytes of a summary besides its filter.
-const OVERHEAD: usize = HEADER + 5 + 1 + 2;
 
 impl<A: Address> Swarm<A> {
     pub(crate) fn write_summary(&mut self, writer: &mut Writer<'_>) {
         let (salt, window) = (self.rng.below(256) as u8, &self.journal.window);
         let origins = if window.is_empty() { &[] } else { window.origins() };
         let recent = origins.iter().filter(|origin| origin.active + window.time > self.state.now);
-        let room = MAX_BYTES.min(writer.room() - OVERHEAD);
+        let room = MAX_BYTES.min(writer.room() / 2);
         let bits = &mut [0; MAX_BYTES][..room.min(BYTES_PER_ORIGIN * recent.clone().count())];
         let len = bits.len();
         for (byte, bit) in recent.filter_map(|origin| place(origin, salt, len)) {

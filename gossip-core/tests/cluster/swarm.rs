@@ -1,0 +1,141 @@
+//! Members of a swarm, driven by hand: what depends on their addresses, and on the times of verdicts.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use gossip_core::swarm::{Config, ContactEvent, Event, Local, Parting, Verdict};
+use gossip_core::{Instant, NodeId, Order, Swarm};
+
+/// A network without delay. A member sends from its first address, and hears at all of them.
+#[derive(Default)]
+struct Net {
+    now: Instant,
+    members: Vec<(Vec<SocketAddr>, Swarm)>,
+}
+
+fn at(subnet: u8, host: u8) -> SocketAddr {
+    ([10, 0, subnet, host], 7946).into()
+}
+
+impl Net {
+    /// Starts a member whose seed is the last address of the first one.
+    fn start(&mut self, addresses: &[SocketAddr], config: Config) {
+        let number = self.members.len() as u8;
+        let local = Local::new(NodeId::from_u128(number.into()));
+        let mut swarm = Swarm::new(self.now, local, config, [number; 32]).unwrap();
+        swarm.set_seeds(self.now, self.members.first().and_then(|first| first.0.last().copied()));
+        self.members.push((addresses.to_vec(), swarm));
+        self.talk();
+    }
+
+    fn pair(config: &Config) -> Self {
+        let mut net = Self::default();
+        (0..2).for_each(|host| net.start(&[at(0, host)], config.clone()));
+        assert_eq!([net.events(0), net.events(1)], [[up(at(0, 1))], [up(at(0, 0))]]);
+        net
+    }
+
+    fn talk(&mut self) {
+        while (0..self.members.len()).filter(|member| self.carry(*member).is_some()).count() > 0 {}
+    }
+
+    /// Carries a datagram of a member, if it has one.
+    fn carry(&mut self, member: usize) -> Option<()> {
+        let ((addresses, swarm), buf) = (&mut self.members[member], &mut [0; 1_200]);
+        let (from, transmit) = (*addresses.first()?, swarm.poll_transmit(self.now, buf)?);
+        for (_, to) in self.members.iter_mut().filter(|to| to.0.contains(&transmit.to)) {
+            to.handle_datagram(self.now, &from, &mut transmit.bytes.to_vec()).unwrap();
+        }
+        Some(())
+    }
+
+    fn pass(&mut self, seconds: u32) {
+        for _ in 0..2 * seconds {
+            self.now = self.now + Duration::from_millis(500);
+            self.members.iter_mut().for_each(|(_, swarm)| swarm.handle_timeout(self.now));
+            self.talk();
+        }
+    }
+
+    fn events(&mut self, member: usize) -> Vec<Event<SocketAddr>> {
+        std::iter::from_fn(|| self.members[member].1.poll_event()).collect()
+    }
+
+    fn contacts(&self, member: usize) -> Vec<SocketAddr> {
+        self.members[member].1.contacts().map(|contact| *contact.address()).collect()
+    }
+}
+
+fn up(address: SocketAddr) -> Event<SocketAddr> {
+    Event::Contact(ContactEvent::Up { address })
+}
+
+#[test]
+fn seed_may_answer_from_another_address() {
+    let mut net = Net::default();
+    net.start(&[at(0, 0), at(9, 0)], Config::default());
+    net.start(&[at(0, 1)], Config::default());
+    assert_eq!([net.contacts(0), net.contacts(1)], [[at(0, 1)], [at(0, 0)]]);
+}
+
+#[test]
+fn member_without_seeds_comes_back_at_a_new_address() {
+    let mut net = Net::pair(&Config::default());
+    net.members[0].0 = vec![at(9, 0)];
+    net.pass(20);
+    assert_eq!([net.contacts(0), net.contacts(1)], [[at(0, 1)], [at(9, 0)]]);
+}
+
+#[test]
+fn restarted_member_replaces_its_former_self() {
+    let mut net = Net::pair(&Config::default());
+    net.members[1].0.clear();
+    net.start(&[at(0, 1)], Config::default());
+    let down = Event::Contact(ContactEvent::Down { address: at(0, 1), why: Parting::Left });
+    assert_eq!(net.events(0), [down, Event::Isolated, up(at(0, 1)), Event::Reconnected]);
+}
+
+#[test]
+fn suspended_member_blames_nobody() {
+    let mut net = Net::pair(&Config::default());
+    net.members[0].1.handle_timeout(net.now + Duration::from_secs(1));
+    net.now = net.now + Duration::from_secs(3_600);
+    net.pass(10);
+    assert_eq!(net.events(0), []);
+}
+
+#[test]
+fn one_subnet_does_not_fill_a_subtree() {
+    let mut net = Net::default();
+    net.start(&[at(0, 0)], Config::default());
+    (0..40).for_each(|host| net.start(&[at(200, host)], Config::default()));
+    net.pass(5);
+    (1..25).for_each(|subnet| net.start(&[at(subnet, 0)], Config::default()));
+    net.pass(40);
+    let first = &net.members[0].1;
+    for digit in (0..4).filter(|digit| *digit != first.position() >> 62) {
+        let subtree = first.contacts().filter(|contact| contact.position() >> 62 == digit);
+        let others = subtree.filter(|contact| *contact.address() < at(200, 0));
+        assert!(others.count() >= 2, "{:?}", net.contacts(0));
+    }
+}
+
+#[test]
+fn verdicts_in_any_order_keep_the_order_of_messages() {
+    let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
+    (1..=4).for_each(|byte| _ = net.members[1].1.publish(net.now, &[byte], Order::Fifo).unwrap());
+    net.talk();
+    let (pending, life) = (net.events(0), net.members[1].1.life());
+    let judge = |net: &mut Net, number: usize, verdict| {
+        let Event::Pending { ticket, ref message } = pending[number - 1] else { panic!() };
+        net.members[0].1.judge(net.now, ticket, verdict).then(|| Event::Message(message.clone()))
+    };
+    let third = judge(&mut net, 3, Verdict::Accept).unwrap();
+    judge(&mut net, 2, Verdict::Ignore).unwrap();
+    assert_eq!((judge(&mut net, 2, Verdict::Accept), net.events(0)), (None, vec![]));
+    let first = judge(&mut net, 1, Verdict::Accept).unwrap();
+    assert_eq!(net.events(0), [first, third]);
+    net.pass(31);
+    let gap = Event::Gap { origin: NodeId::from_u128(1), life, first: 4, last: 4 };
+    assert_eq!((judge(&mut net, 4, Verdict::Accept), net.events(0)), (None, vec![gap]));
+}
