@@ -35,4 +35,5 @@ mod same_seed_same_trace;
 mod seal;
 mod send;
 mod signed;
+mod swarm;
 mod topics;

@@ -64,6 +64,10 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "zombie --replicas 6 --grace 30",
             "gone_s_after_delete returns owner_keys_kept_percent owner_keys_left_after_forget",
         ),
+        (
+            "swarm --nodes 20 --messages 2 --loss 0.1 --split 9 --churn 0.1 --nat 0.3 --hostile 0.1",
+            "copies datagrams last_hop all_s p99_s reached healed_s bytes_idle heap_per_member",
+        ),
         ("liar --runs 4 --seed 2", "runs disagreements silent panics failures agreed_s_max"),
     ];
     for (arguments, fields) in cases {

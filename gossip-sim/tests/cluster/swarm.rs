@@ -1,0 +1,308 @@
+//! Swarms. The simulator checks at each event that messages come once and in order, or as a gap.
+
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+use gossip_core::swarm::{
+    Config, ContactEvent, Event, Local, Parting, PublishError, Stats, Verdict,
+};
+use gossip_core::{Admission, Identity, NodeId, SealKey, Suite};
+use gossip_sim::Network;
+use gossip_sim::raw::Random;
+use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn swarm(members: usize, config: Config) -> SwarmSim {
+    swarm_of(members, config, |sim, _| sim.start(Machine::default()))
+}
+
+/// Returns a swarm whose members started in one moment, and have found each other.
+fn swarm_of(
+    members: usize,
+    config: Config,
+    start: impl Fn(&mut SwarmSim, usize) -> usize,
+) -> SwarmSim {
+    let mut sim = SwarmSim::new(1, Network::lan(), config);
+    (0..members).for_each(|member| assert_eq!(start(&mut sim, member), member));
+    sim.run_for(10 * SECOND);
+    assert_eq!(sim.blind_spots(), 0);
+    sim
+}
+
+fn judged() -> Config {
+    Config::default().with(|config| config.judge = true)
+}
+
+fn total(sim: &SwarmSim, counter: impl Fn(&Stats) -> u64) -> u64 {
+    sim.members().map(|(_, swarm)| counter(swarm.stats())).sum()
+}
+
+/// Returns the numbers of deliveries, of gaps, and of neither, after some time.
+fn outcome(sim: &mut SwarmSim, time: Duration) -> (usize, usize, usize) {
+    sim.run_for(time);
+    let reach = sim.reach();
+    (reach.delays.len(), reach.gaps, reach.missing)
+}
+
+fn events_of(sim: &mut SwarmSim, member: usize) -> Receiver<Event<u32>> {
+    let (sender, receiver) = channel();
+    sim.on_event(move |at, event| {
+        (at == member).then(|| sender.send(event.clone())).map_or((), drop)
+    });
+    receiver
+}
+
+fn payload(len: usize) -> Vec<u8> {
+    (0..len).map(|place| (place % 251) as u8).collect()
+}
+
+#[test]
+fn first_message_costs_each_member_one_copy() {
+    let mut sim = swarm(300, Config::default());
+    sim.publish(17, b"hello").unwrap();
+    assert_eq!(outcome(&mut sim, SECOND / 50), (299, 0, 0));
+    sim.run_for(SECOND);
+    assert_eq!(total(&sim, |stats| stats.broadcast.repeated), 0);
+    assert!(sim.members().all(|(_, swarm)| swarm.contacts().len() < 80));
+}
+
+#[test]
+fn survivors_of_a_mass_crash_get_a_message_and_find_each_other() {
+    let mut sim = swarm(200, Config::default());
+    (0..160).for_each(|member| sim.crash(member));
+    sim.publish(170, b"hello").unwrap();
+    assert_eq!(outcome(&mut sim, 20 * SECOND), (39, 0, 0));
+    assert_eq!(sim.blind_spots(), 0);
+}
+
+#[test]
+fn checks_get_past_members_that_drop_messages() {
+    let mut sim = swarm_of(200, Config::default(), |sim, member| {
+        sim.start(Machine { is_hostile: member % 10 == 9, ..Machine::default() })
+    });
+    (0..9).for_each(|member| _ = sim.publish(member, b"hello").unwrap());
+    let (delivered, ..) = outcome(&mut sim, SECOND / 10);
+    assert!(delivered > 9 * 179 * 98 / 100, "{delivered}");
+    assert_eq!(outcome(&mut sim, 3 * SECOND), (9 * 179, 0, 0));
+}
+
+#[test]
+fn members_behind_address_translations_meet_and_stay_in_contact() {
+    let mut sim = swarm_of(100, Config::default(), |sim, member| {
+        sim.start(Machine { is_behind_nat: member >= SEEDS, ..Machine::default() })
+    });
+    sim.run_for(70 * SECOND);
+    sim.publish(50, b"hello").unwrap();
+    assert_eq!(outcome(&mut sim, SECOND / 50), (99, 0, 0));
+    assert_eq!(total(&sim, |stats| stats.contacts.lost), 0);
+}
+
+#[test]
+fn split_heals_without_seeds_and_what_is_too_old_is_a_gap() {
+    let mut sim = swarm(SEEDS + 20, Config::default());
+    (0..SEEDS).for_each(|seed| sim.crash(seed));
+    sim.publish(4, b"before").unwrap();
+    sim.run_for(SECOND);
+    sim.split(|member| member % 2 == 0);
+    sim.publish(4, b"too old").unwrap();
+    sim.run_for(600 * SECOND);
+    sim.publish(4, b"just in time").unwrap();
+    assert_eq!(outcome(&mut sim, SECOND), (19 + 9 + 9, 0, 20));
+    sim.heal();
+    assert_eq!(outcome(&mut sim, 15 * SECOND), (19 + 9 + 19, 10, 0));
+    assert_eq!(sim.blind_spots(), 0);
+}
+
+#[test]
+fn isolated_member_says_so_and_catches_up_with_many_origins() {
+    let mut sim = swarm(100, Config::default());
+    let events = events_of(&mut sim, 99);
+    sim.split(|member| member == 99);
+    sim.run_for(15 * SECOND);
+    assert_eq!(sim.publish(99, b"hello"), Err(PublishError::NoContact));
+    (0..99).for_each(|member| _ = sim.publish(member, b"hello").unwrap());
+    sim.run_for(SECOND);
+    sim.heal();
+    assert_eq!(outcome(&mut sim, 8 * SECOND), (99 * 99, 0, 0));
+    let own =
+        events.try_iter().filter(|event| !matches!(event, Event::Contact(_) | Event::Message(_)));
+    assert_eq!(own.collect::<Vec<_>>(), [Event::Isolated, Event::Reconnected, Event::Ready]);
+}
+
+#[test]
+fn newcomer_neither_gets_nor_fetches_the_past() {
+    let mut sim = swarm(5, Config::default());
+    for _ in 0..500 {
+        sim.publish(1, b"old").unwrap();
+        sim.run_for(SECOND / 100);
+    }
+    let events = events_of(&mut sim, 5);
+    sim.start(Machine::default());
+    sim.publish(1, b"new").unwrap();
+    assert_eq!(outcome(&mut sim, 2 * SECOND), (501 * 4 + 1, 0, 0));
+    assert_eq!(events.try_iter().filter(|event| !matches!(event, Event::Contact(_))).count(), 1);
+    assert!(sim.command(5, |swarm, _| swarm.stats().broadcast.learned) < 40);
+}
+
+#[test]
+fn origin_uploads_a_large_payload_about_once_and_leaves_after_it() {
+    let mut sim = swarm(30, Config::default());
+    let events = events_of(&mut sim, 7);
+    let sent = |sim: &mut SwarmSim| sim.command(7, |swarm, _| swarm.stats().datagrams.bytes_sent);
+    let before = sent(&mut sim);
+    sim.publish(7, &payload(300_000)).unwrap();
+    assert_eq!(sim.publish(7, b"next"), Err(PublishError::Busy));
+    sim.command(7, |swarm, now| swarm.leave(now));
+    assert_eq!(sim.publish(7, b"next"), Err(PublishError::Stopped));
+    assert_eq!(outcome(&mut sim, SECOND), (29, 0, 0));
+    assert!(sent(&mut sim) - before < 360_000);
+    assert_eq!(events.try_iter().last(), Some(Event::Left));
+    assert!(
+        sim.members().all(|(_, swarm)| swarm.contacts().all(|contact| *contact.address() != 7))
+    );
+}
+
+#[test]
+fn payload_of_an_origin_that_crashes_is_a_gap() {
+    let mut sim = swarm(10, Config::default());
+    sim.publish(7, &payload(300_000)).unwrap();
+    sim.run_for(SECOND / 10);
+    sim.crash(7);
+    assert_eq!(outcome(&mut sim, 32 * SECOND), (0, 9, 0));
+}
+
+#[test]
+fn publisher_keeps_its_pace() {
+    let mut sim = swarm(4, Config::default().with(|config| config.bytes_per_second = 10_000));
+    assert!(matches!(
+        sim.publish(1, &payload(150_000)),
+        Err(PublishError::TooLarge { limit: 100_000.. })
+    ));
+    let events = events_of(&mut sim, 1);
+    for round in 0..195 {
+        if round == 0 || events.try_iter().any(|event| event == Event::Ready) {
+            while sim.publish(1, &payload(744)).is_ok() {}
+        }
+        sim.run_for(SECOND / 100);
+    }
+    assert_eq!(outcome(&mut sim, SECOND), (20 * 3, 0, 0));
+}
+
+#[test]
+fn rejected_messages_end_at_the_first_hop_and_their_sender_is_banned() {
+    let mut sim = swarm(20, judged());
+    sim.judge_with(|_, message| {
+        assert!(message.payload != b"spam" || message.hops == 1);
+        if message.payload == b"spam" { Verdict::Reject } else { Verdict::Accept }
+    });
+    let neighbor = sim.command(9, |swarm, _| *swarm.contacts().next().unwrap().address());
+    let events = events_of(&mut sim, neighbor as usize);
+    (0..3).for_each(|_| _ = sim.publish(9, b"spam").unwrap());
+    sim.run_for(25 * SECOND);
+    let banned = Event::Contact(ContactEvent::Down { address: 9, why: Parting::Banned });
+    let back = Event::Contact(ContactEvent::Up { address: 9 });
+    assert!(events.try_iter().any(|event| event == banned));
+    sim.publish(4, &payload(20_000)).unwrap();
+    assert!(outcome(&mut sim, 570 * SECOND).0 >= 18);
+    assert!(events.try_iter().all(|event| event != back));
+    assert!(sim.run_until(60 * SECOND, |sim| sim.blind_spots() == 0).is_some());
+}
+
+#[test]
+fn key_of_a_sealed_swarm_changes_while_it_runs() {
+    let [old, new] = [1, 2].map(|byte| SealKey::new(Suite::XChaCha20Poly1305, [byte; 32]));
+    let local = |member| Local::new(NodeId::from_u128(member as u128)).key_ring(old.clone());
+    let mut sim = swarm_of(10, Config::default(), |sim, member| {
+        sim.start_as(local(member), Machine::default())
+    });
+    for (step, member) in (0..30).map(|number| (number / 10, number % 10)) {
+        let changed = sim.command(member, |swarm, _| match step {
+            0 => swarm.add_seal_key(new.clone()),
+            1 => swarm.promote_seal_key(new.id()),
+            _ => swarm.remove_seal_key(old.id()),
+        });
+        assert_eq!((changed, sim.publish(member, b"secret").err()), (Ok(()), None));
+        assert_eq!(outcome(&mut sim, SECOND / 50).2, 0);
+    }
+    assert_eq!(total(&sim, |stats| stats.rejected.unknown_key), 0);
+    let outsiders = [sim.start_as(local(10), Machine::default()), sim.start(Machine::default())];
+    sim.run_for(SECOND);
+    assert_eq!(outsiders.map(|member| sim.publish(member, b"")), [Err(PublishError::NoContact); 2]);
+    assert!(total(&sim, |stats| stats.rejected.unknown_key.min(stats.rejected.unsealed)) > 0);
+}
+
+#[test]
+fn signed_swarm_carries_the_messages_of_admitted_origins_only() {
+    let authority = Identity::new([99; 32]);
+    let mut sim = swarm_of(10, Config::default(), |sim, member| {
+        let mut identity = Identity::new([member as u8; 32]);
+        if member != 9 {
+            let certificate = authority.certify("news", identity.id());
+            identity =
+                identity.certified(certificate).admit(Admission::Certified(authority.public_key()));
+        }
+        sim.start_as(Local::new(identity.id()).name("news").signed(identity), Machine::default())
+    });
+    sim.publish(4, &payload(5_000)).unwrap();
+    sim.publish(9, b"fake").unwrap();
+    assert_eq!(outcome(&mut sim, SECOND), (9, 0, 9));
+    assert!(total(&sim, |stats| stats.screening.not_admitted) > 0);
+}
+
+/// Runs a swarm through random faults. Its seeds publish, and stay.
+fn random_faults(seed: u64) -> SwarmSim {
+    let mut random = Random::new(seed, 9);
+    let mut below = |bound: usize| random.below(bound as u64) as usize;
+    let config = Config::default().with(|config| config.judge = below(3) == 0);
+    let network = Network { duplicate: 0.02, reorder: 0.05, ..Network::lan() };
+    let mut sim = SwarmSim::new(seed, network, config);
+    let mut last = (0..SEEDS + 1 + below(20)).fold(0, |_, _| sim.start(Machine::default()));
+    for _ in 0..60 {
+        match below(12) {
+            0 => sim.crash(SEEDS + below(last + 1 - SEEDS)),
+            1 => {
+                last = sim.start(Machine {
+                    is_behind_nat: below(2) == 0,
+                    is_hostile: below(4) == 0,
+                    lag: SECOND / 10 * below(3) as u32,
+                })
+            }
+            2 => sim.set_network(network.loss(below(4) as f64 / 10.0)),
+            3 => {
+                let modulus = 2 + below(5);
+                sim.split(move |member| member % modulus == 0);
+            }
+            4 | 5 => sim.heal(),
+            _ => _ = sim.publish(below(SEEDS), &payload([0, 50, 50, 3_000, 30_000][below(5)])),
+        }
+        sim.run_for(Duration::from_millis(1 << below(15)));
+    }
+    sim.heal();
+    sim.set_network(network);
+    sim
+}
+
+/// `SWARM_SEEDS` sets the number of runs.
+#[test]
+fn laws_hold_under_random_faults_and_the_swarm_recovers() {
+    let seeds = std::env::var("SWARM_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
+    for seed in 0..seeds {
+        let mut sim = random_faults(seed);
+        let (delivered, ..) = outcome(&mut sim, 120 * SECOND);
+        assert_eq!(sim.blind_spots(), 0, "seed {seed}");
+        let missing = sim.reach().missing;
+        (0..SEEDS).for_each(|origin| _ = sim.publish(origin, b"last").unwrap());
+        let owed = sim.reach().missing - missing;
+        assert_eq!(outcome(&mut sim, 5 * SECOND).0, delivered + owed, "seed {seed}");
+    }
+}
+
+#[test]
+fn same_seed_gives_the_same_run() {
+    let [one, other] = [(); 2].map(|()| random_faults(0));
+    assert_eq!(one.reach(), other.reach());
+    assert!(
+        one.members().zip(other.members()).all(|(one, other)| one.1.stats() == other.1.stats())
+    );
+}
