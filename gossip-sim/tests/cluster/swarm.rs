@@ -250,6 +250,17 @@ fn signed_swarm_carries_the_messages_of_admitted_origins_only() {
     assert!(total(&sim, |stats| stats.screening.not_admitted) > 0);
 }
 
+#[test]
+fn leaving_outlasts_a_short_cut() {
+    let mut sim = swarm(2, Config::default());
+    sim.split(|member| member == 1);
+    sim.publish(1, b"goodbye").unwrap();
+    sim.command(1, |swarm, now| swarm.leave(now));
+    sim.run_for(2 * SECOND);
+    sim.heal();
+    assert_eq!((outcome(&mut sim, SECOND), sim.members().count()), ((1, 0, 0), 1));
+}
+
 /// Runs a swarm through random faults. Its seeds publish, and stay.
 fn random_faults(seed: u64) -> SwarmSim {
     let mut random = Random::new(seed, 9);

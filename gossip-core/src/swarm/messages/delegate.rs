@@ -170,6 +170,7 @@ impl<A: Address> Swarm<A> {
         let delegation = Delegation { origin, sequence, subtree };
         if self.delegations.sent.remove(&delegation).is_some() {
             self.end(delegation);
+            self.on_taken(origin, sequence);
             self.check_later(delegation, from);
         }
     }

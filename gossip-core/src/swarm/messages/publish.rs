@@ -8,7 +8,7 @@ use crate::broadcast::message::MAX_FRAGMENTS;
 use crate::journal::kept::Kept;
 use crate::journal::numbering::{Heading, Large, Numbering, Piece};
 use crate::swarm::event::Event;
-use crate::swarm::subtree::Subtree;
+use crate::swarm::subtree::{Name, Subtree};
 use crate::swarm::wire::{Parcel, TOPIC};
 use crate::swarm::{Phase, Swarm, author};
 use crate::wire::{ENVELOPE, HEADER, SEAL};
@@ -58,6 +58,8 @@ impl core::error::Error for PublishError {}
 pub(crate) struct Publisher {
     numbering: Numbering,
     large: Option<Box<Large>>,
+    /// The highest number that a contact has acknowledged or asked for.
+    taken: u64,
     /// When all that was published would have left at the pace.
     paid_at: Instant,
     pub(crate) next_timeout: Option<Instant>,
@@ -181,12 +183,20 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns when the swarm no longer needs this member for its messages, once contacts have acknowledged them all:
+    /// Notes that a contact has taken a message, which may be one of this member.
+    pub(super) fn on_taken(&mut self, origin: Name, sequence: u64) {
+        if origin == self.name {
+            self.publisher.taken = self.publisher.taken.max(sequence);
+        }
+    }
+
+    /// Returns when the swarm no longer needs this member for its messages, once contacts have taken them all:
     /// after its checks, and the requests that follow these.
     pub(crate) fn heard_at(&self) -> Option<Instant> {
         let has_messages = self.journal.window.own().is_some_and(|own| !own.kept.is_empty());
         let linger = if has_messages { 4 * self.settling() } else { Duration::ZERO };
-        (self.publisher.large.is_none() && self.delegations.own == 0)
+        let is_taken = !has_messages || self.publisher.taken == self.publisher.numbering.last;
+        (is_taken && self.publisher.large.is_none() && self.delegations.own == 0)
             .then(|| self.state.now + linger)
     }
 }

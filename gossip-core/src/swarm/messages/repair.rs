@@ -253,6 +253,7 @@ impl<A: Address> Swarm<A> {
         let answer = origin.answer(ask, self.state.now, self.journal.window.time).take(max);
         let sequences: SmallVec<[u64; 64]> = answer.map(|kept| kept.sequence).collect();
         for &sequence in &sequences {
+            self.on_taken(ask.origin, sequence);
             self.send(from, Draft::Copy { origin: ask.origin, sequence, level: None });
         }
         sequences.len()
