@@ -151,7 +151,7 @@ impl Broadcast {
         let Piece { fragment, payload, .. } = piece;
         let mut numbering = self.publisher.numbering;
         let ours = self.meet(cx, id, origin, numbering.last);
-        let copy = numbering.number(cx.now, ours, piece);
+        let copy = numbering.number((Instant::ORIGIN, cx.now), ours, piece);
         self.publisher.numbering = numbering;
         let mut kept = Kept::of(&copy, cx.now);
         kept.signature = cx

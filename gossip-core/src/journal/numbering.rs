@@ -42,10 +42,11 @@ impl Numbering {
         self.last + 1 - self.surplus
     }
 
-    /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin.
+    /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin. The messages
+    /// published `since` then count as recent: members ask for these.
     pub(crate) fn number<'a, K: core::marker::Copy>(
         &mut self,
-        now: Instant,
+        (since, now): (Instant, Instant),
         ours: &mut Origin<K>,
         piece: Piece<'a>,
     ) -> Copy<'a> {
@@ -58,7 +59,8 @@ impl Numbering {
         let (sequence, total) = (self.last, self.surplus);
         let mark = Mark { sequence, surplus: total, continues };
         ours.seen.insert(now, mark);
-        let first = ours.kept.front().map_or(mark, Kept::mark);
+        let old = ours.kept.partition_point(|kept| kept.received < since);
+        let first = ours.kept.get(old).map_or(mark, Kept::mark);
         Copy {
             origin: ours.name,
             sequence,

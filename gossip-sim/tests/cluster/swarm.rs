@@ -261,6 +261,17 @@ fn leaving_outlasts_a_short_cut() {
     assert_eq!((outcome(&mut sim, SECOND), sim.members().count()), ((1, 0, 0), 1));
 }
 
+#[test]
+fn newcomer_does_not_wait_for_a_message_that_is_just_expiring() {
+    let mut sim = swarm(3, Config::default());
+    sim.publish(1, b"tick").unwrap();
+    sim.run_for(15 * SECOND);
+    sim.start(Machine::default());
+    sim.run_for(15 * SECOND - SECOND / 1_000);
+    sim.publish(1, b"tock").unwrap();
+    assert_eq!(outcome(&mut sim, SECOND), (2 + 3, 0, 0));
+}
+
 /// Runs a swarm through random faults. Its seeds publish, and stay.
 fn random_faults(seed: u64) -> SwarmSim {
     let mut random = Random::new(seed, 9);

@@ -156,7 +156,9 @@ impl<A: Address> Swarm<A> {
             / self.state.config.bytes_per_second;
         *paid_at = now.max(*paid_at) + toll;
         self.state.authors.entry(own).or_insert_with(|| self.state.own.clone());
-        let copy = numbering.number(now, self.journal.meet(now, own, own, 0), piece);
+        // A newcomer would wait in vain for a message that is about to leave all windows.
+        let since = now.saturating_sub(self.journal.window.time / 16 * 15);
+        let copy = numbering.number((since, now), self.journal.meet(now, own, own, 0), piece);
         let mut kept = Kept::of(&copy, now);
         kept.signature = self.proofs.as_ref().map(|proofs| author::sign(proofs, &copy));
         if self.journal.keep(&mut self.state, own, kept).may_release {
