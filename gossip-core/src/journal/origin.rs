@@ -19,6 +19,9 @@ pub(crate) const MIN_ROOM: usize = 32;
 /// Number of messages between two fragments behind which a node does not look for the second one.
 const MAX_BETWEEN: usize = 64;
 
+/// Number of held messages and fragments behind which a member looks for none to name.
+const MAX_HELD: usize = 1_024;
+
 /// A message for the application, put together from its fragments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Whole {
@@ -471,7 +474,8 @@ impl<K: Copy> Origin<K> {
     /// need no name.
     pub(crate) fn have(&self, now: Instant, settled: Duration) -> Option<Have> {
         let old = self.kept.partition_point(|kept| kept.received + settled <= now);
-        Some(self.kept.get(old.checked_sub(1)?)?.have(self.name, now))
+        let high = self.kept.range(..old).rev().take(MAX_HELD).find(|kept| !kept.is_held())?;
+        Some(high.have(self.name, now))
     }
 }
 

@@ -272,6 +272,20 @@ fn newcomer_does_not_wait_for_a_message_that_is_just_expiring() {
     assert_eq!(outcome(&mut sim, SECOND), (2 + 3, 0, 0));
 }
 
+#[test]
+fn ignored_message_does_not_hide_the_one_before() {
+    let mut sim = swarm(3, judged());
+    sim.judge_with(
+        |_, message| if message.sequence == 1 { Verdict::Accept } else { Verdict::Ignore },
+    );
+    sim.split(|member| member == 2);
+    (0..2).for_each(|_| _ = sim.publish(0, b"hello").unwrap());
+    sim.run_for(SECOND);
+    sim.crash(0);
+    sim.heal();
+    assert_eq!(outcome(&mut sim, 2 * SECOND).0, 2);
+}
+
 /// Runs a swarm through random faults. Its seeds publish, and stay.
 fn random_faults(seed: u64) -> SwarmSim {
     let mut random = Random::new(seed, 9);
