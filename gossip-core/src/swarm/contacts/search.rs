@@ -32,6 +32,9 @@ const TRIES: u8 = 3;
 /// Number of attempts that are open or have failed lately. It bounds what false referrals make a member send.
 const MAX_ATTEMPTS: usize = 64;
 
+/// Number of pings in a round that others can ask for.
+const MAX_PUNCHES: u8 = 32;
+
 /// Time for which a failed attempt is not repeated.
 const REST: Duration = Duration::from_secs(1);
 
@@ -67,6 +70,8 @@ pub(crate) struct Search<A> {
     walks: u32,
     /// The number of rounds in which the member still asks its relatives.
     restless: u8,
+    /// The pings of this round that others asked for.
+    punches: u8,
 }
 
 impl<A> Attempt<A> {
@@ -77,7 +82,14 @@ impl<A> Attempt<A> {
 
 impl<A: Address> Search<A> {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { seeds: Box::default(), attempts: Vec::new(), next_walk: now, walks: 0, restless: 0 }
+        Self {
+            seeds: Box::default(),
+            attempts: Vec::new(),
+            next_walk: now,
+            walks: 0,
+            restless: 0,
+            punches: 0,
+        }
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
@@ -116,6 +128,7 @@ impl<A: Address> Swarm<A> {
         let now = self.state.now;
         self.search.attempts.retain(|attempt| attempt.is_open() || attempt.due + REST > now);
         self.search.attempts.shrink_to_fit();
+        self.search.punches = 0;
         if self.search.next_walk <= now {
             self.walk();
         }
@@ -260,7 +273,10 @@ impl<A: Address> Swarm<A> {
     }
 
     pub(crate) fn on_punch(&mut self, caller: Peer<A>) {
-        if self.may_meet(&caller.address) {
+        if self.search.punches == MAX_PUNCHES {
+            self.state.stats.contacts.not_tried += 1;
+        } else if self.may_meet(&caller.address) {
+            self.search.punches += 1;
             self.send_to(caller, Draft::Ping(Errand::Probe));
         }
     }

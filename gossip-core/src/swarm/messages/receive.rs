@@ -102,7 +102,7 @@ impl<A: Address> Swarm<A> {
             self.state.stats.broadcast.forged += 1;
             return false;
         }
-        let level = pushed.unwrap_or_else(|| self.repair.level(origin));
+        let level = pushed.unwrap_or_else(|| self.repair.on_answer(origin));
         kept.duty = if pushed.is_some() { Duty::HeldCopies(level) } else { Duty::HeldNames(level) };
         let duty = (!self.state.config.judge).then(|| kept.duty.lift());
         let entry = self.journal.keep(&mut self.state, origin, kept);
@@ -120,7 +120,8 @@ impl<A: Address> Swarm<A> {
         self.journal.window.has(&origin, sequence)
     }
 
-    /// Takes a duty for a message that this member had already. Else a whole subtree would wait for repair.
+    /// Takes the first duty for a message that this member had already. A second one comes of a lost receipt, and
+    /// would send the message twice to a whole subtree.
     fn add_duty(&mut self, origin: Name, sequence: u64, level: u8) -> bool {
         let others = self.journal.window.get_mut(&origin).filter(|_| origin != self.name);
         let Some(kept) = others.and_then(|origin| origin.get_mut(sequence)) else { return false };

@@ -24,6 +24,9 @@ const MAX_SOUGHT: usize = 1_024;
 /// Number of requests to the contact that has a later message, before others are asked in turn with it.
 const LOYAL_TRIES: u8 = 3;
 
+/// Number of requests in vain after which nothing brings the next one forward.
+const EAGER_TRIES: u8 = 8;
+
 /// Number of requests for an origin of which only a name has come.
 const HEARSAY_TRIES: u8 = 6;
 
@@ -47,6 +50,7 @@ struct Want {
     source: Name,
     /// The subtrees from this level on probably lack the same.
     level: u8,
+    /// The requests since something came of what was missing.
     tries: u8,
     /// The message that was named, if none of the origin has come. Nobody vouches for it, so it stays out of the journal.
     hearsay: Option<u64>,
@@ -74,9 +78,17 @@ impl Repair {
         self.wants.shrink();
     }
 
-    /// Returns the level from which on subtrees are to hear of a message that was asked for.
-    pub(super) fn level(&self, origin: Name) -> u8 {
-        self.wants.get(&origin).map_or(LEVELS, |want| want.level)
+    /// Notes that a message has come that was asked for. Returns the level from which on subtrees are to hear of it.
+    pub(super) fn on_answer(&mut self, origin: Name) -> u8 {
+        let Some(want) = self.wants.get_mut(&origin) else { return LEVELS };
+        want.tries = 0;
+        want.level
+    }
+
+    /// Returns whether there is room for the name of a new origin. No contact can take all of it.
+    fn has_room_for(&self, source: Name) -> bool {
+        let share = || self.wants.values().filter(|want| want.source == source).count();
+        self.wants.len() < MAX_SOUGHT && share() < MAX_SOUGHT / 16
     }
 
     pub(super) fn on_displaced(&mut self, origin: Name, active: Option<Instant>) {
@@ -162,7 +174,7 @@ impl<A: Address> Swarm<A> {
                 hearsay: Some(have.high),
                 ..*want
             };
-        } else if have.age <= self.max_age() && self.repair.wants.len() < MAX_SOUGHT {
+        } else if have.age <= self.max_age() && self.repair.has_room_for(from) {
             let want = Want { source: from, level, tries: 0, hearsay: Some(have.high) };
             self.repair.wants.set(name, now, want);
         } else {
@@ -176,10 +188,15 @@ impl<A: Address> Swarm<A> {
             self.repair.wants.remove(&origin);
             return;
         }
-        let known = self.repair.wants.entry(&origin);
-        let (due, level) =
-            known.map_or((due, level), |(at, want)| (due.min(at), level.min(want.level)));
-        self.repair.wants.set(origin, due, Want { source, level, tries: 0, hearsay: None });
+        let (due, level, tries) = match self.repair.wants.entry(&origin) {
+            // More news of the origin do not make this member ask more often in vain, or always the same contact.
+            Some((at, want)) if want.tries >= EAGER_TRIES => {
+                (at, level.min(want.level), want.tries)
+            }
+            Some((at, want)) => (due.min(at), level.min(want.level), want.tries),
+            None => (due, level, 0),
+        };
+        self.repair.wants.set(origin, due, Want { source, level, tries, hearsay: None });
     }
 
     /// Asks for what is missing, and gives up what has been missing for too long.
@@ -206,10 +223,10 @@ impl<A: Address> Swarm<A> {
     }
 
     fn ask(&mut self, name: Name, want: &mut Want) {
-        let is_loyal = want.tries < LOYAL_TRIES || want.tries.is_multiple_of(4);
+        let is_loyal = want.tries < LOYAL_TRIES || !want.tries.is_multiple_of(2);
         let source =
             Some(want.source).filter(|source| is_loyal && self.table.get(*source).is_some());
-        want.tries = want.tries.saturating_add(1);
+        want.tries = want.tries.checked_add(1).unwrap_or(EAGER_TRIES);
         if let Some(origin) = self.journal.window.get_mut(&name) {
             origin.ask_after = self.state.now + self.upkeep.patience;
             origin.asked = origin.asked.saturating_add(1);
