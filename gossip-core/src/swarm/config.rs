@@ -69,7 +69,8 @@ pub struct Config {
     /// Longest time that leaving may take; 0 to 1 h. Default: 5 s.
     pub leave_timeout: Duration,
     /// Pace at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
-    /// Nobody knows the slowest member of a swarm, so choose what that one can take. Default: 1 MiB.
+    /// Nobody knows the slowest member of a swarm, so choose what that one can take. A quarter of
+    /// `broadcast.window_bytes` counts at most, so that there is time for repair. Default: 1 MiB.
     pub bytes_per_second: u32,
     /// Whether the messages of others wait for a [verdict](super::Swarm::judge) of the application before they travel
     /// on. Default: `false`.
@@ -105,6 +106,11 @@ impl Config {
     pub fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
         change(&mut self);
         self
+    }
+
+    /// Returns the bytes per second that a member publishes at most.
+    pub(super) fn pace(&self) -> u32 {
+        (self.broadcast.window_bytes / 4).min(self.bytes_per_second as usize) as u32
     }
 
     /// Checks that every field is within its bounds.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::swarm::{
     Config, ContactEvent, Event, Local, Parting, PublishError, Stats, Verdict,
 };
-use gossip_core::{Admission, Identity, NodeId, SealKey, Suite};
+use gossip_core::{Admission, Identity, NodeId, Order, SealKey, Suite};
 use gossip_sim::Network;
 use gossip_sim::raw::Random;
 use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
@@ -284,6 +284,21 @@ fn ignored_message_does_not_hide_the_one_before() {
     sim.crash(0);
     sim.heal();
     assert_eq!(outcome(&mut sim, 2 * SECOND).0, 2);
+}
+
+#[test]
+fn burst_does_not_push_itself_out_of_a_small_window() {
+    let mut sim = swarm(
+        2,
+        Config::default().with(|config| {
+            (config.broadcast.window_bytes, config.broadcast.max_payload) = (16 << 10, 4 << 10);
+        }),
+    );
+    let taken = sim.command(0, |swarm, now| {
+        (0..40).filter(|_| swarm.publish(now, &[0; 1_000], Order::Fifo).is_ok()).count()
+    });
+    sim.run_for(SECOND);
+    assert_eq!(total(&sim, |stats| stats.broadcast.learned), taken.max(1) as u64);
 }
 
 /// Runs a swarm through random faults. Its seeds publish, and stay.

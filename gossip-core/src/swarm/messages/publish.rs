@@ -115,7 +115,7 @@ impl<A: Address> Swarm<A> {
 
     fn max_payload(&self) -> usize {
         let (config, size) = (&self.state.config, self.fragment_size());
-        let in_time = u64::from(config.bytes_per_second) * config.broadcast.window.as_secs() / 2;
+        let in_time = u64::from(config.pace()) * config.broadcast.window.as_secs() / 2;
         let fragments = (in_time / (size + TOLL) as u64).clamp(1, MAX_FRAGMENTS.into());
         config.broadcast.max_payload.min(size.saturating_mul(fragments as usize))
     }
@@ -135,11 +135,9 @@ impl<A: Address> Swarm<A> {
             self.send_out(large.next(self.fragment_size(), &self.publisher.numbering));
             self.publisher.large = Some(large).filter(|large| !large.is_sent());
         }
-        if self.has_room()
-            && core::mem::take(&mut self.publisher.owes_ready)
-            && self.phase == Phase::Running
-        {
-            self.state.emit(Event::Ready);
+        if self.has_room() && self.publisher.owes_ready && self.phase == Phase::Running {
+            // A full queue only delays it.
+            self.publisher.owes_ready = !self.state.events.push(Event::Ready);
         }
         let Publisher { ref large, paid_at, owes_ready, .. } = self.publisher;
         let due = paid_at.saturating_sub(BURST / 2);
@@ -152,8 +150,8 @@ impl<A: Address> Swarm<A> {
         let (now, own) = (self.state.now, self.name);
         let Publisher { numbering, paid_at, .. } = &mut self.publisher;
         let is_busy = numbering.last > 0 && now < *paid_at + BURST;
-        let toll = Duration::from_secs((piece.payload.len() + TOLL) as u64)
-            / self.state.config.bytes_per_second;
+        let toll =
+            Duration::from_secs((piece.payload.len() + TOLL) as u64) / self.state.config.pace();
         *paid_at = now.max(*paid_at) + toll;
         self.state.authors.entry(own).or_insert_with(|| self.state.own.clone());
         // A newcomer would wait in vain for a message that is about to leave all windows.
