@@ -157,6 +157,11 @@ impl<K: Copy> Origin<K> {
         }
     }
 
+    pub(crate) fn shrink(&mut self) {
+        self.kept.shrink_to_fit();
+        self.waiting.shrink_to_fit();
+    }
+
     /// Takes more as missing, as long as nobody vouches for the floor.
     pub(crate) fn lower(&mut self, floor: u64) {
         if !self.is_confirmed && floor < self.seen.floor() {

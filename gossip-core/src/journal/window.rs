@@ -121,6 +121,15 @@ impl<K: Copy + Ord + Hash> Window<K> {
         self.load.waiting <= max / 8 * 5 || next().is_none_or(|(_, next)| next == origin.id)
     }
 
+    /// Frees the memory of messages that have left, if any have come since the last time.
+    pub(crate) fn shrink(&mut self) {
+        if self.arrivals.capacity() > 0 {
+            self.arrivals.shrink_to_fit();
+            self.origins.shrink_to_fit();
+            self.origins.iter_mut().for_each(Origin::shrink);
+        }
+    }
+
     /// Extends the time for which holes may last.
     pub(crate) fn postpone(&mut self, pause: Duration) {
         self.origins.iter_mut().for_each(|origin| origin.seen.postpone(pause));

@@ -301,6 +301,16 @@ fn burst_does_not_push_itself_out_of_a_small_window() {
     assert_eq!(total(&sim, |stats| stats.broadcast.learned), taken.max(1) as u64);
 }
 
+#[test]
+fn swarm_comes_to_rest() {
+    let mut sim = swarm(100, Config::default());
+    sim.run_for(60 * SECOND);
+    let before = total(&sim, |stats| stats.datagrams.sent);
+    sim.run_for(10 * SECOND);
+    let sent = total(&sim, |stats| stats.datagrams.sent) - before;
+    assert!(sent < 100 * 10 * 5, "{sent}");
+}
+
 /// Runs a swarm through random faults. Its seeds publish, and stay.
 fn random_faults(seed: u64) -> SwarmSim {
     let mut random = Random::new(seed, 9);

@@ -234,7 +234,12 @@ impl<A: Address> Swarm<A> {
             self.state.stats.contacts.not_tried += 1;
             return;
         }
-        let errand = if is_step { Errand::Walk } else { Errand::Search };
+        // The few members of a subtree may all be full. At rest one refusal must not lead to the next.
+        let errand = match self.search.restless {
+            _ if is_step => Errand::Walk,
+            0 => Errand::Probe,
+            _ => Errand::Search,
+        };
         self.send_to(peer.clone(), Draft::Ping(errand));
         let due = self.state.now + 2 * self.upkeep.patience;
         self.search.attempts.push(Attempt { peer, referrer, errand, tries: 1, due });

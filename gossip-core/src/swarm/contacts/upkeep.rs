@@ -24,6 +24,9 @@ const MAX_PINGS: u8 = 8;
 /// Number of contacts that are pinged in a round for being quiet.
 const MAX_QUIET: usize = 4;
 
+/// Number of pings of a member at rest of which one asks for more contacts.
+const SEARCH_EVERY: usize = 16;
+
 /// Number of lost contacts that a member calls, and for how long.
 const MAX_LOST: usize = 8;
 const MOURNING: Duration = Duration::from_secs(24 * 3_600);
@@ -113,6 +116,7 @@ impl<A: Address> Swarm<A> {
     fn free_memory(&mut self) {
         self.outbox.shrink_to(IDLE_OUTBOX);
         self.state.events.shrink();
+        self.journal.window.shrink();
         self.delegations.shrink();
         self.repair.shrink();
     }
@@ -150,7 +154,8 @@ impl<A: Address> Swarm<A> {
             if turn > 0 && !is_overdue {
                 return;
             }
-            let errand = if self.rng.below(4) == 0 { Errand::Search } else { Errand::Probe };
+            let errand =
+                if self.rng.below(SEARCH_EVERY) == 0 { Errand::Search } else { Errand::Probe };
             self.ping(place, errand);
         }
     }
