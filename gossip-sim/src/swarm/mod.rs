@@ -207,17 +207,15 @@ impl SwarmSim {
     /// Returns how far the messages have come that were [published](Self::publish) so far.
     #[must_use]
     pub fn reach(&self) -> Reach {
-        self.reach_among(Duration::ZERO, |_| true)
+        self.reach_among(|_| true)
     }
 
-    /// Does as [`reach`](Self::reach), for the members on some machines that had been up for a time when a message was
-    /// published.
-    pub fn reach_among(&self, uptime: Duration, counts: impl Fn(Machine) -> bool) -> Reach {
+    /// Does as [`reach`](Self::reach), for the members on some machines.
+    pub fn reach_among(&self, counts: impl Fn(Machine) -> bool) -> Reach {
         let counted = self
             .running()
             .filter(|(_, running)| !running.machine.is_hostile && counts(running.machine));
-        let readers: Vec<_> =
-            counted.map(|(number, running)| (number, running.started + micros(uptime))).collect();
+        let readers: Vec<_> = counted.map(|(number, running)| (number, running.started)).collect();
         self.ledger.reach(&readers)
     }
 

@@ -34,7 +34,7 @@ pub struct Swarm {
     /// One-way latency in milliseconds: one number, or a range as in 0.5-2.
     #[arg(long, default_value = "0.5-2", value_parser = latency)]
     pub latency: Latency,
-    /// Probability that a datagram is lost, 0 to 1.
+    /// Probability that a datagram is lost once the swarm has formed, 0 to 1.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub loss: f64,
     /// Share of the members that crash in the moment of the first message.
@@ -49,7 +49,7 @@ pub struct Swarm {
     /// Share of the members behind an address translation.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub nat: f64,
-    /// Share of the members that answer after 300 ms.
+    /// Share of the members that answer after 300 ms. `p99_s` leaves out their own deliveries.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub slow: f64,
     /// Share of the members that acknowledge messages and drop them.
@@ -69,12 +69,12 @@ struct Figures {
     idle: Idle,
     /// The same from the end of the split, or from the crash.
     healed_s: Option<f64>,
-    /// Per member and message: copies received, and datagrams sent beyond those of an idle member.
-    copies: f64,
-    datagrams: f64,
+    #[serde(flatten)]
+    cost: Cost,
     last_hop: u8,
-    /// Times of the deliveries to members that are not slow themselves, and had been up for 5 s.
+    /// Time of 99 % of the deliveries to members that are not slow themselves.
     p99_s: Option<f64>,
+    /// Time of all deliveries.
     all_s: Option<f64>,
     /// Of the deliveries owed to all live, honest members: the share made, and the numbers of the others with and
     /// without a gap.
@@ -83,13 +83,25 @@ struct Figures {
     missing: usize,
 }
 
-/// Figures of a member at rest. Traffic is per second, and the heap includes the member itself.
+/// Figures of a member at rest. Traffic is per second, and the heap includes the member itself, with addresses of four bytes.
 #[derive(Serialize)]
 struct Idle {
     contacts: f64,
     datagrams_idle: f64,
     bytes_idle: f64,
     heap_per_member: f64,
+}
+
+/// What the messages took, per message and receiver.
+#[derive(Serialize)]
+struct Cost {
+    /// Copies received. Each fragment is one.
+    copies: f64,
+    /// Datagrams sent beyond those of an idle member.
+    datagrams: f64,
+    /// From a crash until the swarm is whole.
+    #[serde(skip)]
+    repaired_s: Option<f64>,
 }
 
 /// Counters of the live members.
@@ -147,23 +159,8 @@ impl Swarm {
         }
         (0..(self.crash * run.mortals.len() as f64) as usize).for_each(|_| run.crash());
 
-        let (totals, begin) = (Totals::of(&run.sim), run.sim.now());
-        let elapsed = |sim: &SwarmSim| sim.now().saturating_duration_since(begin).as_secs_f64();
-        for _ in 0..self.messages {
-            run.publish()?;
-            run.pass(SECOND / self.rate);
-        }
-        run.sim.run_until(60 * SECOND, |sim| sim.reach().missing == 0);
-        let [datagrams, _, copies] = totals.since(&run.sim);
-        let datagrams = datagrams - idle.datagrams_idle * elapsed(&run.sim);
-        let healed_s = if self.crash > 0.0 {
-            run.until_whole().map(|_| elapsed(&run.sim))
-        } else {
-            reunited_s
-        };
-
-        let (all, timed) =
-            (run.sim.reach(), run.sim.reach_among(5 * SECOND, |machine| machine.lag.is_zero()));
+        let cost = run.stream(&idle)?;
+        let (all, timed) = (run.sim.reach(), run.sim.reach_among(|machine| machine.lag.is_zero()));
         let owed = timed.delays.len() + timed.gaps + timed.missing;
         let time = |percent: usize| {
             Some(timed.delays.get((owed * percent).div_ceil(100).checked_sub(1)?)?.as_secs_f64())
@@ -172,12 +169,15 @@ impl Swarm {
             nodes: self.nodes,
             formed_s,
             idle,
-            healed_s,
-            copies: copies / f64::from(self.messages),
-            datagrams: datagrams / f64::from(self.messages),
+            healed_s: reunited_s.or(cost.repaired_s),
+            cost,
             last_hop: all.last_hop,
             p99_s: time(99),
-            all_s: time(100),
+            all_s: all
+                .delays
+                .last()
+                .filter(|_| all.gaps + all.missing == 0)
+                .map(Duration::as_secs_f64),
             reached: all.delays.len() as f64 / (all.delays.len() + all.gaps + all.missing) as f64,
             gaps: all.gaps,
             missing: all.missing,
@@ -250,6 +250,31 @@ impl Run {
         self.pass(self.options.split * SECOND);
         self.sim.heal();
         self.until_whole()
+    }
+
+    /// Publishes the messages, and waits until all members have them.
+    fn stream(&mut self, idle: &Idle) -> Result<Cost, Error> {
+        let Swarm { messages, rate, crash, .. } = self.options;
+        let (totals, begin) = (Totals::of(&self.sim), self.sim.now());
+        let elapsed = |sim: &SwarmSim| sim.now().saturating_duration_since(begin).as_secs_f64();
+        let mut repaired_s = None;
+        let mut is_repaired = |sim: &SwarmSim| {
+            crash == 0.0 || {
+                repaired_s = repaired_s.or_else(|| (sim.blind_spots() == 0).then(|| elapsed(sim)));
+                repaired_s.is_some()
+            }
+        };
+        for _ in 0..messages {
+            self.publish()?;
+            self.pass(SECOND / rate);
+            is_repaired(&self.sim);
+        }
+        self.sim.run_until(60 * SECOND, |sim| sim.reach().missing == 0);
+        let [datagrams, _, copies] = totals.since(&self.sim);
+        let datagrams = datagrams - idle.datagrams_idle * elapsed(&self.sim);
+        self.sim.run_until(120 * SECOND, is_repaired);
+        let received = f64::from(messages) * (1.0 - 1.0 / self.sim.members().count() as f64);
+        Ok(Cost { copies: copies / received, datagrams: datagrams / received, repaired_s })
     }
 
     /// Lets time pass, with churn.
