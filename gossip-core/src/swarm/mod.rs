@@ -260,10 +260,9 @@ impl<A: Address> Swarm<A> {
         self.send_waiting();
         self.go_on_publishing();
         let Phase::Leaving(end) = self.phase else { return };
-        if end <= self.state.now {
-            self.stop();
-        } else if let Some(heard) = self.heard_at() {
-            self.phase = Phase::Leaving(end.min(heard));
+        match self.heard_at().map_or(end, |heard| heard.min(end)) {
+            end if end <= self.state.now => self.stop(),
+            end => self.phase = Phase::Leaving(end),
         }
     }
 

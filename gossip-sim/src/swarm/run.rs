@@ -36,6 +36,12 @@ impl SwarmSim {
                     self.members[member].as_mut().filter(|running| running.timer == self.now)?;
                 running.timer = u64::MAX;
                 running.swarm.handle_timeout(now);
+                let next = running.swarm.poll_timeout();
+                assert!(
+                    next.is_none_or(|next| next > now),
+                    "seed {}: member {member} is stuck at {now:?}",
+                    self.seed
+                );
                 Some(member)
             }
             Entry::Datagram { from, to, mut bytes, has_lagged } => {

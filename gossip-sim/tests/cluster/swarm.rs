@@ -318,9 +318,16 @@ fn random_faults(seed: u64) -> SwarmSim {
     let config = Config::default().with(|config| config.judge = below(3) == 0);
     let network = Network { duplicate: 0.02, reorder: 0.05, ..Network::lan() };
     let mut sim = SwarmSim::new(seed, network, config);
+    sim.judge_with(|member, message| {
+        if message.payload.is_empty() && member % 2 == 0 {
+            Verdict::Ignore
+        } else {
+            Verdict::Accept
+        }
+    });
     let mut last = (0..SEEDS + 1 + below(20)).fold(0, |_, _| sim.start(Machine::default()));
     for _ in 0..60 {
-        match below(12) {
+        match below(13) {
             0 => sim.crash(SEEDS + below(last + 1 - SEEDS)),
             1 => {
                 last = sim.start(Machine {
@@ -335,6 +342,9 @@ fn random_faults(seed: u64) -> SwarmSim {
                 sim.split(move |member| member % modulus == 0);
             }
             4 | 5 => sim.heal(),
+            6 if sim.members().any(|(member, _)| member == last) => {
+                sim.command(last, |swarm, now| swarm.leave(now))
+            }
             _ => _ = sim.publish(below(SEEDS), &payload([0, 50, 50, 3_000, 30_000][below(5)])),
         }
         sim.run_for(Duration::from_millis(1 << below(15)));
