@@ -4,6 +4,7 @@
 
 pub use crate::builder::Options;
 pub use crate::engine::Engine;
+pub use crate::link::Link;
 pub use crate::prepare::{DriverGuard, Prepared};
 pub use crate::requests::admission::Closed;
 pub use crate::requests::{Served, frame};

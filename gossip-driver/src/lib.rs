@@ -48,6 +48,7 @@ pub mod fence;
 pub mod files;
 mod gossip;
 pub mod keys;
+mod link;
 // Public where the tests of the adapters include it.
 #[cfg(test)]
 #[allow(unreachable_pub)]

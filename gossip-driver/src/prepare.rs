@@ -52,7 +52,7 @@ impl DriverGuard {
 
 impl Drop for DriverGuard {
     fn drop(&mut self) {
-        if std::thread::panicking() && self.0.is_driving() {
+        if std::thread::panicking() && self.0.link.is_driving() {
             // The log may be what panics. A second panic out of here would end the process.
             let _ = catch_unwind(AssertUnwindSafe(|| trace::panicked(self.0.id())));
         }

@@ -47,8 +47,8 @@ pub fn start(options: Options) -> Starting {
         let udp = udp.try_into().map_err(Error::System)?;
         let tcp = tcp.map(TryInto::try_into).transpose().map_err(Error::System)?;
         let alarm = alarm::Alarm::new().map_err(Error::System)?;
-        let engine = Arc::clone(guard.engine());
-        let driver = engine.watch_driver(driver::drive(udp, tcp, alarm, guard));
+        let link = Arc::clone(guard.engine().link());
+        let driver = link.watch_driver(driver::drive(udp, tcp, alarm, guard));
         Ok((handle, Driver(driver)))
     })
 }

@@ -78,7 +78,7 @@ impl Driver {
             }
             // A flood of datagrams must not delay deadlines.
             if engine.instant() >= deadline {
-                if engine.is_simulated() {
+                if engine.link().is_simulated() {
                     self.settle().await;
                 }
                 engine.handle_timeout();

@@ -52,8 +52,8 @@ pub fn start(options: Options) -> Starting {
             options.time(|| tokio::time::Instant::now().into_std()).prepare().await?;
         let udp = driver::udp(udp).map_err(Error::System)?;
         let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
-        let engine = Arc::clone(guard.engine());
-        runtime.spawn(engine.watch_driver(driver::drive(udp, tcp, guard)));
+        let link = Arc::clone(guard.engine().link());
+        runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
         Ok(handle)
     })
 }

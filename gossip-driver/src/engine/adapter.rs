@@ -1,11 +1,8 @@
 //! The methods with which an adapter drives the engine.
 
 use std::fmt::Display;
-use std::future::poll_fn;
-use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -14,8 +11,8 @@ use gossip_core::{Address, Config, Reject, Request, Transmit};
 use super::{DriverState, Engine, State};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
+use crate::link::Link;
 use crate::trace;
-use crate::wait::until;
 
 impl Engine {
     /// Number of datagrams to read in a row before other work has its turn.
@@ -40,42 +37,31 @@ impl Engine {
             }
             result
         });
-        trace::received(self.id, from, datagram.len(), result);
+        trace::received(self.link.id, from, datagram.len(), result);
     }
 
     /// Returns the next datagram to send, encoded into `buf`, which must hold at least
     /// [`Config::datagram_budget`] bytes.
     #[must_use = "the datagram is lost unless it is sent"]
     pub fn poll_transmit<'b>(&self, buf: &'b mut [u8]) -> Option<Transmit<'b, SocketAddr>> {
-        let mut transmit = self.lock().node.poll_transmit(self.clock.now(), buf)?;
-        trace::sent(self.id, transmit.to, transmit.bytes.len());
-        transmit.to = self.reachable(transmit.to);
+        let mut transmit = self.lock().node.poll_transmit(self.link.clock.now(), buf)?;
+        trace::sent(self.link.id, transmit.to, transmit.bytes.len());
+        transmit.to = self.link.reachable(transmit.to);
         Some(transmit)
-    }
-
-    /// Returns the form of an address that the socket can reach: an IPv6 socket reaches IPv4 only by
-    /// mapped addresses.
-    pub(crate) fn reachable(&self, to: SocketAddr) -> SocketAddr {
-        match to.ip() {
-            IpAddr::V4(ip) if self.local_addr.is_ipv6() => {
-                SocketAddr::new(ip.to_ipv6_mapped().into(), to.port())
-            }
-            _ => to,
-        }
     }
 
     /// Returns the next request to make, and writes its frame to `frame`.
     #[must_use = "the request fails unless it is made"]
     pub fn poll_request(&self, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
-        let request = self.lock().node.poll_request(self.clock.now(), frame)?;
-        trace::request(self.id, request.to, frame.len());
+        let request = self.lock().node.poll_request(self.link.clock.now(), frame)?;
+        trace::request(self.link.id, request.to, frame.len());
         Some(request)
     }
 
     /// Returns the time left until the `deadline` of a [`Request`].
     #[must_use]
     pub fn time_left(&self, deadline: gossip_core::Instant) -> Duration {
-        deadline.saturating_duration_since(self.clock.now())
+        deadline.saturating_duration_since(self.link.clock.now())
     }
 
     /// Handles the reply to a request of this node. Wakes the driver.
@@ -88,7 +74,7 @@ impl Engine {
 
     /// Handles the failure of a request of this node. Wakes the driver.
     pub fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
-        trace::request_failed(self.id, request.to, error);
+        trace::request_failed(self.link.id, request.to, error);
         self.command(|state, now| state.node.handle_request_failed(now, request.id));
     }
 
@@ -100,7 +86,7 @@ impl Engine {
         let mut reply = Vec::new();
         let result =
             self.command(|state, now| state.node.handle_request(now, &from, frame, &mut reply));
-        trace::served(self.id, from, frame.len(), result);
+        trace::served(self.link.id, from, frame.len(), result);
         match result {
             Ok(()) => Some(reply),
             Err(
@@ -118,8 +104,7 @@ impl Engine {
 
     /// Logs the error of a socket: `what` failed.
     pub fn socket_error(&self, what: &'static str, error: &dyn Display) {
-        self.sockets.errors.fetch_add(1, Ordering::Relaxed);
-        trace::socket(self.id, what, error);
+        self.link.socket_error(what, error);
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout), at most a day ahead.
@@ -137,14 +122,13 @@ impl Engine {
             Some(self.exporter.due()),
         ];
         let never = gossip_core::Instant::from_micros(u64::MAX);
-        self.clock.at(deadlines.into_iter().flatten().min().unwrap_or(never))
+        self.link.clock.at(deadlines.into_iter().flatten().min().unwrap_or(never))
     }
 
-    /// Returns whether the time of the runtime runs apart from the system's, as in a test. It may then pass while
-    /// datagrams are on their way.
+    /// Returns what connects the engine with its driver.
     #[must_use]
-    pub fn is_simulated(&self) -> bool {
-        self.clock.is_simulated()
+    pub fn link(&self) -> &Arc<Link> {
+        &self.link
     }
 
     /// Handles all deadlines that have passed.
@@ -182,34 +166,12 @@ impl Engine {
 
     /// Completes when there may be something to send, or when the driver should stop.
     pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
-        until(&self.wake, || self.woken.swap(false, Ordering::AcqRel).then_some(()))
-    }
-
-    /// Wraps the future of a driver. A runtime may be dropped in the panic of a task, as in each test that fails: the
-    /// node then knows that its driver has not panicked.
-    pub fn watch_driver(
-        self: &Arc<Self>,
-        driver: impl Future<Output = ()> + Send + 'static,
-    ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        let engine = Arc::clone(self);
-        engine.is_resting.store(true, Ordering::Relaxed);
-        let mut driver = Box::pin(driver);
-        Box::pin(poll_fn(move |cx| {
-            engine.is_resting.store(false, Ordering::Relaxed);
-            let progress = driver.as_mut().poll(cx);
-            engine.is_resting.store(true, Ordering::Relaxed);
-            progress
-        }))
-    }
-
-    /// Returns whether the driver panics, if its thread does.
-    pub(crate) fn is_driving(&self) -> bool {
-        !self.is_resting.load(Ordering::Relaxed)
+        self.link.woken()
     }
 
     /// Registers the driver's thread, so that waiting for shutdown also joins it.
     pub fn set_thread(&self, thread: JoinHandle<()>) {
-        *self.thread.lock().unwrap_or_else(PoisonError::into_inner) = Some(thread);
+        self.link.set_thread(thread);
     }
 
     /// Returns whether the driver should stop once it has sent all queued datagrams.

@@ -11,9 +11,9 @@ mod tests;
 use std::fmt;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+#[cfg(feature = "signal")]
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
-use std::thread::JoinHandle;
 use std::time::Instant;
 
 use gossip_core::{CommandError, Config, NodeId};
@@ -21,12 +21,12 @@ use gossip_core::{CommandError, Config, NodeId};
 use self::lock::{Lock, Locked};
 pub(crate) use self::state::{DriverState, State, members};
 use crate::clock::Clock;
+use crate::link::Link;
 #[cfg(feature = "metrics")]
 use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;
 use crate::requests::serving::Serving;
 use crate::seeds::resolve::Resolver;
-use crate::sockets::SocketStats;
 use crate::wait::notifier::Notifier;
 use crate::{Node, Pending};
 
@@ -50,17 +50,12 @@ pub struct Engine {
     pub(crate) delivered: Notifier,
     /// Notified when the driver has stopped, so that those who wait for nothing else sleep until then.
     ended: Notifier,
-    /// Notified when there may be something to send, or when the driver should stop.
-    wake: Notifier,
-    woken: AtomicBool,
+    pub(crate) link: Arc<Link>,
     pub(crate) resolver: Resolver,
-    pub(crate) sockets: SocketStats,
     /// Locked after the state, if both are.
     pub(crate) serving: Mutex<Serving>,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
-    /// Whether the future of the driver rests between two polls.
-    is_resting: AtomicBool,
     /// Held while the log is being written.
     logging: Mutex<()>,
     /// Held while a file is being written.
@@ -68,12 +63,7 @@ pub struct Engine {
     /// Whether a signal has asked the node to leave.
     #[cfg(feature = "signal")]
     is_signalled: AtomicBool,
-    /// The thread of the driver, if it has its own.
-    thread: Mutex<Option<JoinHandle<()>>>,
-    pub(crate) clock: Clock,
     pub(crate) config: Config,
-    pub(crate) id: NodeId,
-    pub(crate) local_addr: SocketAddr,
 }
 
 // A closure that panics can only read the node, and all else is intact after a panic.
@@ -82,7 +72,7 @@ impl RefUnwindSafe for Engine {}
 
 impl fmt::Debug for Engine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Engine").field("id", &self.id).finish_non_exhaustive()
+        f.debug_struct("Engine").field("id", &self.link.id).finish_non_exhaustive()
     }
 }
 
@@ -100,23 +90,16 @@ impl Engine {
             published: Notifier::default(),
             delivered: Notifier::default(),
             ended: Notifier::default(),
-            wake: Notifier::default(),
-            woken: AtomicBool::new(false),
+            link: Link::new(id, local_addr, clock),
             resolver: Resolver::default(),
-            sockets: SocketStats::default(),
             serving: Mutex::new(serving),
             #[cfg(feature = "metrics")]
             exporter,
-            is_resting: AtomicBool::new(false),
             logging: Mutex::default(),
             saving: Mutex::default(),
             #[cfg(feature = "signal")]
             is_signalled: AtomicBool::new(false),
-            thread: Mutex::default(),
-            clock,
             config,
-            id,
-            local_addr,
         };
         engine.command(|state, now| {
             let known: Vec<_> = state.seeds.addresses().collect();
@@ -126,11 +109,11 @@ impl Engine {
     }
 
     pub(crate) fn id(&self) -> NodeId {
-        self.id
+        self.link.id
     }
 
     pub(crate) fn local_addr(&self) -> SocketAddr {
-        self.local_addr
+        self.link.local_addr
     }
 
     #[track_caller]
@@ -141,17 +124,17 @@ impl Engine {
     /// Returns the time of the runtime, which may run apart from the system's in tests.
     #[must_use]
     pub fn instant(&self) -> Instant {
-        self.clock.instant()
+        self.link.clock.instant()
     }
 
     #[cfg(test)]
     pub(crate) fn clock(&self) -> &Clock {
-        &self.clock
+        &self.link.clock
     }
 
     /// Returns the node's time.
     pub(crate) fn now(&self) -> gossip_core::Instant {
-        self.clock.now()
+        self.link.clock.now()
     }
 
     /// Waits for the turn to write a file.
@@ -172,9 +155,9 @@ impl Engine {
     /// Passes an input to the node, publishes its events, and notifies all waiters.
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut State, gossip_core::Instant) -> R) -> R {
         let mut state = self.lock();
-        let now = self.clock.now();
+        let now = self.link.clock.now();
         // Before the input: after a sleep it may be about anything that happened meanwhile.
-        state.follow_wall_clock(now, &self.clock);
+        state.follow_wall_clock(now, &self.link.clock);
         let result = f(&mut state, now);
         state.drain_events(now);
         let served = state.serve_publishers(now);
@@ -194,7 +177,7 @@ impl Engine {
             self.delivered.notify();
         }
         if !served.is_empty() {
-            self.wake_driver();
+            self.link.wake_driver();
         }
         for publisher in served {
             publisher.notify();
@@ -214,20 +197,15 @@ impl Engine {
                 Err(TryLockError::WouldBlock) => return,
             };
             let log = self.lock().log.take();
-            log.into_iter().for_each(|entry| entry.log(self.id));
+            log.into_iter().for_each(|entry| entry.log(self.link.id));
         }
     }
 
     /// Passes a command to the node as [`with`](Self::with) does, and wakes the driver.
     pub(crate) fn command<R>(&self, f: impl FnOnce(&mut State, gossip_core::Instant) -> R) -> R {
         let result = self.with(f);
-        self.wake_driver();
+        self.link.wake_driver();
         result
-    }
-
-    fn wake_driver(&self) {
-        self.woken.store(true, Ordering::Release);
-        self.wake.notify();
     }
 
     /// Runs a command of the node, unless the driver has stopped.
@@ -260,14 +238,8 @@ impl Engine {
         let engine = Arc::clone(self);
         Pending::new(&self.ended, move || {
             let stopped = engine.view(|state| state.driver == DriverState::Stopped);
-            stopped.then(|| engine.join_thread())
+            stopped.then(|| engine.link.join_thread())
         })
-    }
-
-    /// Joins the driver's thread, which has finished. If it panicked, the guard has logged it.
-    fn join_thread(&self) {
-        let mut thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner);
-        let _ = thread.take().map(JoinHandle::join);
     }
 
     /// Tells the node to leave, which also ends the waiting for joins.

@@ -37,7 +37,7 @@ fn run(nodes: &[(SocketAddr, Prepared)], time: Duration) {
     while passed < time {
         passed += STEP;
         for (_, node) in nodes {
-            node.guard.engine().clock.advance(STEP);
+            node.guard.engine().link.clock.advance(STEP);
             node.guard.engine().handle_timeout();
         }
         while nodes.iter().any(|(from, node)| carry(*from, node.guard.engine(), nodes)) {}
@@ -99,7 +99,7 @@ fn finds_late_seed(
     then(&nodes[0].1.handle);
     run(&nodes, delay);
     nodes.push(start(SEED, |builder| builder));
-    nodes[1].1.guard.engine().clock.set_wall_forward(delay);
+    nodes[1].1.guard.engine().link.clock.set_wall_forward(delay);
     let interval = Config::lan().detector.probe_interval;
     run(&nodes, 2 * interval);
     let live = nodes.iter().map(|(_, node)| node.handle.live_peer_count());
@@ -164,7 +164,7 @@ fn stamped(node: &Prepared, key: &str) -> u64 {
 fn stamps_follow_a_wall_clock_that_was_set() {
     let nodes = [start("127.0.0.2:7946", |builder| builder)];
     let node = &nodes[0].1;
-    let clock = &node.guard.engine().clock;
+    let clock = &node.guard.engine().link.clock;
     let before = clock.wall().unwrap();
     assert!(stamped(node, "before").abs_diff(before) < 60_000);
     let hour = Duration::from_secs(3_600);
@@ -257,7 +257,7 @@ fn inputs_wake_nobody_who_waits_for_the_end() {
 fn panic_of_a_task_is_none_of_the_driver() {
     let (_, Prepared { guard, .. }) = start("127.0.0.2:7946", |builder| builder);
     let engine = Arc::clone(guard.engine());
-    let mut driver = engine.watch_driver(async {
+    let mut driver = Arc::clone(&engine.link).watch_driver(async {
         let _guard = guard;
         std::future::pending::<()>().await;
     });

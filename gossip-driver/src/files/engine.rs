@@ -59,10 +59,10 @@ impl Engine {
             let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
                 return;
             };
-            let export = Export::begin(&state.node, self.clock.now(), self.clock.wall());
+            let export = Export::begin(&state.node, self.link.clock.now(), self.link.clock.wall());
             (writer.file.clone(), export)
         };
-        while export.read(&self.lock().node, self.clock.now()) {
+        while export.read(&self.lock().node, self.link.clock.now()) {
             // A thread that locks again at once leaves the driver no turn.
             thread::sleep(PAUSE);
         }

@@ -12,7 +12,7 @@ impl Engine {
     fn reading(&self) -> Reading {
         let connections = self.connection_stats();
         self.view(|state| {
-            Reading::new(&state.node, state.is_settled(), &connections, &self.sockets)
+            Reading::new(&state.node, state.is_settled(), &connections, &self.link.sockets)
         })
     }
 

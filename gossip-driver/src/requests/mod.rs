@@ -149,7 +149,7 @@ impl Drop for Served {
         serving.gates.remove(&self.id);
         drop(serving);
         if let Err(closed) = self.open() {
-            trace::connection_closed(self.engine.id, self.from, closed);
+            trace::connection_closed(self.engine.id(), self.from, closed);
         }
     }
 }
@@ -175,7 +175,7 @@ impl Engine {
         let mut serving = self.serving();
         let Some(admitted) = serving.admission.admit(now, from.ip(), members) else {
             drop(serving);
-            trace::connection_refused(self.id, from);
+            trace::connection_refused(self.id(), from);
             return None;
         };
         let displaced = admitted.displaced.and_then(|id| serving.close(id, Closed::Displaced));

@@ -59,10 +59,10 @@ impl Engine {
 
     fn resolve_and_ask(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
-        let deadline = self.clock.now() + self.config.join.timeout;
+        let deadline = self.link.clock.now() + self.config.join.timeout;
         let resolving = self.resolver.run(move || {
             // No caller waits for a name that waited too long.
-            if engine.clock.now() >= deadline {
+            if engine.link.clock.now() >= deadline {
                 return;
             }
             let result = resolve_seed(&seed);
@@ -179,7 +179,7 @@ impl Engine {
         for seed in seeds {
             let (engine, frame) = (Arc::clone(self), frame.to_vec());
             let asking = self.resolver.run(move || {
-                let refused = refuses(engine.reachable(seed), frame, limit);
+                let refused = refuses(engine.link.reachable(seed), frame, limit);
                 engine.inquired(refused.is_ok_and(|refused| refused).then_some(seed));
             });
             if asking.is_err() {

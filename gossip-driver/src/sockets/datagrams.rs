@@ -66,7 +66,7 @@ impl Datagrams {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     let now = self.engine.instant();
                     if held.is_none() {
-                        self.engine.sockets.full.fetch_add(1, Ordering::Relaxed);
+                        self.engine.link.sockets.full.fetch_add(1, Ordering::Relaxed);
                     }
                     let since = held.map_or(now, |held| held.since);
                     self.held = Some(Held { len, to, since, next: now + FULL });

@@ -70,7 +70,7 @@ fn publisher_waits_until_there_is_room() {
     let withdrawn = deploy.publish("withdrawn");
     let cache = gossip(&nodes, 0).topic("cache").order(Order::None).publish("");
     drop(withdrawn);
-    let woken = &nodes[0].1.guard.engine().woken;
+    let woken = &nodes[0].1.guard.engine().link.woken;
     woken.store(false, Ordering::Relaxed);
     run(&nodes, Duration::from_secs(1));
     assert!(woken.load(Ordering::Relaxed), "the driver has to send them");

@@ -1,0 +1,123 @@
+//! What connects an engine with its driver, whatever the protocol.
+
+use std::fmt::Display;
+use std::future::poll_fn;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+use std::time::Instant;
+
+use gossip_core::NodeId;
+
+use crate::clock::Clock;
+use crate::sockets::SocketStats;
+use crate::trace;
+use crate::wait::notifier::Notifier;
+use crate::wait::until;
+
+/// What connects an engine with its driver: the time of the runtime, the way to wake the driver, and the account
+/// of its sockets.
+#[derive(Debug)]
+pub struct Link {
+    /// The id under which the driver logs.
+    pub(crate) id: NodeId,
+    pub(crate) local_addr: SocketAddr,
+    pub(crate) clock: Clock,
+    pub(crate) sockets: SocketStats,
+    /// Notified when there may be something to send, or when the driver should stop.
+    wake: Notifier,
+    pub(crate) woken: AtomicBool,
+    /// Whether the future of the driver rests between two polls.
+    is_resting: AtomicBool,
+    /// The thread of the driver, if it has its own.
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Link {
+    pub(crate) fn new(id: NodeId, local_addr: SocketAddr, clock: Clock) -> Arc<Self> {
+        Arc::new(Self {
+            id,
+            local_addr,
+            clock,
+            sockets: SocketStats::default(),
+            wake: Notifier::default(),
+            woken: AtomicBool::new(false),
+            is_resting: AtomicBool::new(false),
+            thread: Mutex::default(),
+        })
+    }
+
+    /// Returns the time of the runtime, which may run apart from the system's in tests.
+    #[must_use]
+    pub fn instant(&self) -> Instant {
+        self.clock.instant()
+    }
+
+    /// Returns whether the time of the runtime runs apart from the system's, as in a test. It may then pass while
+    /// datagrams are on their way.
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
+        self.clock.is_simulated()
+    }
+
+    /// Completes when there may be something to send, or when the driver should stop.
+    pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
+        until(&self.wake, || self.woken.swap(false, Ordering::AcqRel).then_some(()))
+    }
+
+    pub(crate) fn wake_driver(&self) {
+        self.woken.store(true, Ordering::Release);
+        self.wake.notify();
+    }
+
+    /// Logs the error of a socket: `what` failed.
+    pub fn socket_error(&self, what: &'static str, error: &dyn Display) {
+        self.sockets.errors.fetch_add(1, Ordering::Relaxed);
+        trace::socket(self.id, what, error);
+    }
+
+    /// Returns the form of an address that the socket can reach: an IPv6 socket reaches IPv4 only by
+    /// mapped addresses.
+    pub(crate) fn reachable(&self, to: SocketAddr) -> SocketAddr {
+        match to.ip() {
+            IpAddr::V4(ip) if self.local_addr.is_ipv6() => {
+                SocketAddr::new(ip.to_ipv6_mapped().into(), to.port())
+            }
+            _ => to,
+        }
+    }
+
+    /// Wraps the future of a driver. A runtime may be dropped in the panic of a task, as in each test that fails: the
+    /// engine then knows that its driver has not panicked.
+    pub fn watch_driver(
+        self: Arc<Self>,
+        driver: impl Future<Output = ()> + Send + 'static,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        self.is_resting.store(true, Ordering::Relaxed);
+        let mut driver = Box::pin(driver);
+        Box::pin(poll_fn(move |cx| {
+            self.is_resting.store(false, Ordering::Relaxed);
+            let progress = driver.as_mut().poll(cx);
+            self.is_resting.store(true, Ordering::Relaxed);
+            progress
+        }))
+    }
+
+    /// Returns whether the driver panics, if its thread does.
+    pub(crate) fn is_driving(&self) -> bool {
+        !self.is_resting.load(Ordering::Relaxed)
+    }
+
+    /// Registers the driver's thread, so that waiting for shutdown also joins it.
+    pub fn set_thread(&self, thread: JoinHandle<()>) {
+        *self.thread.lock().unwrap_or_else(PoisonError::into_inner) = Some(thread);
+    }
+
+    /// Joins the driver's thread, which has finished. If it panicked, the guard has logged it.
+    pub(crate) fn join_thread(&self) {
+        let mut thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner);
+        let _ = thread.take().map(JoinHandle::join);
+    }
+}
