@@ -40,6 +40,7 @@ pub mod adapter;
 mod address;
 mod builder;
 mod clock;
+mod driven;
 mod engine;
 mod entropy;
 pub mod error;

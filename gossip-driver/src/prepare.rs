@@ -11,6 +11,7 @@ use gossip_core::{Epoch, Local, NodeId};
 use crate::address::OwnAddress;
 use crate::address::advertisable;
 use crate::clock::Clock;
+use crate::driven::{Driven, DriverGuard};
 use crate::engine::State;
 use crate::entropy::entropy;
 use crate::files::keys_writer::KeysWriter;
@@ -22,42 +23,19 @@ use crate::{
     clock, sockets, trace,
 };
 
-/// A node and its sockets, ready for an adapter to drive.
+/// An engine and its sockets, ready for an adapter to drive.
 #[derive(Debug)]
 #[must_use = "dropping it stops the node"]
-pub struct Prepared {
+pub struct Prepared<H = Gossip, E: Driven = Engine> {
     /// The handle for the application.
-    pub handle: Gossip,
+    pub handle: H,
     /// The guard for the driver.
-    pub guard: DriverGuard,
+    pub guard: DriverGuard<E>,
     /// The UDP socket, in blocking mode.
     pub udp: UdpSocket,
     /// The TCP listener on the same port, in blocking mode. `None` if
     /// [`RequestsConfig::enabled`](gossip_core::RequestsConfig::enabled) is off.
     pub tcp: Option<TcpListener>,
-}
-
-/// A guard that the driver holds while it runs and owns the sockets. Dropping it ends all waiting.
-#[derive(Debug)]
-#[must_use = "dropping it stops the node"]
-pub struct DriverGuard(Arc<Engine>);
-
-impl DriverGuard {
-    /// Returns the engine to drive.
-    #[must_use]
-    pub fn engine(&self) -> &Arc<Engine> {
-        &self.0
-    }
-}
-
-impl Drop for DriverGuard {
-    fn drop(&mut self) {
-        if std::thread::panicking() && self.0.link.is_driving() {
-            // The log may be what panics. A second panic out of here would end the process.
-            let _ = catch_unwind(AssertUnwindSafe(|| trace::panicked(self.0.id())));
-        }
-        self.0.finish();
-    }
 }
 
 /// The addresses of the options.

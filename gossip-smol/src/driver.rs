@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use async_io::Async;
 use futures_lite::future::yield_now;
-use gossip_driver::adapter::{Datagrams, DriverGuard, Engine};
+use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
 
 use crate::alarm::Alarm;
 use crate::stream;
@@ -21,11 +21,11 @@ const BURST: Duration = Duration::from_millis(5);
 /// Drives a node until it stops. Errors of sockets do not end it.
 ///
 /// The guard is the last argument, so that an executor that ends before the first poll closes the sockets first.
-pub(crate) async fn drive(
+pub(crate) async fn drive<E: Driven>(
     udp: Async<UdpSocket>,
     tcp: Option<Async<TcpListener>>,
     alarm: Alarm,
-    guard: DriverGuard,
+    guard: DriverGuard<E>,
 ) {
     let engine = guard.engine();
     let mut driver = Driver {
@@ -36,26 +36,26 @@ pub(crate) async fn drive(
         last_received: Instant::now(),
         tasks: Tasks::default(),
     };
-    if let Some(tcp) = tcp {
-        driver.tasks.add(stream::accept(Arc::clone(engine), tcp));
+    if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
+        driver.tasks.add(stream::accept(Arc::clone(node), tcp));
     }
     driver.run().await;
 }
 
-struct Driver {
-    engine: Arc<Engine>,
+struct Driver<E: Driven> {
+    engine: Arc<E>,
     udp: Async<UdpSocket>,
     alarm: Alarm,
-    datagrams: Datagrams,
+    datagrams: Datagrams<E>,
     last_received: Instant,
     /// Requests of this node, and the listener for those of other nodes. They end with the driver.
     tasks: Tasks,
 }
 
-impl Driver {
+impl<E: Driven> Driver<E> {
     async fn run(&mut self) {
         let engine = Arc::clone(&self.engine);
-        let mut woken = engine.woken();
+        let mut woken = engine.link().woken();
         loop {
             let has_more = self.flush();
             if engine.is_ending() && !has_more && !self.datagrams.is_waiting() {
@@ -71,7 +71,7 @@ impl Driver {
                     return Poll::Ready(Some(readable));
                 }
                 if Pin::new(&mut woken).poll(cx).is_ready() {
-                    woken = engine.woken();
+                    woken = engine.link().woken();
                     return Poll::Ready(None);
                 }
                 if has_more { Poll::Ready(None) } else { alarm.poll(cx).map(|()| None) }
@@ -110,10 +110,11 @@ impl Driver {
     fn flush(&mut self) -> bool {
         let udp = self.udp.get_ref();
         let has_more = self.datagrams.send(|bytes, to| udp.send_to(bytes, to));
+        let Some(node) = self.engine.as_node() else { return has_more };
         let mut frame = Vec::new();
-        while let Some(request) = self.engine.poll_request(&mut frame) {
+        while let Some(request) = node.poll_request(&mut frame) {
             let frame = std::mem::take(&mut frame);
-            self.tasks.add(stream::exchange(Arc::clone(&self.engine), request, frame));
+            self.tasks.add(stream::exchange(Arc::clone(node), request, frame));
         }
         has_more
     }

@@ -18,7 +18,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use gossip_driver::adapter::Prepared;
+use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
 pub use gossip_driver::prelude::*;
@@ -42,15 +42,18 @@ pub fn bind(address: impl ToString) -> Builder {
 /// Prepares a node with options that another adapter's builder collected: for a choice of adapters
 /// at run time.
 pub fn start(options: Options) -> Starting {
-    Box::pin(async {
-        let Prepared { handle, guard, udp, tcp } = options.prepare().await?;
-        let udp = udp.try_into().map_err(Error::System)?;
-        let tcp = tcp.map(TryInto::try_into).transpose().map_err(Error::System)?;
-        let alarm = alarm::Alarm::new().map_err(Error::System)?;
-        let link = Arc::clone(guard.engine().link());
-        let driver = link.watch_driver(driver::drive(udp, tcp, alarm, guard));
-        Ok((handle, Driver(driver)))
-    })
+    Box::pin(async { with_driver(options.prepare().await?) })
+}
+
+/// Returns the handle of an engine, and the future that drives it.
+fn with_driver<H, E: Driven>(prepared: Prepared<H, E>) -> Result<(H, Driver), Error> {
+    let Prepared { handle, guard, udp, tcp } = prepared;
+    let udp = udp.try_into().map_err(Error::System)?;
+    let tcp = tcp.map(TryInto::try_into).transpose().map_err(Error::System)?;
+    let alarm = alarm::Alarm::new().map_err(Error::System)?;
+    let link = Arc::clone(guard.engine().link());
+    let driver = link.watch_driver(driver::drive(udp, tcp, alarm, guard));
+    Ok((handle, Driver(driver)))
 }
 
 /// The future that drives a node. The application spawns it on its executor.

@@ -7,7 +7,7 @@ use std::task::{Context, Wake, Waker};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use gossip_driver::adapter::{Backoff, Datagrams, DriverGuard, Engine};
+use gossip_driver::adapter::{Backoff, Datagrams, Driven, DriverGuard, Engine};
 use mio::net::{TcpListener, UdpSocket};
 use mio::{Events, Interest, Poll, Token};
 
@@ -27,21 +27,22 @@ impl Wake for Awake {
     }
 }
 
-pub(crate) struct Driver {
+pub(crate) struct Driver<E: Driven> {
     poll: Poll,
     waker: Waker,
     udp: UdpSocket,
     /// Whether the socket may have datagrams. The system reports it once.
     is_readable: bool,
-    datagrams: Datagrams,
-    streams: Streams,
+    datagrams: Datagrams<E>,
+    /// Only a node has streams.
+    streams: Option<Streams>,
     /// Dropped last, so that waiting for the end completes after all sockets are closed.
-    guard: DriverGuard,
+    guard: DriverGuard<E>,
 }
 
-impl Driver {
+impl<E: Driven> Driver<E> {
     pub(crate) fn new(
-        guard: DriverGuard,
+        guard: DriverGuard<E>,
         udp: std::net::UdpSocket,
         tcp: Option<std::net::TcpListener>,
     ) -> io::Result<Self> {
@@ -51,12 +52,18 @@ impl Driver {
         let mut udp = UdpSocket::from_std(udp);
         poll.registry().register(&mut udp, UDP, Interest::READABLE)?;
         let listener = tcp.map(|tcp| listener(&poll, tcp)).transpose()?;
+        let streams = match engine.as_node() {
+            Some(node) => {
+                Some(Streams::new(listener, poll.registry().try_clone()?, Arc::clone(node)))
+            }
+            None => None,
+        };
         Ok(Self {
             waker: Waker::from(Arc::new(Awake(mio::Waker::new(poll.registry(), WAKE)?))),
             udp,
             is_readable: false,
             datagrams: Datagrams::new(&engine),
-            streams: Streams::new(listener, poll.registry().try_clone()?, Arc::clone(&engine)),
+            streams,
             poll,
             guard,
         })
@@ -66,7 +73,7 @@ impl Driver {
     pub(crate) fn run(mut self) {
         let engine = Arc::clone(self.guard.engine());
         let waker = self.waker.clone();
-        let mut woken = engine.woken();
+        let mut woken = engine.link().woken();
         let mut events = Events::with_capacity(Engine::BATCH);
         loop {
             let has_more = self.flush();
@@ -76,13 +83,15 @@ impl Driver {
             let deadline = engine.poll_timeout();
             let mut limit = if has_more { Duration::ZERO } else { self.idle_until(deadline) };
             if Pin::new(&mut woken).poll(&mut Context::from_waker(&waker)).is_ready() {
-                woken = engine.woken();
+                woken = engine.link().woken();
                 limit = Duration::ZERO;
             }
             self.wait(&mut events, limit);
             // The order matters: an ack that has arrived comes before its deadline.
             self.receive();
-            self.streams.advance_ready(&events);
+            if let Some(streams) = &mut self.streams {
+                streams.advance_ready(&events);
+            }
             if Instant::now() >= deadline {
                 engine.handle_timeout();
             }
@@ -95,7 +104,8 @@ impl Driver {
         // In this order: the rest of the socket may end between the two.
         let datagrams = self.datagrams.deadline();
         let readable = (self.is_readable && self.datagrams.is_reading()).then_some(now);
-        let deadlines = [readable, datagrams, self.streams.next_deadline(now)];
+        let streams = self.streams.as_ref().and_then(|streams| streams.next_deadline(now));
+        let deadlines = [readable, datagrams, streams];
         let next = deadlines.into_iter().flatten().fold(deadline, Instant::min);
         next.saturating_duration_since(now)
     }
@@ -105,14 +115,14 @@ impl Driver {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => {
-                self.guard.engine().socket_error("poll", &error);
+                self.guard.engine().link().socket_error("poll", &error);
                 thread::sleep(Backoff::new().failed());
             }
         }
         for event in &*events {
-            match event.token() {
-                UDP if event.is_readable() => self.is_readable = true,
-                LISTENER => self.streams.acceptable.set(),
+            match (event.token(), &mut self.streams) {
+                (UDP, _) if event.is_readable() => self.is_readable = true,
+                (LISTENER, Some(streams)) => streams.acceptable.set(),
                 _ => {}
             }
         }
@@ -132,11 +142,10 @@ impl Driver {
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
-        let Self { udp, datagrams, guard, streams, .. } = self;
+        let Self { udp, datagrams, streams, .. } = self;
         let has_more = datagrams.send(|bytes, to| udp.send_to(bytes, to));
-        let mut frame = Vec::new();
-        while let Some(request) = guard.engine().poll_request(&mut frame) {
-            streams.request(request, std::mem::take(&mut frame));
+        if let Some(streams) = streams {
+            streams.make_requests();
         }
         has_more
     }

@@ -14,7 +14,7 @@ mod streams;
 use std::sync::Arc;
 use std::thread;
 
-use gossip_driver::adapter::Prepared;
+use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
 pub use gossip_driver::prelude::*;
@@ -42,10 +42,15 @@ pub fn bind(address: impl ToString) -> Builder {
 ///
 /// As for [`Builder::start`](gossip_driver::Builder::start).
 pub fn start(options: Options) -> Starting {
-    let Prepared { handle, guard, udp, tcp } = options.prepare().wait()?;
-    let engine = Arc::clone(guard.engine());
+    spawn(options.prepare().wait()?)
+}
+
+/// Starts the thread that drives an engine. Returns its handle.
+fn spawn<H, E: Driven>(prepared: Prepared<H, E>) -> Result<H, Error> {
+    let Prepared { handle, guard, udp, tcp } = prepared;
+    let link = Arc::clone(guard.engine().link());
     let driver = driver::Driver::new(guard, udp, tcp).map_err(Error::System)?;
     let thread = thread::Builder::new().name("gossip".into()).spawn(|| driver.run());
-    engine.set_thread(thread.map_err(Error::System)?);
+    link.set_thread(thread.map_err(Error::System)?);
     Ok(handle)
 }

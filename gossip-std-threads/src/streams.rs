@@ -62,8 +62,15 @@ impl Streams {
         deadlines.chain(accept).min()
     }
 
-    /// Makes a request.
-    pub(crate) fn request(&mut self, request: Request<SocketAddr>, frame: Vec<u8>) {
+    /// Makes all queued requests.
+    pub(crate) fn make_requests(&mut self) {
+        let mut frame = Vec::new();
+        while let Some(request) = self.engine.poll_request(&mut frame) {
+            self.request(request, std::mem::take(&mut frame));
+        }
+    }
+
+    fn request(&mut self, request: Request<SocketAddr>, frame: Vec<u8>) {
         let deadline = Instant::now() + self.engine.time_left(request.deadline);
         match TcpStream::connect(request.to) {
             Ok(socket) => self.add(socket, Role::Client(request, deadline), Some(frame)),

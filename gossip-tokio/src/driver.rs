@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 
-use gossip_driver::adapter::{Datagrams, DriverGuard, Engine};
+use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
 use socket2::SockRef;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::{JoinSet, yield_now};
@@ -25,7 +25,11 @@ pub(crate) fn udp(socket: std::net::UdpSocket) -> io::Result<UdpSocket> {
 /// Drives a node until it stops. Errors of sockets do not end it.
 ///
 /// The guard is the last argument, so that a runtime that ends before the first poll closes the sockets first.
-pub(crate) async fn drive(udp: UdpSocket, tcp: Option<TcpListener>, guard: DriverGuard) {
+pub(crate) async fn drive<E: Driven>(
+    udp: UdpSocket,
+    tcp: Option<TcpListener>,
+    guard: DriverGuard<E>,
+) {
     // The last of its owners to end drops the guard: the node has not stopped while a socket is open.
     let guard = Arc::new(guard);
     let engine = guard.engine();
@@ -35,25 +39,25 @@ pub(crate) async fn drive(udp: UdpSocket, tcp: Option<TcpListener>, guard: Drive
         datagrams: Datagrams::new(engine),
         tasks: JoinSet::new(),
     };
-    if let Some(tcp) = tcp {
-        driver.tasks.spawn(stream::accept(tcp, Arc::clone(&guard)));
+    if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
+        driver.tasks.spawn(stream::accept(Arc::clone(node), tcp, Arc::clone(&guard)));
     }
     driver.run().await;
     driver.tasks.shutdown().await;
 }
 
-struct Driver {
-    engine: Arc<Engine>,
+struct Driver<E: Driven> {
+    engine: Arc<E>,
     udp: UdpSocket,
-    datagrams: Datagrams,
+    datagrams: Datagrams<E>,
     /// Requests of this node, and the listener for those of other nodes. They end with the driver.
     tasks: JoinSet<()>,
 }
 
-impl Driver {
+impl<E: Driven> Driver<E> {
     async fn run(&mut self) {
         let engine = Arc::clone(&self.engine);
-        let mut woken = engine.woken();
+        let mut woken = engine.link().woken();
         let mut timer = pin!(sleep_until(engine.poll_timeout().into()));
         loop {
             let has_more = self.flush();
@@ -71,13 +75,13 @@ impl Driver {
                 _ = self.udp.readable(), if self.datagrams.is_reading() => {
                     self.receive();
                 }
-                () = &mut woken => woken = engine.woken(),
+                () = &mut woken => woken = engine.link().woken(),
                 () = &mut timer => {}
                 // Other tasks have their turn.
                 () = yield_now(), if has_more => {}
             }
             // A flood of datagrams must not delay deadlines.
-            if engine.instant() >= deadline {
+            if engine.link().instant() >= deadline {
                 if engine.link().is_simulated() {
                     self.settle().await;
                 }
@@ -110,10 +114,11 @@ impl Driver {
     fn flush(&mut self) -> bool {
         let Self { udp, datagrams, .. } = self;
         let has_more = datagrams.send(|bytes, to| send(udp, bytes, to));
+        let Some(node) = self.engine.as_node() else { return has_more };
         let mut frame = Vec::new();
-        while let Some(request) = self.engine.poll_request(&mut frame) {
+        while let Some(request) = node.poll_request(&mut frame) {
             let frame = std::mem::take(&mut frame);
-            self.tasks.spawn(stream::exchange(Arc::clone(&self.engine), request, frame));
+            self.tasks.spawn(stream::exchange(Arc::clone(node), request, frame));
         }
         has_more
     }

@@ -14,7 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_driver::adapter::Prepared;
+use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
 pub use gossip_driver::prelude::*;
@@ -44,16 +44,24 @@ pub fn bind(address: impl ToString) -> Builder {
 /// Starts a node with options that another adapter's builder collected: for a choice of adapters
 /// at run time.
 pub fn start(options: Options) -> Starting {
-    Box::pin(async {
-        let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
-        // Panics in a runtime without time, before there is a node.
-        drop(tokio::time::sleep(Duration::ZERO));
-        let Prepared { handle, guard, udp, tcp } =
-            options.time(|| tokio::time::Instant::now().into_std()).prepare().await?;
-        let udp = driver::udp(udp).map_err(Error::System)?;
-        let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
-        let link = Arc::clone(guard.engine().link());
-        runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
-        Ok(handle)
-    })
+    Box::pin(spawn(|| options.time(now).prepare()))
+}
+
+/// Prepares an engine and spawns its driver. Returns its handle.
+async fn spawn<H, E: Driven>(
+    prepare: impl FnOnce() -> Pending<Result<Prepared<H, E>, Error>>,
+) -> Result<H, Error> {
+    let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
+    // Panics in a runtime without time, before there is a node.
+    drop(tokio::time::sleep(Duration::ZERO));
+    let Prepared { handle, guard, udp, tcp } = prepare().await?;
+    let udp = driver::udp(udp).map_err(Error::System)?;
+    let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
+    let link = Arc::clone(guard.engine().link());
+    runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
+    Ok(handle)
+}
+
+fn now() -> std::time::Instant {
+    tokio::time::Instant::now().into_std()
 }

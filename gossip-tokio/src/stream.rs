@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gossip_core::Request;
 use gossip_driver::adapter::frame::{Incoming, Outgoing};
-use gossip_driver::adapter::{Backoff, Closed, DriverGuard, Engine, Served};
+use gossip_driver::adapter::{Backoff, Closed, Driven, DriverGuard, Engine, Served};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -19,11 +19,14 @@ pub(crate) fn tcp(listener: std::net::TcpListener) -> io::Result<TcpListener> {
 }
 
 /// Accepts connections of other nodes, and serves those that the engine admits.
-pub(crate) async fn accept(listener: TcpListener, guard: Arc<DriverGuard>) {
+pub(crate) async fn accept(
+    engine: Arc<Engine>,
+    listener: TcpListener,
+    guard: Arc<DriverGuard<impl Driven>>,
+) {
     // Dropped in the opposite order: the listener is closed before the node has stopped.
-    let guard = guard;
+    let _guard = guard;
     let listener = listener;
-    let engine = Arc::clone(guard.engine());
     let mut serving = JoinSet::new();
     let mut backoff = Backoff::new();
     loop {

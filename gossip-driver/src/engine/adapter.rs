@@ -11,7 +11,6 @@ use gossip_core::{Address, Config, Reject, Request, Transmit};
 use super::{DriverState, Engine, State};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
-use crate::link::Link;
 use crate::trace;
 
 impl Engine {
@@ -123,12 +122,6 @@ impl Engine {
         ];
         let never = gossip_core::Instant::from_micros(u64::MAX);
         self.link.clock.at(deadlines.into_iter().flatten().min().unwrap_or(never))
-    }
-
-    /// Returns what connects the engine with its driver.
-    #[must_use]
-    pub fn link(&self) -> &Arc<Link> {
-        &self.link
     }
 
     /// Handles all deadlines that have passed.

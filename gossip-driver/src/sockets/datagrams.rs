@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use crate::{Backoff, Engine};
+use crate::{Backoff, Driven, Engine};
 
 /// Pause after which a datagram is tried again that the socket had no room for.
 const FULL: Duration = Duration::from_millis(1);
@@ -20,8 +20,8 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// seconds: then one datagram is kept, reading goes on, and sending is tried again after each pause. And
 /// neither a flood that arrives nor an application that sends without end keeps the driver from its deadlines.
 #[derive(Debug)]
-pub struct Datagrams {
-    engine: Arc<Engine>,
+pub struct Datagrams<E = Engine> {
+    engine: Arc<E>,
     received: Vec<u8>,
     sent: Vec<u8>,
     /// The datagram in `sent` that the socket had no room for.
@@ -38,14 +38,14 @@ struct Held {
     next: Instant,
 }
 
-impl Datagrams {
+impl<E: Driven> Datagrams<E> {
     /// Creates the buffers of a node.
     #[must_use]
-    pub fn new(engine: &Arc<Engine>) -> Self {
+    pub fn new(engine: &Arc<E>) -> Self {
         Self {
             engine: Arc::clone(engine),
             received: vec![0; Engine::MAX_DATAGRAM],
-            sent: vec![0; engine.config().datagram_budget],
+            sent: vec![0; engine.datagram_budget()],
             held: None,
             reading: Backoff::new(),
         }
@@ -54,34 +54,29 @@ impl Datagrams {
     /// Sends up to a [batch](Engine::BATCH) of datagrams. Returns whether there are more, so that the driver
     /// must call it again without waiting for anything.
     pub fn send(&mut self, send_to: impl Fn(&[u8], SocketAddr) -> io::Result<usize>) -> bool {
-        if self.held.is_some_and(|held| held.next > self.engine.instant()) {
+        if self.held.is_some_and(|held| held.next > self.engine.link().instant()) {
             return false;
         }
         for _ in 0..Engine::BATCH {
             let held = self.held.take();
-            let next = held.map(|held| (held.len, held.to)).or_else(|| self.next());
+            let next = held.map(|held| (held.len, held.to));
+            let next = next.or_else(|| self.engine.poll_datagram(&mut self.sent));
             let Some((len, to)) = next else { return false };
             match send_to(&self.sent[..len], to) {
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    let now = self.engine.instant();
+                    let now = self.engine.link().instant();
                     if held.is_none() {
-                        self.engine.link.sockets.full.fetch_add(1, Ordering::Relaxed);
+                        self.engine.link().sockets.full.fetch_add(1, Ordering::Relaxed);
                     }
                     let since = held.map_or(now, |held| held.since);
                     self.held = Some(Held { len, to, since, next: now + FULL });
                     return false;
                 }
-                Err(error) => self.engine.socket_error("send", &error),
+                Err(error) => self.engine.link().socket_error("send", &error),
             }
         }
         true
-    }
-
-    /// Writes the next datagram to `sent`. Returns its length and its receiver.
-    fn next(&mut self) -> Option<(usize, SocketAddr)> {
-        let transmit = self.engine.poll_transmit(&mut self.sent)?;
-        Some((transmit.bytes.len(), transmit.to))
     }
 
     /// Reads up to `limit` datagrams, and sends after each what the node has to say. Returns whether the socket
@@ -111,27 +106,27 @@ impl Datagrams {
 
     /// Notes an error of reading, after which the socket rests for a while.
     pub fn receive_failed(&mut self, error: &io::Error) {
-        self.engine.socket_error("receive", error);
-        self.reading.failed_at(self.engine.instant());
+        self.engine.link().socket_error("receive", error);
+        self.reading.failed_at(self.engine.link().instant());
     }
 
     /// Returns whether to read the socket: it does not rest after an error.
     #[must_use]
     pub fn is_reading(&self) -> bool {
-        self.reading.until_after(self.engine.instant()).is_none()
+        self.reading.until_after(self.engine.link().instant()).is_none()
     }
 
     /// Returns when to go on at the latest: to send what the socket had no room for, or to read after an error.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        let reading = self.reading.until_after(self.engine.instant());
+        let reading = self.reading.until_after(self.engine.link().instant());
         reading.into_iter().chain(self.held.map(|held| held.next)).min()
     }
 
     /// Returns whether a node that ends still waits for room in the socket.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
-        self.held.is_some_and(|held| self.engine.instant() < held.since + PATIENCE)
+        self.held.is_some_and(|held| self.engine.link().instant() < held.since + PATIENCE)
     }
 }
 
