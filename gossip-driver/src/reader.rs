@@ -13,30 +13,30 @@ use crate::wait::poll_until;
 use crate::wait::{Until, until};
 
 /// The place of a reader among the queues of the engine.
-pub(crate) trait Queue {
+pub(crate) trait Queue<E = Engine> {
     type Item;
 
     /// Returns the notifier that is called after each new item, and at the end.
-    fn changed(engine: &Engine) -> &Notifier;
+    fn changed(engine: &E) -> &Notifier;
 
     /// Takes the next item: `None` if it has not come yet, `Some(None)` if no more will come.
-    fn next(&self, engine: &Arc<Engine>) -> Option<Option<Self::Item>>;
+    fn next(&self, engine: &Arc<E>) -> Option<Option<Self::Item>>;
 
     /// Ends the reading.
-    fn close(&self, engine: &Engine);
+    fn close(&self, engine: &E);
 }
 
 /// A reader of a queue. Dropping it ends the reading.
 #[derive(Debug)]
-pub(crate) struct Reader<Q: Queue> {
-    pub(crate) engine: Arc<Engine>,
+pub(crate) struct Reader<Q: Queue<E>, E = Engine> {
+    pub(crate) engine: Arc<E>,
     pub(crate) queue: Q,
     #[cfg(feature = "stream")]
     listener: Option<Listener>,
 }
 
-impl<Q: Queue> Reader<Q> {
-    pub(crate) fn new(engine: &Arc<Engine>, queue: Q) -> Self {
+impl<Q: Queue<E>, E> Reader<Q, E> {
+    pub(crate) fn new(engine: &Arc<E>, queue: Q) -> Self {
         Self {
             engine: Arc::clone(engine),
             queue,
@@ -61,7 +61,7 @@ impl<Q: Queue> Reader<Q> {
     }
 }
 
-impl<Q: Queue> Drop for Reader<Q> {
+impl<Q: Queue<E>, E> Drop for Reader<Q, E> {
     fn drop(&mut self) {
         self.queue.close(&self.engine);
     }

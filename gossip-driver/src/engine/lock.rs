@@ -5,19 +5,17 @@ use std::time::Duration;
 
 use parking_lot::{RwLock, RwLockWriteGuard};
 
-use super::State;
-
 /// Time after which a closure that commands another node gives up: another closure there may wait for this
 /// one.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// The locks under which this thread runs closures of the application, the outermost first.
-    static VIEWED: RefCell<Vec<*const RwLock<State>>> = const { RefCell::new(Vec::new()) };
+    static VIEWED: RefCell<Vec<*const ()>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Calls a closure with the locks under which this thread runs closures. A thread that ends runs none.
-fn viewed<R>(call: impl Fn(&mut Vec<*const RwLock<State>>) -> R) -> R {
+fn viewed<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
     let viewed = VIEWED.try_with(|viewed| call(&mut viewed.borrow_mut()));
     viewed.unwrap_or_else(|_| call(&mut Vec::new()))
 }
@@ -27,10 +25,10 @@ fn viewed<R>(call: impl Fn(&mut Vec<*const RwLock<State>>) -> R) -> R {
 /// Only closures of the application run under the lock, and they only read. Log lines, metrics and wakers run
 /// after it. A closure may ask this node again, and others. So a reader that is within a closure passes the
 /// threads that wait for their turn to change the state: one of them may wait for this closure.
-pub(super) struct Lock(RwLock<State>);
+pub(crate) struct Lock<S>(RwLock<S>);
 
-impl Lock {
-    pub(super) fn new(state: State) -> Self {
+impl<S> Lock<S> {
+    pub(crate) fn new(state: S) -> Self {
         Self(RwLock::new(state))
     }
 
@@ -40,8 +38,8 @@ impl Lock {
     ///
     /// The caller is a closure that reads this node, or it waits in vain for one that reads another node.
     #[track_caller]
-    pub(super) fn lock(&self) -> Locked<'_> {
-        let own: *const _ = &self.0;
+    pub(crate) fn lock(&self) -> Locked<'_, S> {
+        let own = self.address();
         let (is_free, is_viewed) = viewed(|viewed| (viewed.is_empty(), viewed.contains(&own)));
         if is_free {
             return self.0.write();
@@ -54,22 +52,26 @@ impl Lock {
     }
 
     /// Calls a closure of the application with the state.
-    pub(super) fn view<R>(&self, f: impl FnOnce(&State) -> R) -> R {
+    pub(crate) fn view<R>(&self, f: impl FnOnce(&S) -> R) -> R {
         let is_free = viewed(|viewed| viewed.is_empty());
         let state = if is_free { self.0.read() } else { self.0.read_recursive() };
-        let _viewing = Viewing::begin(&self.0);
+        let _viewing = Viewing::begin(self.address());
         f(&state)
+    }
+
+    fn address(&self) -> *const () {
+        std::ptr::from_ref(self).cast()
     }
 }
 
 /// The state, locked to change it.
-pub(crate) type Locked<'l> = RwLockWriteGuard<'l, State>;
+pub(crate) type Locked<'l, S> = RwLockWriteGuard<'l, S>;
 
 /// A closure that runs on this thread.
 struct Viewing;
 
 impl Viewing {
-    fn begin(lock: &RwLock<State>) -> Self {
+    fn begin(lock: *const ()) -> Self {
         viewed(|viewed| viewed.push(lock));
         Self
     }

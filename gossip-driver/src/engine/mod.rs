@@ -1,7 +1,7 @@
 //! The engine: the node behind one lock, and the conditions to wait for.
 
 mod adapter;
-mod lock;
+pub(crate) mod lock;
 #[cfg(feature = "signal")]
 mod signals;
 mod state;
@@ -41,7 +41,7 @@ use crate::{Node, Pending};
 /// goes on until [`is_ending`](Self::is_ending), whatever errors its sockets return. Each call takes
 /// the lock on its own.
 pub struct Engine {
-    state: Lock,
+    state: Lock<State>,
     /// Notified after each input and command.
     pub(crate) changed: Notifier,
     /// Notified after each published event.
@@ -117,7 +117,7 @@ impl Engine {
     }
 
     #[track_caller]
-    pub(crate) fn lock(&self) -> Locked<'_> {
+    pub(crate) fn lock(&self) -> Locked<'_, State> {
         self.state.lock()
     }
 

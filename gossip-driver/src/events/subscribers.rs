@@ -49,48 +49,60 @@ impl Display for Update {
 /// A queue of updates, which subscribers share. A full queue drops new updates and counts them. The
 /// subscriber learns the count after the updates that were kept.
 #[derive(Debug)]
-struct Queue {
-    updates: VecDeque<Arc<Update>>,
+struct Queue<U> {
+    updates: VecDeque<Arc<U>>,
     capacity: usize,
     /// Bytes of the payloads in the queue.
     bytes: usize,
     lost: u64,
 }
 
-impl Queue {
+impl<U: Carrier> Queue<U> {
     fn has_room(&self, bytes: usize) -> bool {
         let fits = bytes == 0 || self.bytes == 0 || self.bytes + bytes <= MAX_BYTES;
         self.lost == 0 && self.updates.len() < self.capacity && fits
     }
 
-    fn pop(&mut self) -> Option<Update> {
+    fn pop(&mut self) -> Option<U> {
         let update = self.updates.pop_front()?;
-        self.bytes -= payload(&update);
+        self.bytes -= update.payload_len();
         Some(Arc::unwrap_or_clone(update))
     }
 }
 
-/// Returns the number of bytes of the payload that an update carries.
-fn payload(update: &Update) -> usize {
-    match update {
-        Update::Event(Event::Message(MessageEvent::Received { payload, .. })) => payload.len(),
-        _ => 0,
+/// An update that may carry a payload.
+pub(crate) trait Carrier: Clone {
+    fn payload_len(&self) -> usize;
+}
+
+impl Carrier for Update {
+    fn payload_len(&self) -> usize {
+        match self {
+            Self::Event(Event::Message(MessageEvent::Received { payload, .. })) => payload.len(),
+            _ => 0,
+        }
     }
 }
 
 /// The queues of all subscribers, by key.
-#[derive(Debug, Default)]
-pub(crate) struct Subscribers {
-    queues: BTreeMap<u64, Queue>,
+#[derive(Debug)]
+pub(crate) struct Subscribers<U = Update> {
+    queues: BTreeMap<u64, Queue<U>>,
     next: u64,
 }
 
-impl Subscribers {
-    pub(crate) fn subscribe(&mut self, capacity: usize, members: Vec<Member>) -> u64 {
+impl<U> Default for Subscribers<U> {
+    fn default() -> Self {
+        Self { queues: BTreeMap::new(), next: 0 }
+    }
+}
+
+impl<U: Carrier> Subscribers<U> {
+    /// Adds an empty queue. Returns its key.
+    pub(crate) fn add(&mut self, capacity: usize) -> u64 {
         let key = self.next;
         self.next += 1;
-        let updates = VecDeque::from([Arc::new(Update::Snapshot(members))]);
-        self.queues.insert(key, Queue { updates, capacity, bytes: 0, lost: 0 });
+        self.queues.insert(key, Queue { updates: VecDeque::new(), capacity, bytes: 0, lost: 0 });
         key
     }
 
@@ -98,8 +110,8 @@ impl Subscribers {
         self.queues.remove(&key);
     }
 
-    pub(crate) fn publish(&mut self, update: &Arc<Update>) {
-        let bytes = payload(update);
+    pub(crate) fn publish(&mut self, update: &Arc<U>) {
+        let bytes = update.payload_len();
         for queue in self.queues.values_mut() {
             if queue.has_room(bytes) {
                 queue.bytes += bytes;
@@ -117,6 +129,24 @@ impl Subscribers {
         }
     }
 
+    /// Takes the next update of a subscriber, or else the number of those that it has lost.
+    pub(crate) fn take(&mut self, key: u64) -> Option<Result<U, u64>> {
+        let queue = self.queues.get_mut(&key)?;
+        queue
+            .pop()
+            .map(Ok)
+            .or_else(|| (queue.lost > 0).then(|| Err(std::mem::take(&mut queue.lost))))
+    }
+}
+
+/// The subscribers of a node begin with a snapshot, and get another one after each lag.
+impl Subscribers {
+    pub(crate) fn subscribe(&mut self, capacity: usize, members: Vec<Member>) -> u64 {
+        let key = self.add(capacity);
+        self.push_snapshot(key, members);
+        key
+    }
+
     /// Takes the next update of a subscriber. `members` returns the present ones, for a subscriber
     /// that lagged.
     pub(crate) fn pop(
@@ -124,12 +154,16 @@ impl Subscribers {
         key: u64,
         members: impl FnOnce() -> Vec<Member>,
     ) -> Option<Update> {
-        let queue = self.queues.get_mut(&key)?;
-        if queue.updates.is_empty() && queue.lost > 0 {
-            queue.updates.push_back(Arc::new(Update::Snapshot(members())));
-            return Some(Update::Lagged { lost: std::mem::take(&mut queue.lost) });
+        Some(self.take(key)?.unwrap_or_else(|lost| {
+            self.push_snapshot(key, members());
+            Update::Lagged { lost }
+        }))
+    }
+
+    fn push_snapshot(&mut self, key: u64, members: Vec<Member>) {
+        if let Some(queue) = self.queues.get_mut(&key) {
+            queue.updates.push_back(Arc::new(Update::Snapshot(members)));
         }
-        queue.pop()
     }
 }
 

@@ -7,7 +7,19 @@ use gossip_core::{CommandError, Order, Topic};
 use crate::wait::notifier::Notifier;
 
 /// The outcome of publishing: the sequence number.
-pub(crate) type Published = Result<u64, CommandError>;
+pub(crate) type Published<E = CommandError> = Result<u64, E>;
+
+/// An error of publishing.
+pub(crate) trait Refusal {
+    /// Returns whether the same message can be published later.
+    fn is_temporary(&self) -> bool;
+}
+
+impl Refusal for CommandError {
+    fn is_temporary(&self) -> bool {
+        *self == Self::Busy
+    }
+}
 
 /// A message that waits.
 #[derive(Debug)]
@@ -21,32 +33,33 @@ struct Waiting {
 
 /// The messages that wait, in the order of the calls on each topic. The topics take turns, so that a
 /// large payload delays only its own topic, and no topic waits for ever.
-#[derive(Debug, Default)]
-pub(crate) struct Publishers {
+#[derive(Debug)]
+pub(crate) struct Publishers<T = Topic, E = CommandError> {
     /// The topics on which messages wait, the next in turn first.
-    topics: VecDeque<(Topic, VecDeque<Waiting>)>,
-    outcomes: BTreeMap<u64, Published>,
+    topics: VecDeque<(T, VecDeque<Waiting>)>,
+    outcomes: BTreeMap<u64, Published<E>>,
     next: u64,
 }
 
-impl Publishers {
+impl<T, E> Default for Publishers<T, E> {
+    fn default() -> Self {
+        Self { topics: VecDeque::new(), outcomes: BTreeMap::new(), next: 0 }
+    }
+}
+
+impl<T: Copy + PartialEq, E: Refusal> Publishers<T, E> {
     /// Returns whether no message waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.topics.is_empty()
     }
 
     /// Returns whether messages wait on a topic.
-    pub(crate) fn waits(&self, topic: Topic) -> bool {
+    pub(crate) fn waits(&self, topic: T) -> bool {
         self.topics.iter().any(|(waiting, _)| *waiting == topic)
     }
 
     /// Lets a message wait. Returns its ticket, and the notifier of its outcome.
-    pub(crate) fn wait(
-        &mut self,
-        topic: Topic,
-        order: Order,
-        payload: Box<[u8]>,
-    ) -> (u64, Notifier) {
+    pub(crate) fn wait(&mut self, topic: T, order: Order, payload: Box<[u8]>) -> (u64, Notifier) {
         let (ticket, done) = (self.next, Notifier::default());
         self.next += 1;
         let waiting = Waiting { ticket, order, payload, done: done.clone() };
@@ -60,13 +73,13 @@ impl Publishers {
     /// Publishes what it can. Returns the notifiers to call.
     pub(crate) fn serve(
         &mut self,
-        mut publish: impl FnMut(Topic, Order, &[u8]) -> Published,
+        mut publish: impl FnMut(T, Order, &[u8]) -> Published<E>,
     ) -> Vec<Notifier> {
         let (mut served, mut busy) = (Vec::new(), 0);
         while busy < self.topics.len() {
             let Some((topic, mut queue)) = self.topics.pop_front() else { break };
             match queue.front().map(|first| publish(topic, first.order, &first.payload)) {
-                Some(Err(CommandError::Busy)) => busy += 1,
+                Some(Err(error)) if error.is_temporary() => busy += 1,
                 Some(outcome) => {
                     busy = 0;
                     served.extend(queue.pop_front().map(|first| {
@@ -84,12 +97,12 @@ impl Publishers {
     }
 
     /// Takes the outcome, if it is there.
-    pub(crate) fn take(&mut self, ticket: u64) -> Option<Published> {
+    pub(crate) fn take(&mut self, ticket: u64) -> Option<Published<E>> {
         self.outcomes.remove(&ticket)
     }
 
     /// Withdraws a message of a topic: its caller waits no longer.
-    pub(crate) fn withdraw(&mut self, topic: Topic, ticket: u64) {
+    pub(crate) fn withdraw(&mut self, topic: T, ticket: u64) {
         self.outcomes.remove(&ticket);
         if let Some((_, queue)) = self.topics.iter_mut().find(|(known, _)| *known == topic) {
             queue.retain(|waiting| waiting.ticket != ticket);
