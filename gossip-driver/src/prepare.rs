@@ -59,25 +59,7 @@ impl Options {
         if literal && self.snapshot.is_none() && self.keys_file.is_none() {
             return Pending::ready(self.prepare_blocking());
         }
-        let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
-        let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
-        let preparing = on_thread(RESOLVER, move || {
-            let addresses = self.resolve();
-            // A caller that gave up may need the port for its next try.
-            let Some(slot) = slot.upgrade() else { return };
-            let prepare = || addresses.and_then(|addresses| self.prepare_at(addresses));
-            let panicked =
-                |_| Err(Error::System(io::Error::other("the start of the node panicked")));
-            let result = catch_unwind(AssertUnwindSafe(prepare)).unwrap_or_else(panicked);
-            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
-            done.notify();
-        });
-        if let Err(error) = preparing {
-            return Pending::ready(Err(Error::System(error)));
-        }
-        Pending::new(&changed, move || {
-            prepared.lock().unwrap_or_else(PoisonError::into_inner).take()
-        })
+        prepare_on_thread(self, Self::resolve, Self::prepare_at)
     }
 
     fn prepare_blocking(self) -> Result<Prepared, Error> {
@@ -178,6 +160,30 @@ impl Options {
             tcp,
         })
     }
+}
+
+/// Resolves the names of some options and then prepares them, both on a thread.
+pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static>(
+    options: O,
+    resolve: fn(&O) -> Result<A, Error>,
+    prepare_at: fn(O, A) -> Result<P, Error>,
+) -> Pending<Result<P, Error>> {
+    let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
+    let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
+    let preparing = on_thread(RESOLVER, move || {
+        let addresses = resolve(&options);
+        // A caller that gave up may need the port for its next try.
+        let Some(slot) = slot.upgrade() else { return };
+        let prepare = || addresses.and_then(|addresses| prepare_at(options, addresses));
+        let panicked = |_| Err(Error::System(io::Error::other("the start of the node panicked")));
+        let result = catch_unwind(AssertUnwindSafe(prepare)).unwrap_or_else(panicked);
+        *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
+        done.notify();
+    });
+    if let Err(error) = preparing {
+        return Pending::ready(Err(Error::System(error)));
+    }
+    Pending::new(&changed, move || prepared.lock().unwrap_or_else(PoisonError::into_inner).take())
 }
 
 /// Returns the epoch of a life after the one `before`, in the snapshot.

@@ -129,16 +129,8 @@ impl Engine {
 
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
-        for name in names {
-            let (engine, seed) = (Arc::clone(self), name.clone());
-            let resolving = self.resolver.run(move || {
-                let result = resolve_seed(&seed);
-                engine.seed_resolved(&seed, result);
-            });
-            if let Err(error) = resolving {
-                self.seed_resolved(&name, Err(error));
-            }
-        }
+        let engine = Arc::clone(self);
+        self.resolver.resolve_seeds(names, move |name, result| engine.seed_resolved(name, result));
     }
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {

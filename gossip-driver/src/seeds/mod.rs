@@ -9,6 +9,7 @@ mod srv;
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
 use std::collections::HashSet;
 use std::io;
 use std::net::SocketAddr;
@@ -154,14 +155,24 @@ impl Seeds {
     /// Takes the names to resolve now. Those without another live member at their addresses are
     /// resolved at each interval, and the others after [`SELDOM`] intervals.
     pub(crate) fn take_names(&mut self, now: Instant, node: &Node) -> Vec<String> {
+        let live = LazyCell::new(|| live_peers(node));
+        self.take_due(now, node.config().join.reconnect_interval, |address| live.contains(address))
+    }
+
+    /// Takes the names to resolve now: at each interval those without an address that `serves`.
+    pub(crate) fn take_due(
+        &mut self,
+        now: Instant,
+        interval: Duration,
+        serves: impl Fn(&SocketAddr) -> bool,
+    ) -> Vec<String> {
         if self.deadline.is_none_or(|deadline| deadline > now) {
             return Vec::new();
         }
-        self.deadline = Some(now + node.config().join.reconnect_interval);
-        let live = live_peers(node);
+        self.deadline = Some(now + interval);
         let mut names = Vec::new();
         for Seed { name, addresses, next, .. } in &mut self.seeds {
-            let absent = || addresses.iter().all(|address| !live.contains(address));
+            let absent = || !addresses.iter().any(&serves);
             if next.take_if(|next| *next <= now || absent()).is_some() {
                 names.push(name.clone());
             }
@@ -169,8 +180,7 @@ impl Seeds {
         names
     }
 
-    /// Notes the addresses of a name. A name that did not resolve keeps its former addresses. Returns
-    /// the new addresses at which no other live member is.
+    /// Notes the addresses of a name. Returns the new ones at which no other live member is.
     pub(crate) fn resolved(
         &mut self,
         now: Instant,
@@ -178,19 +188,30 @@ impl Seeds {
         name: &str,
         result: io::Result<Vec<SocketAddr>>,
     ) -> Vec<SocketAddr> {
+        let mut fresh = self.note(now, node.config().join.reconnect_interval, name, result);
+        let (own, live) = (*node.local().address(), live_peers(node));
+        fresh.retain(|address| *address != own && !live.contains(address));
+        fresh
+    }
+
+    /// Notes the addresses of a name, and returns the new ones. A name that did not resolve keeps its former
+    /// addresses.
+    pub(crate) fn note(
+        &mut self,
+        now: Instant,
+        interval: Duration,
+        name: &str,
+        result: io::Result<Vec<SocketAddr>>,
+    ) -> Vec<SocketAddr> {
         let Some(seed) = self.seeds.iter_mut().find(|seed| seed.name == name) else {
             return Vec::new();
         };
-        seed.next = Some(now + SELDOM * node.config().join.reconnect_interval);
+        seed.next = Some(now + SELDOM * interval);
         let Ok(addresses) = result else { return Vec::new() };
         seed.joining_until = None;
         let addresses = addresses.into_iter().map(Address::canonical).collect();
         let known = std::mem::replace(&mut seed.addresses, addresses);
-        let (own, live) = (*node.local().address(), live_peers(node));
-        let fresh = |address: &SocketAddr| {
-            *address != own && !known.contains(address) && !live.contains(address)
-        };
-        seed.addresses.iter().copied().filter(fresh).collect()
+        seed.addresses.iter().copied().filter(|address| !known.contains(address)).collect()
     }
 }
 

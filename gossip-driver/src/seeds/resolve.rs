@@ -152,6 +152,20 @@ impl Resolver {
         Ok(())
     }
 
+    /// Resolves the names of seeds, and passes each result to `resolved` as soon as it is there.
+    pub(crate) fn resolve_seeds(
+        &self,
+        names: Vec<String>,
+        resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
+    ) {
+        for name in names {
+            let (report, seed) = (resolved.clone(), name.clone());
+            if let Err(error) = self.run(move || report(&seed, resolve_seed(&seed))) {
+                resolved(&name, Err(error));
+            }
+        }
+    }
+
     /// Drops all jobs that have not begun.
     pub(crate) fn clear(&self) {
         let dropped = std::mem::take(&mut self.lock().waiting);

@@ -1,4 +1,3 @@
-
 use gossip_core::{Epoch, Local, NodeId};
 
 use super::*;
