@@ -93,6 +93,44 @@ impl Clock {
     }
 }
 
+/// Time after which the node is told the wall clock again.
+const WALL_CLOCK: Duration = Duration::from_secs(60);
+
+/// Milliseconds by which the wall clock may run apart from the node's in this time.
+const JUMP: u64 = 1_000;
+
+/// Follows the wall clock, and notices its jumps.
+#[derive(Debug)]
+pub(crate) struct WallWatch {
+    /// When to tell the wall clock again.
+    due: gossip_core::Instant,
+    /// The wall clock at the origin of the node's time, in milliseconds, as it was last.
+    origin: Option<u64>,
+}
+
+impl WallWatch {
+    pub(crate) fn new(clock: &Clock) -> Self {
+        let origin = clock.wall().map(|wall| wall_origin(clock.now(), wall));
+        Self { due: clock.now() + WALL_CLOCK, origin }
+    }
+
+    /// Returns the wall clock and whether it has jumped: at once if so, and otherwise once in a while.
+    pub(crate) fn look(&mut self, now: gossip_core::Instant, clock: &Clock) -> Option<(u64, bool)> {
+        let wall = clock.wall()?;
+        let origin = wall_origin(now, wall);
+        let has_jumped = self.origin.is_none_or(|known| known.abs_diff(origin) > JUMP);
+        (has_jumped || self.due <= now).then(|| {
+            *self = Self { due: now + WALL_CLOCK, origin: Some(origin) };
+            (wall, has_jumped)
+        })
+    }
+}
+
+/// Returns the wall clock at the origin of the node's time, in milliseconds.
+fn wall_origin(now: gossip_core::Instant, wall: u64) -> u64 {
+    wall.saturating_sub(now.as_micros() / 1_000)
+}
+
 /// Milliseconds by which a plausible epoch in a snapshot may exceed the wall clock: two years.
 const MAX_AHEAD: u64 = 2 * 365 * 86_400_000;
 

@@ -1,12 +1,11 @@
 //! What a node has behind its lock.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
 use crate::address::OwnAddress;
-use crate::clock::Clock;
+use crate::clock::{Clock, WallWatch};
 use crate::entropy::entropy;
 use crate::events::subscribers::Subscribers;
 use crate::events::warning_filter::WarningFilter;
@@ -22,12 +21,6 @@ use crate::topics::publishers::Publishers;
 use crate::topics::subscribers::TopicSubscribers;
 use crate::trace::{Entry, Log};
 use crate::{Member, Node, Warning};
-
-/// Time after which the node is told the wall clock again.
-const WALL_CLOCK: Duration = Duration::from_secs(60);
-
-/// Milliseconds by which the wall clock may run apart from the node's in this time.
-const JUMP: u64 = 1_000;
 
 /// State of the adapter's driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,10 +50,7 @@ pub(crate) struct State {
     pub(crate) seeds: Seeds,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
-    /// When to tell the node the wall clock again.
-    pub(crate) wall_clock_due: Instant,
-    /// The wall clock at the origin of this node's time, in milliseconds, as it was last.
-    pub(crate) wall_origin: Option<u64>,
+    wall_watch: WallWatch,
     pub(crate) subscribers: Subscribers,
     pub(crate) key_watchers: KeyWatchers,
     pub(crate) topic_subscribers: TopicSubscribers,
@@ -98,8 +88,7 @@ impl State {
             topic_subscribers: TopicSubscribers::default(),
             publishers: Publishers::default(),
             queries: QueryQueues::default(),
-            wall_clock_due: clock.now() + WALL_CLOCK,
-            wall_origin: clock.wall().map(|wall| wall_origin(clock.now(), wall)),
+            wall_watch: WallWatch::new(clock),
             inquiries: Inquiries::new(
                 clock.now(),
                 config.requests.enabled.then_some(config.join.timeout / 2),
@@ -136,14 +125,8 @@ impl State {
     /// Tells the node the wall clock once in a while, and at once if it has jumped: the machine slept, somebody
     /// set the clock, or the memory of this process was restored from an image.
     pub(crate) fn follow_wall_clock(&mut self, now: Instant, clock: &Clock) {
-        let Some(wall) = clock.wall() else { return };
-        let origin = wall_origin(now, wall);
-        let has_jumped = self.wall_origin.is_none_or(|known| known.abs_diff(origin) > JUMP);
-        if has_jumped || self.wall_clock_due <= now {
-            self.wall_clock_due = now + WALL_CLOCK;
-            self.wall_origin = Some(origin);
-            self.node.set_wall_clock(now, wall);
-        }
+        let Some((wall, has_jumped)) = self.wall_watch.look(now, clock) else { return };
+        self.node.set_wall_clock(now, wall);
         if has_jumped {
             self.reseed();
         }
@@ -191,11 +174,6 @@ impl State {
             self.warnings.extend(self.warning_filter.join_failed(outcomes));
         }
     }
-}
-
-/// Returns the wall clock at the origin of the node's time, in milliseconds.
-fn wall_origin(now: Instant, wall: u64) -> u64 {
-    wall.saturating_sub(now.as_micros() / 1_000)
 }
 
 /// Returns all known members.
