@@ -11,3 +11,4 @@ pub use crate::requests::admission::Closed;
 pub use crate::requests::{Served, frame};
 pub use crate::sockets::backoff::Backoff;
 pub use crate::sockets::datagrams::Datagrams;
+pub use crate::swarm::engine::SwarmEngine;

@@ -9,7 +9,8 @@ use crate::engine::Engine;
 use crate::link::Link;
 use crate::trace;
 
-/// An engine that the loop of an adapter drives with a socket for datagrams and a timer.
+/// An engine that the loop of an adapter drives with a socket for datagrams and a timer: the [`Engine`] of a node,
+/// or a [`SwarmEngine`](crate::adapter::SwarmEngine).
 pub trait Driven: Send + Sync + 'static {
     /// Returns what connects the engine with its driver.
     fn link(&self) -> &Arc<Link>;

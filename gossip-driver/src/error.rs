@@ -13,7 +13,7 @@ use std::time::Duration;
 
 pub use gossip_core::{CommandError, ConfigError, JoinError};
 
-/// Reason why a node could not be started.
+/// Reason why a node or a member of a swarm could not be started.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -66,6 +66,15 @@ pub enum Error {
     /// The system refused something else: random numbers, a thread, the event loop.
     #[error("the system refused")]
     System(#[source] io::Error),
+    /// A [`sibling`](crate::swarm::Swarm::sibling) has the name of a swarm that runs on its socket.
+    #[error("a swarm with the name `{name}` runs on this socket already")]
+    NameTaken {
+        /// The name of the swarm.
+        name: String,
+    },
+    /// The socket for a [`sibling`](crate::swarm::Swarm::sibling) is closed.
+    #[error("the socket is closed: all its swarms have stopped")]
+    SocketClosed,
 }
 
 /// Reason why other nodes cannot reach a node at an address.

@@ -5,7 +5,7 @@
 //! [`adapter`] has what an adapter needs.
 //!
 //! In the source, `engine` holds the node behind one lock. Each subject has a folder with its queues,
-//! and with its part of the engine in a file `engine.rs`.
+//! and with its part of the engine in a file `engine.rs`. The folder `swarm` has an engine of its own.
 //!
 //! # Logs and metrics
 //!
@@ -17,7 +17,7 @@
 //! | `ERROR` | the thread that drives the node panicked, perhaps in the application |
 //! | `WARN` | matters for an operator: each [`Warning`], accusations, a full table or store, a conflict, lost events, the files, seeds without a cluster name |
 //! | `INFO` | the start with all addresses, and changes of the membership |
-//! | `DEBUG` | changes of keys, gaps, slow readers of topics and questions, refused input and connections, failed requests, socket errors, repeated warnings |
+//! | `DEBUG` | changes of keys, contacts in a swarm, gaps, slow readers of topics and questions, refused input and connections, failed requests, socket errors, repeated warnings |
 //! | `TRACE` | every packet |
 //!
 //! The module [`metrics`] describes the counters and gauges of a node.
@@ -66,6 +66,7 @@ mod requests;
 pub mod seal;
 pub mod seeds;
 mod sockets;
+pub mod swarm;
 pub mod topics;
 mod trace;
 mod wait;

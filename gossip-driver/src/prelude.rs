@@ -10,9 +10,11 @@ pub use crate::keys::Keys;
 pub use crate::members::{Member, Node};
 pub use crate::queries::Query;
 pub use crate::seal::Seal;
+pub use crate::swarm::Swarm;
 pub use crate::topics::TopicHandle;
 pub use crate::wait::Pending;
 pub use crate::watch::Watch;
 pub use crate::{
-    config, error, events, fence, files, keys, members, metrics, queries, seal, seeds, topics,
+    config, error, events, fence, files, keys, members, metrics, queries, seal, seeds, swarm,
+    topics,
 };

@@ -33,7 +33,7 @@ pub struct Prepared<H = Gossip, E: Driven = Engine> {
     pub guard: DriverGuard<E>,
     /// The UDP socket, in blocking mode.
     pub udp: UdpSocket,
-    /// The TCP listener on the same port, in blocking mode. `None` if
+    /// The TCP listener on the same port, in blocking mode. `None` for a swarm, and if
     /// [`RequestsConfig::enabled`](gossip_core::RequestsConfig::enabled) is off.
     pub tcp: Option<TcpListener>,
 }
@@ -213,7 +213,7 @@ fn write_first(
     Ok(SnapshotWriter::new(clock.now(), path, snapshot.clone(), damaged))
 }
 
-fn resolve_named(name: &str, usual_port: u16) -> Result<Vec<SocketAddr>, Error> {
+pub(crate) fn resolve_named(name: &str, usual_port: u16) -> Result<Vec<SocketAddr>, Error> {
     let addresses = resolve(&complete(name, usual_port)?);
     addresses.map_err(|source| Error::Resolve { name: name.to_owned(), source })
 }
@@ -233,7 +233,7 @@ fn advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr {
 }
 
 /// Returns a random UUID (version 4).
-fn random_id() -> Result<NodeId, Error> {
+pub(crate) fn random_id() -> Result<NodeId, Error> {
     let mut id = [0; 16];
     id.copy_from_slice(&entropy().map_err(Error::System)?[..16]);
     id[6] = id[6] & 0x0f | 0x40;

@@ -95,7 +95,7 @@ pub(crate) fn started(started: &Node, bound: SocketAddr, cluster: &str, seeds: &
     info!(%node, epoch, %bound, %advertised, cluster, ?seeds, %seal, key, "started");
 }
 
-fn warning(node: NodeId, warning: &Warning) {
+pub(crate) fn warning(node: NodeId, warning: &Warning) {
     match warning {
         Warning::NoSeed { .. } => warn!(%node, "{warning}"),
         Warning::Unresolved { seed, .. } => warn!(%node, seed, "{warning}"),

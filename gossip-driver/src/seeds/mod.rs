@@ -31,7 +31,7 @@ pub use self::joins::SeedOutcome;
 const SELDOM: u32 = 8;
 
 /// The seeds, with the addresses of their last resolution.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Seeds {
     seeds: Vec<Seed>,
     /// Members of a former life, which serve as seeds until `restored_until`.

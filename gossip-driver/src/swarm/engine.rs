@@ -1,0 +1,149 @@
+//! The swarms on one socket.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use gossip_core::Address;
+
+use super::member::Member;
+use super::state::State;
+use crate::{Driven, Engine, Error, Link};
+
+/// The engine of the swarms on one socket, with a member of each. It ends with the last of them.
+#[derive(Debug)]
+pub struct SwarmEngine {
+    link: Arc<Link>,
+    /// The oldest first. The driver works on a copy, so that nothing foreign runs under this lock.
+    members: Mutex<Members>,
+    /// The place of the member that is next to send, so that a busy swarm holds up no other.
+    turn: AtomicUsize,
+    /// Whether the driver has found no running member. It sends once more after that, so no goodbye is lost.
+    is_ending: AtomicBool,
+    is_closed: AtomicBool,
+}
+
+type Members = Arc<Vec<Arc<Member>>>;
+
+/// Iterates over the members that take input.
+fn running(members: &Members) -> impl Iterator<Item = &Arc<Member>> {
+    members.iter().filter(|member| !member.is_ending())
+}
+
+impl SwarmEngine {
+    pub(super) fn new(link: Arc<Link>) -> Self {
+        Self {
+            link,
+            members: Mutex::default(),
+            turn: AtomicUsize::new(0),
+            is_ending: AtomicBool::new(false),
+            is_closed: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn add(&self, member: &Arc<Member>) -> Result<(), Error> {
+        let mut members = self.lock();
+        if self.is_closed() || self.is_ending() {
+            return Err(Error::SocketClosed);
+        }
+        if running(&members).any(|other| other.name == member.name) {
+            return Err(Error::NameTaken { name: member.name.clone() });
+        }
+        Arc::make_mut(&mut members).push(Arc::clone(member));
+        drop(members);
+        self.link.wake_driver();
+        Ok(())
+    }
+
+    /// Ends a member that has sent its last datagram. The last ones end only after the socket is closed.
+    fn retire(&self, member: &Arc<Member>) {
+        let mut members = self.lock();
+        if running(&members).next().is_some() {
+            Arc::make_mut(&mut members).retain(|other| !Arc::ptr_eq(other, member));
+            drop(members);
+            member.end();
+        }
+    }
+
+    /// Returns whether the driver has stopped, and closed the socket.
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Acquire)
+    }
+
+    fn members(&self) -> Members {
+        Arc::clone(&self.lock())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Members> {
+        self.members.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Driven for SwarmEngine {
+    fn link(&self) -> &Arc<Link> {
+        &self.link
+    }
+
+    fn as_node(self: &Arc<Self>) -> Option<&Arc<Engine>> {
+        None
+    }
+
+    /// A swarm with any budget may be added later.
+    fn datagram_budget(&self) -> usize {
+        Engine::MAX_DATAGRAM
+    }
+
+    /// The oldest member gets all that no other recognizes: it counts what is foreign, and warns of it.
+    fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
+        let members = self.members();
+        let mut running = running(&members);
+        let Some(oldest) = running.next() else { return };
+        let other =
+            running.find(|member| member.state.view(|state| state.core.recognizes(datagram)));
+        other.unwrap_or(oldest).handle_datagram(from.canonical(), datagram);
+    }
+
+    fn poll_datagram(&self, buf: &mut [u8]) -> Option<(usize, SocketAddr)> {
+        let members = self.members();
+        let turn = self.turn.load(Ordering::Relaxed);
+        for place in (turn..turn + members.len()).map(|place| place % members.len()) {
+            let member = &members[place];
+            // In this order: a member that ends between the two may have last words.
+            let is_ending = member.is_ending();
+            if let Some(datagram) = member.poll_datagram(buf) {
+                self.turn.store(place + 1, Ordering::Relaxed);
+                return Some(datagram);
+            }
+            if is_ending {
+                self.retire(member);
+            }
+        }
+        None
+    }
+
+    fn poll_timeout(&self) -> Instant {
+        let members = self.members();
+        let deadlines = running(&members).filter_map(|member| member.state.view(State::deadline));
+        let at_once = (!self.is_ending()).then_some(gossip_core::Instant::ORIGIN);
+        let never = gossip_core::Instant::from_micros(u64::MAX);
+        // Each running member has a deadline.
+        self.link.clock.at(deadlines.min().or(at_once).unwrap_or(never))
+    }
+
+    fn handle_timeout(self: &Arc<Self>) {
+        running(&self.members()).for_each(Member::handle_timeout);
+        // Under the lock, so that no member is added in between.
+        let members = self.lock();
+        self.is_ending.store(running(&members).next().is_none(), Ordering::Release);
+    }
+
+    fn is_ending(&self) -> bool {
+        self.is_ending.load(Ordering::Acquire)
+    }
+
+    fn finish(self: &Arc<Self>) {
+        self.is_closed.store(true, Ordering::Release);
+        self.members().iter().for_each(|member| member.end());
+    }
+}

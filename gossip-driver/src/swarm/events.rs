@@ -1,0 +1,48 @@
+//! The reader of a member's events.
+
+use std::sync::Arc;
+
+use super::member::Member;
+use super::update::Update;
+use crate::reader::{Queue, Reader, reader_methods};
+use crate::wait::notifier::Notifier;
+
+/// A reader of all messages, other events and warnings of a member.
+///
+/// It holds a [bounded](super::Builder::backlog) number of updates, and one that is too slow receives
+/// [`Update::Lagged`]. It does not keep the member running. With the feature `stream` it is a `Stream`.
+#[derive(Debug)]
+pub struct Events(Reader<Subscriber, Member>);
+
+reader_methods! { Events, Update, "update", "the member has stopped" }
+
+impl Events {
+    pub(super) fn new(member: &Arc<Member>) -> Self {
+        let number = member.state.lock().subscribe();
+        Self(Reader::new(member, Subscriber(number)))
+    }
+}
+
+/// The number of a subscriber.
+#[derive(Debug)]
+struct Subscriber(u64);
+
+impl Queue<Member> for Subscriber {
+    type Item = Update;
+
+    fn changed(member: &Member) -> &Notifier {
+        &member.published
+    }
+
+    fn next(&self, member: &Arc<Member>) -> Option<Option<Update>> {
+        let mut state = member.state.lock();
+        let next = state.subscribers.take(self.0);
+        state
+            .driver
+            .next_or_end(next.map(|next| next.unwrap_or_else(|lost| Update::Lagged { lost })))
+    }
+
+    fn close(&self, member: &Member) {
+        member.state.lock().subscribers.unsubscribe(self.0);
+    }
+}

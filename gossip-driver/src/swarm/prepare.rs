@@ -1,0 +1,36 @@
+//! Preparation of a socket and its first member.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use super::builder::Options;
+use super::engine::SwarmEngine;
+use super::handle::Swarm;
+use crate::clock::Clock;
+use crate::prepare::{prepare_on_thread, resolve_named};
+use crate::seeds::resolve::{PORT, literal};
+use crate::{DriverGuard, Error, Link, Pending, Prepared, sockets};
+
+impl Options {
+    /// Resolves the address, binds the socket and creates the member. Calls that may block run on a thread.
+    ///
+    /// # Errors
+    ///
+    /// Completes with an [`Error`].
+    pub fn prepare(self) -> Pending<Result<Prepared<Swarm, SwarmEngine>, Error>> {
+        let resolve = |options: &Self| resolve_named(&options.bind, PORT);
+        match literal(&self.bind) {
+            Some(address) => Pending::ready(self.prepare_at(vec![address])),
+            None => prepare_on_thread(self, resolve, Self::prepare_at),
+        }
+    }
+
+    fn prepare_at(mut self, bind: Vec<SocketAddr>) -> Result<Prepared<Swarm, SwarmEngine>, Error> {
+        let (udp, tcp) = sockets::bind_any(&bind, false)?;
+        let local_addr = udp.local_addr().map_err(Error::System)?;
+        let link = Link::new(self.settings.id()?, local_addr, Clock::new(self.time));
+        let engine = Arc::new(SwarmEngine::new(link));
+        let handle = Swarm::start(Arc::clone(&engine), self.settings)?;
+        Ok(Prepared { handle, guard: DriverGuard(engine), udp, tcp })
+    }
+}

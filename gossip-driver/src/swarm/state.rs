@@ -1,0 +1,255 @@
+//! What a member has behind its lock.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use gossip_core::swarm::PublishError;
+use gossip_core::{Instant, JoinError, Order, Reject};
+
+use super::update::Update;
+use super::{ContactEvent, Core, Event};
+use crate::Warning;
+use crate::clock::{Clock, WallWatch};
+use crate::engine::DriverState;
+use crate::entropy::entropy;
+use crate::events::subscribers::Subscribers;
+use crate::events::warning_filter::WarningFilter;
+use crate::seeds::Seeds;
+use crate::topics::publishers::{Published, Publishers, Refusal};
+use crate::wait::notifier::Notifier;
+
+pub(super) struct State {
+    pub(super) core: Core,
+    pub(super) driver: DriverState,
+    pub(super) subscribers: Subscribers<Update>,
+    /// The queue that is filled from the start, until the first reader takes it.
+    unclaimed: Option<u64>,
+    backlog: usize,
+    /// A swarm is its only topic.
+    pub(super) publishers: Publishers<(), PublishError>,
+    seeds: Seeds,
+    /// When to warn of the seeds, if there is no contact by then.
+    contact_due: Option<Instant>,
+    warning_filter: WarningFilter,
+    wall_watch: WallWatch,
+    news: News,
+}
+
+/// What there is to tell once the state is unlocked.
+#[derive(Default)]
+pub(super) struct News {
+    /// Whether readers have something new.
+    pub(super) has_published: bool,
+    /// The publishers that have their outcome.
+    pub(super) served: Vec<Notifier>,
+    pub(super) log: Vec<Arc<Update>>,
+}
+
+impl Refusal for PublishError {
+    fn is_temporary(&self) -> bool {
+        matches!(self, Self::Busy | Self::NoContact)
+    }
+}
+
+impl State {
+    pub(super) fn new(clock: &Clock, core: Core, backlog: usize) -> Self {
+        let mut subscribers = Subscribers::default();
+        Self {
+            core,
+            driver: DriverState::Running,
+            unclaimed: Some(subscribers.add(backlog)),
+            subscribers,
+            backlog,
+            publishers: Publishers::default(),
+            seeds: Seeds::default(),
+            contact_due: None,
+            warning_filter: WarningFilter::default(),
+            wall_watch: WallWatch::new(clock),
+            news: News::default(),
+        }
+    }
+
+    pub(super) fn is_ending(&self) -> bool {
+        self.driver != DriverState::Running || self.core.is_stopped()
+    }
+
+    fn has_contact(&self) -> bool {
+        self.core.contacts().next().is_some()
+    }
+
+    pub(super) fn handle_datagram(
+        &mut self,
+        now: Instant,
+        from: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Result<(), Reject> {
+        self.core.handle_datagram(now, &from, datagram).inspect_err(|&reject| {
+            self.warn(|filter| filter.refused(now, from, reject));
+        })
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        [self.core.poll_timeout(), self.seeds.deadline(), self.contact_due]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Handles all deadlines that have passed. Returns the names of the seeds to resolve.
+    pub(super) fn handle_timeout(&mut self, now: Instant) -> Vec<String> {
+        self.core.handle_timeout(now);
+        let has_contact = self.has_contact();
+        if self.contact_due.take_if(|due| *due <= now).is_some() && !has_contact {
+            let silent =
+                Vec::from_iter(self.seeds.addresses().map(|seed| (seed, Err(JoinError::NoAnswer))));
+            self.warn(|filter| filter.join_failed(&silent));
+        }
+        self.seeds.expire(now, !has_contact);
+        // Few members have a seed among their contacts, so any contact is a sign that the seeds serve.
+        self.seeds.take_due(now, self.core.config().reconnect_interval, |_| has_contact)
+    }
+
+    pub(super) fn set_seeds(&mut self, now: Instant, names: Vec<String>) {
+        self.seeds.replace(now, names);
+        self.contact_seeds(now);
+    }
+
+    pub(super) fn seed_resolved(
+        &mut self,
+        now: Instant,
+        name: &str,
+        result: io::Result<Vec<SocketAddr>>,
+    ) {
+        match &result {
+            Ok(_) => self.warning_filter.resolved(name),
+            Err(error) => self.warn(|filter| filter.unresolved(name, error.to_string())),
+        }
+        let known = self.seeds.addresses().count();
+        let fresh = self.seeds.note(now, self.core.config().reconnect_interval, name, result);
+        if !fresh.is_empty() || self.seeds.addresses().count() != known {
+            self.contact_seeds(now);
+        }
+    }
+
+    fn contact_seeds(&mut self, now: Instant) {
+        self.core.set_seeds(now, self.seeds.addresses());
+        self.contact_due = Some(now + self.core.config().reconnect_interval);
+    }
+
+    /// Draws new nonces if the wall clock has jumped: the memory of this process may have been restored.
+    pub(super) fn follow_wall_clock(&mut self, now: Instant, clock: &Clock) {
+        if let Some((_, true)) = self.wall_watch.look(now, clock) {
+            self.reseed();
+        }
+    }
+
+    /// Draws new nonces. Without entropy the member keeps the present ones.
+    fn reseed(&mut self) {
+        if let Ok(entropy) = entropy() {
+            self.core.reseed(&entropy);
+        }
+    }
+
+    /// Publishes a message, unless others wait.
+    pub(super) fn publish(
+        &mut self,
+        now: Instant,
+        payload: &[u8],
+        order: Order,
+    ) -> Published<PublishError> {
+        if self.is_ending() {
+            Err(PublishError::Stopped)
+        } else if !self.publishers.is_empty() && self.has_contact() {
+            Err(PublishError::Busy)
+        } else {
+            self.core.publish(now, payload, order)
+        }
+    }
+
+    /// Returns the key of a queue for a new reader.
+    pub(super) fn subscribe(&mut self) -> u64 {
+        self.unclaimed.take().unwrap_or_else(|| self.subscribers.add(self.backlog))
+    }
+
+    /// Passes the events to the readers, and publishes the messages that need to wait no longer.
+    pub(super) fn settle(&mut self, now: Instant) -> News {
+        self.drain_events();
+        let mut publishers = std::mem::take(&mut self.publishers);
+        self.news.served = publishers.serve(|(), order, payload| {
+            let published = self.publish(now, payload, order);
+            // Many messages in a row must not fill the core's queue of events.
+            self.drain_events();
+            published
+        });
+        self.publishers = publishers;
+        std::mem::take(&mut self.news)
+    }
+
+    fn drain_events(&mut self) {
+        while let Some(event) = self.core.poll_event() {
+            match event {
+                Event::Lagged { lost } => {
+                    self.tell(Update::Lagged { lost });
+                    continue;
+                }
+                Event::Contact(ContactEvent::Up { .. }) => self.warning_filter.has_peers(),
+                // Others refuse the old nonces of a process whose memory was copied or restored.
+                Event::Isolated => self.reseed(),
+                _ => {}
+            }
+            self.tell(Update::Event(event));
+        }
+    }
+
+    /// Gives a warning, if the filter lets it pass.
+    fn warn(&mut self, ask: impl FnOnce(&mut WarningFilter) -> Option<Warning>) {
+        if let Some(warning) = ask(&mut self.warning_filter) {
+            self.tell(Update::Warning(warning));
+        }
+    }
+
+    fn tell(&mut self, update: Update) {
+        let update = Arc::new(update);
+        match *update {
+            Update::Lagged { lost } => self.subscribers.lost(lost),
+            _ => self.subscribers.publish(&update),
+        }
+        self.news.has_published = true;
+        if update.is_logged() {
+            self.news.log.push(update);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip_core::NodeId;
+    use gossip_core::swarm::{Config, Local};
+
+    use super::*;
+
+    #[test]
+    fn name_is_resolved_again_and_warned_of_once() {
+        let (mut now, config) = (Instant::ORIGIN, Config::default());
+        let interval = config.reconnect_interval;
+        let core = Core::new(now, Local::new(NodeId::from_u128(1)), config, [0; 32]).unwrap();
+        let mut state = State::new(&Clock::new(std::time::Instant::now), core, 8);
+        state.set_seeds(now, vec!["seed:1".to_owned()]);
+        for warnings in [1, 0] {
+            assert_eq!(state.handle_timeout(now), ["seed:1"]);
+            assert!(state.deadline() > Some(now));
+            state.seed_resolved(now, "seed:1", Err(io::Error::other("unknown")));
+            assert_eq!(state.settle(now).log.len(), warnings);
+            now = now + interval;
+        }
+        for port in [1, 2] {
+            let address = SocketAddr::from(([10, 0, 0, 1], port));
+            assert_eq!(state.handle_timeout(now), ["seed:1"]);
+            state.seed_resolved(now, "seed:1", Ok(vec![address]));
+            let next = || Some(state.core.poll_transmit(now, &mut [0; 1_200])?.to);
+            assert_eq!(std::iter::from_fn(next).last(), Some(address));
+            now = now + interval;
+        }
+    }
+}

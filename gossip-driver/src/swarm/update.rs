@@ -1,0 +1,62 @@
+//! What a member tells its readers and its log.
+
+use std::fmt::{self, Display};
+
+use gossip_core::NodeId;
+use tracing::{debug, info, warn};
+
+use super::Event;
+use crate::events::subscribers::Carrier;
+use crate::{Warning, trace};
+
+/// An item of [`Events`](super::Events).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Update {
+    /// The next event: a message, a gap or a change of the contacts, for instance.
+    Event(Event),
+    /// A warning, which is also logged. It calls a swarm a cluster.
+    Warning(Warning),
+    /// The reader was too slow and lost the next updates. Messages may be among them.
+    Lagged {
+        /// Number of updates lost.
+        lost: u64,
+    },
+}
+
+impl Update {
+    /// Returns whether it belongs in the log. Messages are the application's matter.
+    pub(super) fn is_logged(&self) -> bool {
+        !matches!(self, Self::Event(Event::Message(_) | Event::Pending { .. } | Event::Ready))
+    }
+
+    pub(super) fn log(&self, node: NodeId, swarm: &str) {
+        match self {
+            Self::Warning(warning) => trace::warning(node, warning),
+            Self::Lagged { .. } | Self::Event(Event::Isolated) => warn!(%node, swarm, "{self}"),
+            Self::Event(Event::Reconnected | Event::Left) => info!(%node, swarm, "{self}"),
+            Self::Event(_) => debug!(%node, swarm, "{self}"),
+        }
+    }
+}
+
+impl Carrier for Update {
+    fn payload_len(&self) -> usize {
+        match self {
+            Self::Event(Event::Message(message) | Event::Pending { message, .. }) => {
+                message.payload.len()
+            }
+            _ => 0,
+        }
+    }
+}
+
+impl Display for Update {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Event(event) => Display::fmt(event, f),
+            Self::Warning(warning) => Display::fmt(warning, f),
+            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+        }
+    }
+}
