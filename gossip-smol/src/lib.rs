@@ -5,6 +5,7 @@
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Driver`] is the future that the application spawns.
 //! - [`Gossip`] is the handle of a running node, with all methods.
+//! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 
 mod alarm;
@@ -45,6 +46,20 @@ pub fn start(options: Options) -> Starting {
     Box::pin(async { with_driver(options.prepare().await?) })
 }
 
+/// As [`Starting`], for a member of a swarm. Its driver also drives each [`Swarm::sibling`].
+pub type StartingSwarm = Pin<Box<dyn Future<Output = Result<(Swarm, Driver), Error>> + Send>>;
+
+/// Prepares a member of a [swarm](mod@swarm), bound in UDP to `address`, given as `host:port`. Port 0 takes any free
+/// port, and a host alone port 7946.
+pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
+    swarm::Builder::new(address, start_swarm)
+}
+
+/// Starts a member of a swarm with options that another adapter's builder collected.
+pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
+    Box::pin(async { with_driver(options.prepare().await?) })
+}
+
 /// Returns the handle of an engine, and the future that drives it.
 fn with_driver<H, E: Driven>(prepared: Prepared<H, E>) -> Result<(H, Driver), Error> {
     let Prepared { handle, guard, udp, tcp } = prepared;
@@ -56,7 +71,7 @@ fn with_driver<H, E: Driven>(prepared: Prepared<H, E>) -> Result<(H, Driver), Er
     Ok((handle, Driver(driver)))
 }
 
-/// The future that drives a node. The application spawns it on its executor.
+/// The future that drives a node, or the swarms on a socket. The application spawns it on its executor.
 ///
 /// It completes when the node has stopped. If it is dropped before, the node stops as if it had
 /// crashed.

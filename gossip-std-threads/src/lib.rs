@@ -4,6 +4,7 @@
 //!
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Gossip`] is the handle of a running node, with all methods.
+//! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 
 mod driver;
@@ -42,6 +43,24 @@ pub fn bind(address: impl ToString) -> Builder {
 ///
 /// As for [`Builder::start`](gossip_driver::Builder::start).
 pub fn start(options: Options) -> Starting {
+    spawn(options.prepare().wait()?)
+}
+
+/// The running member of a swarm, or the reason why it cannot run.
+pub type StartingSwarm = Result<Swarm, Error>;
+
+/// Prepares a member of a [swarm](mod@swarm), bound in UDP to `address`, given as `host:port`. Port 0 takes any free
+/// port, and a host alone port 7946.
+pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
+    swarm::Builder::new(address, start_swarm)
+}
+
+/// Starts a member of a swarm with options that another adapter's builder collected.
+///
+/// # Errors
+///
+/// As for [`swarm::Builder::start`].
+pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
     spawn(options.prepare().wait()?)
 }
 

@@ -4,6 +4,7 @@
 //!
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Gossip`] is the handle of a running node, with all methods.
+//! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 
 mod driver;
@@ -44,6 +45,20 @@ pub fn bind(address: impl ToString) -> Builder {
 /// Starts a node with options that another adapter's builder collected: for a choice of adapters
 /// at run time.
 pub fn start(options: Options) -> Starting {
+    Box::pin(spawn(|| options.time(now).prepare()))
+}
+
+/// As [`Starting`], for a member of a swarm.
+pub type StartingSwarm = Pin<Box<dyn Future<Output = Result<Swarm, Error>> + Send>>;
+
+/// Prepares a member of a [swarm](mod@swarm), bound in UDP to `address`, given as `host:port`. Port 0 takes any free
+/// port, and a host alone port 7946.
+pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
+    swarm::Builder::new(address, start_swarm)
+}
+
+/// Starts a member of a swarm with options that another adapter's builder collected.
+pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
     Box::pin(spawn(|| options.time(now).prepare()))
 }
 
