@@ -1,6 +1,7 @@
-//! One cluster of nodes on tokio, smol, async-std and threads.
+//! One cluster of nodes on tokio, smol, async-std and threads, and the swarms of all adapters.
 
 mod adapters;
+mod swarms;
 
 use conformance::{Adapter, scenarios};
 

@@ -1,0 +1,62 @@
+//! Publishers, readers and judges.
+
+use gossip_driver::swarm::{Config, Event, PublishError, Update, Verdict};
+
+use super::{Start, first, joined, member, text};
+use crate::wait::done;
+
+/// Messages wait for the first contact in the order of the calls, unless they are withdrawn.
+pub fn publisher_waits_for_contact(start: Start) {
+    let [alone, seed] = [(); 2].map(|()| member(start).start().unwrap());
+    let [one, withdrawn, two] = ["one", "withdrawn", "two"].map(|text| alone.publish(text));
+    drop(withdrawn);
+    assert_eq!(alone.try_publish("hasty"), Err(PublishError::NoContact));
+    alone.set_seeds([seed.local_addr()]).unwrap();
+    assert_eq!(done(two).unwrap(), done(one).unwrap() + 1);
+    for mut events in [alone.events(), seed.events()] {
+        assert_eq!([text(&mut events), text(&mut events)], ["one", "two"]);
+    }
+    assert!(matches!(done(alone.publish(vec![0; 2 << 20])), Err(PublishError::TooLarge { .. })));
+}
+
+/// A publisher without room waits, and loses nothing.
+pub fn publisher_waits_for_room(start: Start) {
+    let seed = member(start).start().unwrap();
+    let publisher = joined(member(start), &seed);
+    let payload = |number: usize| format!("{number:20000}");
+    let count = (0..).take_while(|&number| publisher.try_publish(payload(number)).is_ok()).count();
+    done(publisher.publish(payload(count))).unwrap();
+    let mut events = seed.events();
+    assert!((0..=count).all(|number| text(&mut events) == payload(number)));
+}
+
+/// A slow reader learns how much it has lost, and holds up no other.
+pub fn slow_reader_learns_its_lag(start: Start) {
+    let seed = member(start).start().unwrap();
+    let swarm = joined(member(start).backlog(2), &seed);
+    drop(swarm.events());
+    let (mut slow, mut quick) = (swarm.events(), swarm.events());
+    for payload in ["a", "b", "c", "d", "e"] {
+        done(swarm.publish(payload)).unwrap();
+        assert_eq!(text(&mut quick), payload);
+    }
+    assert_eq!([text(&mut slow), text(&mut slow)], ["a", "b"]);
+    assert_eq!(slow.try_next(), Some(Update::Lagged { lost: 3 }));
+}
+
+/// A member with a judge reports only what that accepts.
+pub fn judge_decides(start: Start) {
+    let config = Config::default().with(|config| config.judge = true);
+    let judge = member(start).config(config).start().unwrap();
+    let (publisher, mut events) = (joined(member(start), &judge), judge.events());
+    for (payload, verdict) in [("spam", Verdict::Ignore), ("news", Verdict::Accept)] {
+        done(publisher.publish(payload)).unwrap();
+        let ticket = first(&mut events, |update| match update {
+            Update::Event(Event::Pending { ticket, .. }) => Some(ticket),
+            Update::Event(Event::Message(message)) => panic!("not accepted: {message:?}"),
+            _ => None,
+        });
+        assert!(judge.judge(ticket, verdict));
+    }
+    assert_eq!(text(&mut events), "news");
+}

@@ -1,0 +1,81 @@
+//! One swarm of all adapters.
+
+use std::time::Instant;
+
+use gossip_driver::swarm::{Event, Events, Stats, Swarm, Update};
+
+use super::{Start, joined, member, text};
+use crate::wait::done;
+
+/// Number of members that publish, at most.
+const PUBLISHERS: usize = 10;
+
+/// Each message reaches each member once, in the order of its origin.
+///
+/// `SWARM_MEMBERS` and `SWARM_MESSAGES` in the environment set the size, and `SWARM_BURST` the number of messages
+/// that are published before all members must have them.
+pub fn one_swarm_of_all_adapters(adapters: &[Start]) {
+    let (size, messages) = (number("SWARM_MEMBERS", 24), number("SWARM_MESSAGES", 100));
+    let (burst, publishers) = (number("SWARM_BURST", 50), PUBLISHERS.min(size));
+    let began = Instant::now();
+    let mut members = vec![member(adapters[0]).start().unwrap()];
+    for &start in adapters.iter().cycle().take(size).skip(1) {
+        members.push(joined(member(start), &members[0]));
+    }
+    println!("{size} members joined in {:.1?}", began.elapsed());
+
+    let began = Instant::now();
+    let mut readers = Vec::from_iter(members.iter().map(|member| Reader::new(member, publishers)));
+    for numbers in Vec::from_iter(0..messages).chunks(burst) {
+        for number in numbers {
+            done(members[number % publishers].publish(number.to_string())).unwrap();
+        }
+        readers.iter_mut().for_each(|reader| reader.read(numbers.len()));
+    }
+    println!("{messages} messages reached each of them in {:.1?}", began.elapsed());
+    print_counters(&members);
+
+    Vec::from_iter(members.iter().map(Swarm::shutdown)).into_iter().for_each(done);
+    for update in readers.iter_mut().flat_map(|reader| reader.events.iter()) {
+        assert!(
+            !matches!(update, Update::Event(Event::Message(_) | Event::Gap { .. })),
+            "{update}"
+        );
+    }
+}
+
+struct Reader {
+    events: Events,
+    /// The number of the next message of each publisher. They take turns.
+    expected: Vec<usize>,
+}
+
+impl Reader {
+    fn new(member: &Swarm, publishers: usize) -> Self {
+        Self { events: member.events(), expected: (0..publishers).collect() }
+    }
+
+    fn read(&mut self, count: usize) {
+        let publishers = self.expected.len();
+        for _ in 0..count {
+            let number: usize = text(&mut self.events).parse().unwrap();
+            assert_eq!(number, self.expected[number % publishers]);
+            self.expected[number % publishers] += publishers;
+        }
+    }
+}
+
+fn print_counters(members: &[Swarm]) {
+    let sum =
+        |counter: fn(Stats) -> u64| members.iter().map(Swarm::stats).map(counter).sum::<u64>();
+    println!(
+        "copies: {} learned, {} repeated, {} handed over",
+        sum(|stats| stats.broadcast.learned),
+        sum(|stats| stats.broadcast.repeated),
+        sum(|stats| stats.broadcast.handed_over),
+    );
+}
+
+fn number(variable: &str, default: usize) -> usize {
+    std::env::var(variable).map_or(default, |text| text.parse().expect("it is a number"))
+}

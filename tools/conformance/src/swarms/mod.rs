@@ -1,0 +1,74 @@
+//! The scenarios of swarms, and what they share.
+
+mod lives;
+mod messages;
+mod mixed;
+mod strangers;
+
+use std::time::Duration;
+
+use gossip_driver::swarm::{Builder, Config, Event, Events, Options, Swarm, Update};
+use gossip_driver::{Error, Warning};
+
+pub use self::lives::*;
+pub use self::messages::*;
+pub use self::mixed::*;
+pub use self::strangers::*;
+use crate::wait::{LONG, done};
+
+/// The function of an adapter that starts a member, and drives it until its end.
+pub type Start = fn(Options) -> Result<Swarm, Error>;
+
+/// Returns a configuration that soon tries again.
+fn eager() -> Config {
+    Config::default().with(|config| {
+        config.ping_interval = Duration::from_millis(100);
+        config.reconnect_interval = Duration::from_millis(100);
+    })
+}
+
+/// Returns the builder of a member on a free port.
+fn member(start: Start) -> Builder<Result<Swarm, Error>> {
+    Builder::new("127.0.0.1:0", start).name("chat")
+}
+
+/// Starts a member, and waits until it and its seed have a contact.
+fn joined(builder: Builder<Result<Swarm, Error>>, seed: &Swarm) -> Swarm {
+    let swarm = builder.seeds([seed.local_addr()]).start().unwrap();
+    for member in [&swarm, seed] {
+        assert!(done(member.until(|core| core.contacts().count() > 0)));
+    }
+    swarm
+}
+
+/// Waits for the first update that `pick` accepts. Nothing may be lost before it.
+#[track_caller]
+fn first<T>(events: &mut Events, pick: impl Fn(Update) -> Option<T>) -> T {
+    loop {
+        let update = events.wait_timeout(LONG).expect("there is one");
+        let is_loss = matches!(update, Update::Lagged { .. } | Update::Event(Event::Gap { .. }));
+        assert!(!is_loss, "{update}");
+        if let Some(picked) = pick(update) {
+            return picked;
+        }
+    }
+}
+
+/// Waits for the next message, and returns its text.
+#[track_caller]
+fn text(events: &mut Events) -> String {
+    first(events, |update| match update {
+        Update::Event(Event::Message(message)) => {
+            Some(String::from_utf8_lossy(&message.payload).into_owned())
+        }
+        _ => None,
+    })
+}
+
+#[track_caller]
+fn warning(events: &mut Events) -> Warning {
+    first(events, |update| match update {
+        Update::Warning(warning) => Some(warning),
+        _ => None,
+    })
+}
