@@ -1,0 +1,360 @@
+//! A chat of many processes that is cut in two, and heals by itself.
+//!
+//! ```sh
+//! cargo run -p gossip-tokio --example swarm
+//! cargo run -p gossip-tokio --example swarm -- --members 60
+//! ```
+//!
+//! Each member is a process with a UDP socket on this machine, and [`member`] is all that it does. The rest is the
+//! show: it tells the members what to say and which ports to block, and draws what they report. When the block ends,
+//! nobody tells the swarm. Its halves find each other, and fetch the messages that they missed.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead, BufReader, IsTerminal, Write};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::{Arc, RwLock, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use clap::Parser;
+use gossip_tokio::Swarm;
+use gossip_tokio::swarm::{Config, Event, Update};
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+/// Shows a swarm of processes that chat, are cut in two, and heal.
+#[derive(Parser)]
+#[command(name = "swarm")]
+struct Args {
+    /// Number of processes. A terminal shows the 14 next to the cut.
+    #[arg(long, default_value_t = 14, value_parser = clap::value_parser!(u8).range(4..=200))]
+    members: u8,
+    /// Runs one member, with these seeds.
+    #[arg(long, hide = true, num_args = 0..)]
+    member: Option<Vec<String>>,
+}
+
+fn main() -> Result {
+    let args = Args::parse();
+    match args.member {
+        Some(seeds) => member(seeds),
+        None => show(args.members.into()),
+    }
+}
+
+/// Runs a member, which reports what it hears.
+#[tokio::main(flavor = "current_thread")]
+async fn member(seeds: Vec<String>) -> Result {
+    let blocked = Arc::new(RwLock::new(BTreeSet::new()));
+    let firewall = Arc::clone(&blocked);
+    // Quicker than the defaults, for an audience.
+    let config = Config::default().with(|config| {
+        config.ping_interval = Duration::from_millis(200);
+        config.keep_alive = Duration::from_secs(2);
+        config.reconnect_interval = Duration::from_secs(3);
+    });
+    let swarm = gossip_tokio::swarm("127.0.0.1:0")
+        .name("chat")
+        .seeds(seeds)
+        .config(config)
+        .block(move |address| firewall.read().unwrap().contains(&address.port()))
+        .start()
+        .await?;
+    writeln!(io::stdout(), "{}", swarm.local_addr().port())?;
+    let speaker = swarm.clone();
+    thread::spawn(move || obey(&speaker, &blocked));
+
+    let mut events = swarm.events();
+    while let Some(update) = events.next().await {
+        let report = match update {
+            Update::Event(Event::Message(message)) => {
+                format!("heard {}", String::from_utf8_lossy(&message.payload))
+            }
+            Update::Event(Event::Contact(_)) => {
+                let ports = swarm.contacts().into_iter().map(|contact| contact.address().port());
+                format!("contacts {}", write_ports(ports))
+            }
+            _ => continue,
+        };
+        if writeln!(io::stdout(), "{report}").is_err() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Follows the orders of the show. They end with its process, even one that is killed, and so does the member.
+fn obey(swarm: &Swarm, blocked: &RwLock<BTreeSet<u16>>) {
+    // Messages wait while there is no contact, as long as they are kept.
+    let mut said = Vec::new();
+    for line in io::stdin().lines().map_while(io::Result::ok) {
+        match line.split_once(' ') {
+            Some(("say", text)) => said.push(swarm.publish(text)),
+            Some(("block", ports)) => *blocked.write().unwrap() = read_ports(ports),
+            _ => {}
+        }
+    }
+    swarm.shutdown().wait();
+}
+
+fn write_ports(ports: impl Iterator<Item = u16>) -> String {
+    ports.map(|port| port.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn read_ports(text: &str) -> BTreeSet<u16> {
+    text.split(' ').filter_map(|port| port.parse().ok()).collect()
+}
+
+const NAMES: [&str; 14] = [
+    "ada", "ben", "cleo", "dev", "eva", "finn", "gus", "hana", "ivo", "jun", "kai", "lena", "mo",
+    "nia",
+];
+const BEFORE: [&str; 5] =
+    ["hello, all", "who is the server?", "there is none", "lunch at noon?", "count me in"];
+const APART: [&str; 7] = [
+    "quiet over there",
+    "anybody home?",
+    "we vote for pizza",
+    "we vote for ramen",
+    "their loss",
+    "still here",
+    "save me a seat",
+];
+const AFTER: [&str; 3] = ["there you are", "I read it all", "pizza and ramen, then"];
+
+/// Numbers of messages before, during and after the cut.
+const MESSAGES: [usize; 3] = [10, 21, 6];
+
+/// Time between two messages, and between two pictures.
+const PACE: Duration = Duration::from_millis(300);
+const FRAME: Duration = Duration::from_millis(50);
+
+/// Number of members of each half in the picture.
+const ROWS: usize = 7;
+
+/// The colours of the two halves, and other styles of a terminal.
+const COLORS: [&str; 2] = ["\x1b[36m", "\x1b[33m"];
+const RED: &str = "\x1b[31m";
+const BOLD: &str = "\x1b[1m";
+const DIM: &str = "\x1b[2m";
+const PLAIN: &str = "\x1b[0m";
+
+fn show(members: usize) -> Result {
+    let mut show = Show::start(members)?;
+    show.announce(format!("{members} processes start. Each knows one address."))?;
+    show.until(|show| show.people.iter().all(|person| person.contacts.len() >= 3))?;
+    show.announce("They chat, and each message reaches everybody.")?;
+    show.chat(&BEFORE, MESSAGES[0])?;
+    show.until(|show| show.missing() == 0)?;
+
+    show.cut(true)?;
+    show.announce("The network is cut in two. Each half chats on.")?;
+    show.chat(&APART, MESSAGES[1])?;
+    show.until(|show| show.links_across() == 0)?;
+
+    show.cut(false)?;
+    let (missed, since) = (show.missing(), Instant::now());
+    show.announce("The network is back, and nobody tells the swarm.")?;
+    show.until(|show| show.missing() == 0)?;
+    let seconds = since.elapsed().as_secs_f32();
+    show.announce(format!("Healed in {seconds:.1} s: all {missed} missed deliveries are made."))?;
+    show.chat(&AFTER, MESSAGES[2])?;
+    show.until(|show| show.missing() == 0)
+}
+
+/// The process of a member, and what it has reported.
+struct Person {
+    name: String,
+    half: usize,
+    process: Child,
+    orders: ChildStdin,
+    port: u16,
+    contacts: BTreeSet<u16>,
+    /// The numbers of the messages that it has, and the text of the last one.
+    heard: BTreeSet<usize>,
+    last: String,
+}
+
+impl Person {
+    /// Starts the process, and passes each of its lines to `report`.
+    fn start(
+        name: String,
+        half: usize,
+        seed: Option<u16>,
+        report: impl Fn(String) + Send + 'static,
+    ) -> Result<Self> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("--member").args(seed.map(|port| format!("127.0.0.1:{port}")));
+        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let (orders, output) = process.stdin.take().zip(process.stdout.take()).ok_or("no pipes")?;
+        let mut lines = BufReader::new(output).lines().map_while(io::Result::ok);
+        let port = lines.next().ok_or("a member did not start")?.parse()?;
+        thread::spawn(move || lines.for_each(report));
+        let (contacts, heard, last) = Default::default();
+        Ok(Self { name, half, process, orders, port, contacts, heard, last })
+    }
+
+    fn note(&mut self, report: &str) -> Result {
+        if let Some(ports) = report.strip_prefix("contacts ") {
+            self.contacts = read_ports(ports);
+        } else if let Some(message) = report.strip_prefix("heard ") {
+            let (number, text) = message.split_once(' ').ok_or("a message has no number")?;
+            self.heard.insert(number.parse()?);
+            self.last = text.to_owned();
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Person {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+struct Show {
+    people: Vec<Person>,
+    reports: mpsc::Receiver<(usize, String)>,
+    /// The half from which each message came.
+    said: Vec<usize>,
+    is_cut: bool,
+    headline: String,
+    started: Instant,
+    /// Number of lines of the last picture.
+    drawn: usize,
+}
+
+impl Show {
+    fn start(members: usize) -> Result<Self> {
+        let (sender, reports) = mpsc::channel();
+        let mut people: Vec<Person> = Vec::new();
+        for index in 0..members {
+            let name = match index / NAMES.len() {
+                0 => NAMES[index].to_owned(),
+                round => format!("{}{}", NAMES[index % NAMES.len()], round + 1),
+            };
+            let (seed, sender) = (people.first().map(|first| first.port), sender.clone());
+            let report = move |line| drop(sender.send((index, line)));
+            people.push(Person::start(name, usize::from(index >= members / 2), seed, report)?);
+        }
+        let (said, headline, started) = (Vec::new(), String::new(), Instant::now());
+        Ok(Self { people, reports, said, is_cut: false, headline, started, drawn: 0 })
+    }
+
+    /// Lets the halves take turns with `count` messages.
+    fn chat(&mut self, texts: &[&str], count: usize) -> Result {
+        for text in texts.iter().cycle().take(count) {
+            let (number, size) = (self.said.len(), self.people.len() / 2);
+            let person = &mut self.people[number % 2 * size + number / 2 % size];
+            let line = format!("{}: {text}", person.name);
+            writeln!(person.orders, "say {number} {line}")?;
+            self.said.push(person.half);
+            let next = Instant::now() + PACE;
+            self.until(|_| Instant::now() >= next)?;
+            let heard = self.people.iter().filter(|person| person.heard.contains(&number)).count();
+            self.log(&format!("  {line:30} heard by {heard} of {}", self.people.len()))?;
+        }
+        Ok(())
+    }
+
+    /// Lets each member drop all datagrams from and to the other half, or none.
+    fn cut(&mut self, is_cut: bool) -> Result {
+        self.is_cut = is_cut;
+        let others = [1, 0].map(|half| write_ports(self.half(half).map(|person| person.port)));
+        for person in &mut self.people {
+            writeln!(person.orders, "block {}", if is_cut { &others[person.half] } else { "" })?;
+        }
+        Ok(())
+    }
+
+    /// Follows the reports until a condition holds.
+    fn until(&mut self, holds: impl Fn(&Self) -> bool) -> Result {
+        let since = Instant::now();
+        while !holds(self) {
+            if since.elapsed() > Duration::from_secs(60) {
+                return Err(format!(
+                    "stuck for a minute; {} deliveries are missing",
+                    self.missing()
+                )
+                .into());
+            }
+            thread::sleep(FRAME);
+            for (index, report) in self.reports.try_iter() {
+                self.people[index].note(&report)?;
+            }
+            self.draw()?;
+        }
+        Ok(())
+    }
+
+    fn half(&self, half: usize) -> impl Iterator<Item = &Person> {
+        self.people.iter().filter(move |person| person.half == half)
+    }
+
+    fn missing(&self) -> usize {
+        self.people.iter().map(|person| self.said.len().saturating_sub(person.heard.len())).sum()
+    }
+
+    fn links_across(&self) -> usize {
+        let pairs = self.half(0).flat_map(|one| self.half(1).map(move |other| (one, other)));
+        pairs.filter(|(a, b)| a.contacts.contains(&b.port) || b.contacts.contains(&a.port)).count()
+    }
+
+    fn announce(&mut self, headline: impl Into<String>) -> Result {
+        self.headline = headline.into();
+        self.log(&self.headline)
+    }
+
+    /// Writes a line, unless there is a terminal for pictures.
+    fn log(&self, line: &str) -> Result {
+        if !io::stdout().is_terminal() {
+            writeln!(io::stdout(), "{:5.1} s  {line}", self.started.elapsed().as_secs_f32())?;
+        }
+        Ok(())
+    }
+
+    /// Draws a picture over the last one, if there is a terminal.
+    fn draw(&mut self) -> Result {
+        if io::stdout().is_terminal() {
+            let lines = self.picture();
+            let up = "\x1b[A".repeat(std::mem::replace(&mut self.drawn, lines.len()));
+            let lines = lines.join("\x1b[0m\x1b[K\n");
+            // Lines do not wrap meanwhile: in a narrow terminal the way up would be too short.
+            let picture = format!("\x1b[?7l{up}{lines}{PLAIN}\x1b[K\x1b[?7h\n");
+            io::stdout().write_all(picture.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn picture(&self) -> Vec<String> {
+        let (seconds, links) = (self.started.elapsed().as_secs_f32(), self.links_across());
+        let (upper, lower) = self.people.split_at(self.people.len() / 2);
+        let mut lines = vec![
+            format!("{BOLD} {}", self.headline),
+            String::new(),
+            format!("{DIM} {:>11}  {:37}  last heard", "contacts", "messages: ■ heard, · missing"),
+        ];
+        lines.extend(upper.iter().rev().take(ROWS).rev().map(|person| self.row(person)));
+        lines.push(if self.is_cut {
+            format!("{RED} {:━^77}", format!(" cut: {links} links left "))
+        } else {
+            format!("{DIM} {:┈^77}", format!(" {links} links between the halves "))
+        });
+        lines.extend(lower.iter().take(ROWS).map(|person| self.row(person)));
+        let (members, said, missing) = (self.people.len(), self.said.len(), self.missing());
+        lines.push(String::new());
+        lines.push(format!("{DIM} {seconds:.1} s   {members} processes   {said} messages   {missing} deliveries missing"));
+        lines
+    }
+
+    fn row(&self, Person { name, half, contacts, heard, last, .. }: &Person) -> String {
+        let cell = |number| match self.said.get(number) {
+            Some(&half) if heard.contains(&number) => format!("{}■", COLORS[half]),
+            Some(_) => format!("{RED}·"),
+            None => " ".to_owned(),
+        };
+        let cells: String = (0..MESSAGES.iter().sum()).map(cell).collect();
+        format!(" {}{name:7}{PLAIN}{:4}  {cells}{PLAIN}  {last:.26}", COLORS[*half], contacts.len())
+    }
+}
