@@ -17,5 +17,6 @@ pages! {
     dns: "../../../docs/recipes/dns.md",
     firmware: "../../../docs/recipes/firmware.md",
     ownership: "../../../docs/recipes/ownership.md",
+    swarm: "../../../docs/recipes/swarm.md",
     testing: "../../../docs/recipes/testing.md",
 }
