@@ -11,6 +11,7 @@ use gossip_core::{Epoch, Local, NodeId};
 use crate::address::OwnAddress;
 use crate::address::advertisable;
 use crate::clock::Clock;
+use crate::driven::{Driven, DriverGuard};
 use crate::engine::State;
 use crate::entropy::entropy;
 use crate::files::keys_writer::KeysWriter;
@@ -22,42 +23,19 @@ use crate::{
     clock, sockets, trace,
 };
 
-/// A node and its sockets, ready for an adapter to drive.
+/// An engine and its sockets, ready for an adapter to drive.
 #[derive(Debug)]
 #[must_use = "dropping it stops the node"]
-pub struct Prepared {
+pub struct Prepared<H = Gossip, E: Driven = Engine> {
     /// The handle for the application.
-    pub handle: Gossip,
+    pub handle: H,
     /// The guard for the driver.
-    pub guard: DriverGuard,
+    pub guard: DriverGuard<E>,
     /// The UDP socket, in blocking mode.
     pub udp: UdpSocket,
-    /// The TCP listener on the same port, in blocking mode. `None` if
+    /// The TCP listener on the same port, in blocking mode. `None` for a swarm, and if
     /// [`RequestsConfig::enabled`](gossip_core::RequestsConfig::enabled) is off.
     pub tcp: Option<TcpListener>,
-}
-
-/// A guard that the driver holds while it runs and owns the sockets. Dropping it ends all waiting.
-#[derive(Debug)]
-#[must_use = "dropping it stops the node"]
-pub struct DriverGuard(Arc<Engine>);
-
-impl DriverGuard {
-    /// Returns the engine to drive.
-    #[must_use]
-    pub fn engine(&self) -> &Arc<Engine> {
-        &self.0
-    }
-}
-
-impl Drop for DriverGuard {
-    fn drop(&mut self) {
-        if std::thread::panicking() && self.0.is_driving() {
-            // The log may be what panics. A second panic out of here would end the process.
-            let _ = catch_unwind(AssertUnwindSafe(|| trace::panicked(self.0.id())));
-        }
-        self.0.finish();
-    }
 }
 
 /// The addresses of the options.
@@ -81,25 +59,7 @@ impl Options {
         if literal && self.snapshot.is_none() && self.keys_file.is_none() {
             return Pending::ready(self.prepare_blocking());
         }
-        let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
-        let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
-        let preparing = on_thread(RESOLVER, move || {
-            let addresses = self.resolve();
-            // A caller that gave up may need the port for its next try.
-            let Some(slot) = slot.upgrade() else { return };
-            let prepare = || addresses.and_then(|addresses| self.prepare_at(addresses));
-            let panicked =
-                |_| Err(Error::System(io::Error::other("the start of the node panicked")));
-            let result = catch_unwind(AssertUnwindSafe(prepare)).unwrap_or_else(panicked);
-            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
-            done.notify();
-        });
-        if let Err(error) = preparing {
-            return Pending::ready(Err(Error::System(error)));
-        }
-        Pending::new(&changed, move || {
-            prepared.lock().unwrap_or_else(PoisonError::into_inner).take()
-        })
+        prepare_on_thread(self, Self::resolve, Self::prepare_at)
     }
 
     fn prepare_blocking(self) -> Result<Prepared, Error> {
@@ -202,6 +162,30 @@ impl Options {
     }
 }
 
+/// Resolves the names of some options and then prepares them, both on a thread.
+pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static>(
+    options: O,
+    resolve: fn(&O) -> Result<A, Error>,
+    prepare_at: fn(O, A) -> Result<P, Error>,
+) -> Pending<Result<P, Error>> {
+    let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
+    let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
+    let preparing = on_thread(RESOLVER, move || {
+        let addresses = resolve(&options);
+        // A caller that gave up may need the port for its next try.
+        let Some(slot) = slot.upgrade() else { return };
+        let prepare = || addresses.and_then(|addresses| prepare_at(options, addresses));
+        let panicked = |_| Err(Error::System(io::Error::other("the start of the node panicked")));
+        let result = catch_unwind(AssertUnwindSafe(prepare)).unwrap_or_else(panicked);
+        *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
+        done.notify();
+    });
+    if let Err(error) = preparing {
+        return Pending::ready(Err(Error::System(error)));
+    }
+    Pending::new(&changed, move || prepared.lock().unwrap_or_else(PoisonError::into_inner).take())
+}
+
 /// Returns the epoch of a life after the one `before`, in the snapshot.
 fn next_epoch(id: NodeId, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
     let wall = clock::wall_clock();
@@ -229,7 +213,7 @@ fn write_first(
     Ok(SnapshotWriter::new(clock.now(), path, snapshot.clone(), damaged))
 }
 
-fn resolve_named(name: &str, usual_port: u16) -> Result<Vec<SocketAddr>, Error> {
+pub(crate) fn resolve_named(name: &str, usual_port: u16) -> Result<Vec<SocketAddr>, Error> {
     let addresses = resolve(&complete(name, usual_port)?);
     addresses.map_err(|source| Error::Resolve { name: name.to_owned(), source })
 }
@@ -249,7 +233,7 @@ fn advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr {
 }
 
 /// Returns a random UUID (version 4).
-fn random_id() -> Result<NodeId, Error> {
+pub(crate) fn random_id() -> Result<NodeId, Error> {
     let mut id = [0; 16];
     id.copy_from_slice(&entropy().map_err(Error::System)?[..16]);
     id[6] = id[6] & 0x0f | 0x40;

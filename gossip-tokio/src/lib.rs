@@ -4,6 +4,7 @@
 //!
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Gossip`] is the handle of a running node, with all methods.
+//! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 
 mod driver;
@@ -14,7 +15,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_driver::adapter::Prepared;
+use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
 pub use gossip_driver::prelude::*;
@@ -44,16 +45,38 @@ pub fn bind(address: impl ToString) -> Builder {
 /// Starts a node with options that another adapter's builder collected: for a choice of adapters
 /// at run time.
 pub fn start(options: Options) -> Starting {
-    Box::pin(async {
-        let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
-        // Panics in a runtime without time, before there is a node.
-        drop(tokio::time::sleep(Duration::ZERO));
-        let Prepared { handle, guard, udp, tcp } =
-            options.time(|| tokio::time::Instant::now().into_std()).prepare().await?;
-        let udp = driver::udp(udp).map_err(Error::System)?;
-        let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
-        let engine = Arc::clone(guard.engine());
-        runtime.spawn(engine.watch_driver(driver::drive(udp, tcp, guard)));
-        Ok(handle)
-    })
+    Box::pin(spawn(|| options.time(now).prepare()))
+}
+
+/// As [`Starting`], for a member of a swarm.
+pub type StartingSwarm = Pin<Box<dyn Future<Output = Result<Swarm, Error>> + Send>>;
+
+/// Prepares a member of a [swarm](mod@swarm), bound in UDP to `address`, given as `host:port`. Port 0 takes any free
+/// port, and a host alone port 7946.
+pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
+    swarm::Builder::new(address, start_swarm)
+}
+
+/// Starts a member of a swarm with options that another adapter's builder collected.
+pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
+    Box::pin(spawn(|| options.time(now).prepare()))
+}
+
+/// Prepares an engine and spawns its driver. Returns its handle.
+async fn spawn<H, E: Driven>(
+    prepare: impl FnOnce() -> Pending<Result<Prepared<H, E>, Error>>,
+) -> Result<H, Error> {
+    let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
+    // Panics in a runtime without time, before there is a node.
+    drop(tokio::time::sleep(Duration::ZERO));
+    let Prepared { handle, guard, udp, tcp } = prepare().await?;
+    let udp = driver::udp(udp).map_err(Error::System)?;
+    let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
+    let link = Arc::clone(guard.engine().link());
+    runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
+    Ok(handle)
+}
+
+fn now() -> std::time::Instant {
+    tokio::time::Instant::now().into_std()
 }

@@ -59,10 +59,10 @@ impl Engine {
 
     fn resolve_and_ask(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
-        let deadline = self.clock.now() + self.config.join.timeout;
+        let deadline = self.link.clock.now() + self.config.join.timeout;
         let resolving = self.resolver.run(move || {
             // No caller waits for a name that waited too long.
-            if engine.clock.now() >= deadline {
+            if engine.link.clock.now() >= deadline {
                 return;
             }
             let result = resolve_seed(&seed);
@@ -129,16 +129,8 @@ impl Engine {
 
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
-        for name in names {
-            let (engine, seed) = (Arc::clone(self), name.clone());
-            let resolving = self.resolver.run(move || {
-                let result = resolve_seed(&seed);
-                engine.seed_resolved(&seed, result);
-            });
-            if let Err(error) = resolving {
-                self.seed_resolved(&name, Err(error));
-            }
-        }
+        let engine = Arc::clone(self);
+        self.resolver.resolve_seeds(names, move |name, result| engine.seed_resolved(name, result));
     }
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {
@@ -179,7 +171,7 @@ impl Engine {
         for seed in seeds {
             let (engine, frame) = (Arc::clone(self), frame.to_vec());
             let asking = self.resolver.run(move || {
-                let refused = refuses(engine.reachable(seed), frame, limit);
+                let refused = refuses(engine.link.reachable(seed), frame, limit);
                 engine.inquired(refused.is_ok_and(|refused| refused).then_some(seed));
             });
             if asking.is_err() {
