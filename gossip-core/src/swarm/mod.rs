@@ -60,6 +60,7 @@ use contacts::search::Search;
 use contacts::table::Table;
 use contacts::upkeep::Upkeep;
 pub use event::{ContactEvent, Event, Message, Parting, Ticket};
+use messages::congestion::Congestion;
 use messages::delegate::Delegations;
 pub use messages::publish::PublishError;
 use messages::publish::Publisher;
@@ -99,6 +100,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     journal: Journal<Name>,
     publisher: Publisher,
     delegations: Delegations,
+    congestion: Congestion,
     repair: Repair,
     outbox: VecDeque<Outgoing<A>>,
     phase: Phase,
@@ -153,6 +155,7 @@ impl<A: Address> Swarm<A> {
             journal: Journal::new(now, name, wire::TOPIC, config.broadcast.window, tables),
             publisher: Publisher::default(),
             delegations: Delegations::new(tables),
+            congestion: Congestion::default(),
             repair: Repair::new(tables),
             outbox: VecDeque::new(),
             phase: Phase::Running,

@@ -101,6 +101,7 @@ impl<A: Address> Swarm<A> {
         }
         self.upkeep.next_round = now + self.state.config.ping_interval;
         self.upkeep.banned.expire(now);
+        self.congestion.on_round();
         self.expire_messages();
         if self.journal.window.is_empty() {
             self.free_memory();

@@ -27,6 +27,9 @@ const MAX_WAITING: usize = 1 << 15;
 /// Number of copies for a subtree beyond one for each contact there.
 const SPARE_TRIES: u8 = 6;
 
+/// Time for which the same contacts have their turn with the small messages of an origin.
+const TURN_MICROS: u64 = 47_000;
+
 /// Number of relatives that are asked for help.
 const HELPERS: usize = 3;
 
@@ -116,16 +119,22 @@ impl<A: Address> Swarm<A> {
     fn send_copy(&mut self, delegation: Delegation, progress: Progress) -> Option<()> {
         let Delegation { origin, sequence, subtree } = delegation;
         let kept = self.kept(origin, sequence)?;
-        // Fragments take different ways, so that all members send about as much as they receive. But a verdict needs
-        // all of them in one place.
-        let turn = if self.state.config.judge { kept.base() } else { sequence };
+        let turn = match kept.fragment {
+            // A burst takes one way, and shares its datagrams.
+            None => self.state.now.as_micros() / TURN_MICROS,
+            // A verdict needs all fragments in one place.
+            Some(_) if self.state.config.judge => kept.base(),
+            // All members send about as much as they receive.
+            Some(_) => sequence,
+        };
         let contact = self.choose(delegation, turn, progress.delegate)?;
         let count = self.table.within(subtree).len().min(2 * WANTED) as u8;
         if progress.tries >= if contact.is_silent() { 1 } else { count + SPARE_TRIES } {
             return None;
         }
-        // Each contact has three prompt tries.
-        let wait = contact.patience() * (1 << (progress.tries / count).saturating_sub(2));
+        // Each contact has three prompt tries, of whatever messages.
+        let backoff = 1 << contact.missed_copies.saturating_sub(2).min(4);
+        let wait = contact.patience() * backoff + self.congestion.delay;
         let progress =
             Progress { delegate: Some(contact.name), tries: progress.tries + 1, ..progress };
         self.send_to(
@@ -164,6 +173,8 @@ impl<A: Address> Swarm<A> {
 
     /// Handles a receipt. That of an earlier delegate counts as well.
     pub(crate) fn on_receipt(&mut self, from: Name, receipt: Receipt, round_trip: Duration) {
+        let usual = self.table.get(from).map_or(round_trip, Contact::patience);
+        self.congestion.on_receipt(from, round_trip.saturating_sub(usual));
         self.measure(from, round_trip);
         let Receipt { level, origin, sequence, .. } = receipt;
         let subtree = if level == 0 { Subtree::ALL } else { self.name.subtree_of(from) };

@@ -6,6 +6,7 @@
 //!   another contact there. Whoever lacks it asks, and names it further down.
 //! - *Summary*: each ping and ack says what its sender has, and the receiver names what it lacks.
 
+pub(super) mod congestion;
 pub(super) mod delegate;
 pub(super) mod publish;
 mod receive;

@@ -20,6 +20,9 @@ const MAX_UNACKNOWLEDGED: usize = 128;
 /// Bytes that a datagram counts against the pace besides its payload.
 const TOLL: usize = 256;
 
+/// Number of messages that a member publishes in the time by which an overloaded swarm is behind.
+const PER_DELAY: u32 = 16;
+
 /// Time by which a member may be ahead of its pace.
 const BURST: Duration = Duration::from_millis(50);
 
@@ -103,6 +106,7 @@ impl<A: Address> Swarm<A> {
         } else {
             self.send_out(Piece { heading, fragment: None, payload });
         }
+        self.publisher.paid_at = self.publisher.paid_at + self.congestion.delay / PER_DELAY;
         self.go_on_publishing();
         Ok(number)
     }

@@ -107,9 +107,14 @@ impl Repair {
 }
 
 impl<A: Address> Swarm<A> {
+    /// Returns how long to wait for a copy that was asked for.
+    fn patience(&self) -> Duration {
+        self.upkeep.patience + self.congestion.delay
+    }
+
     /// Returns the time in which a message passes through a swarm where nothing goes wrong.
     pub(super) fn settling(&self) -> Duration {
-        3 * self.upkeep.patience
+        3 * self.patience()
     }
 
     /// Returns the age in milliseconds up to which this member asks for messages of origins that it does not know. Older
@@ -201,7 +206,7 @@ impl<A: Address> Swarm<A> {
 
     /// Asks for what is missing, and gives up what has been missing for too long.
     pub(crate) fn repair_holes(&mut self) {
-        let (now, patience) = (self.state.now, self.upkeep.patience);
+        let (now, patience) = (self.state.now, self.patience());
         let limits = &self.state.config.broadcast;
         let (hold, max) = (limits.hold.min(limits.window), limits.window_bytes);
         while let Some((name, mut want)) = self.repair.wants.pop(now) {
@@ -227,8 +232,9 @@ impl<A: Address> Swarm<A> {
         let source =
             Some(want.source).filter(|source| is_loyal && self.table.get(*source).is_some());
         want.tries = want.tries.checked_add(1).unwrap_or(EAGER_TRIES);
+        let answered = self.state.now + self.patience();
         if let Some(origin) = self.journal.window.get_mut(&name) {
-            origin.ask_after = self.state.now + self.upkeep.patience;
+            origin.ask_after = answered;
             origin.asked = origin.asked.saturating_add(1);
         }
         if let Some(to) = source.or_else(|| self.table.draw(&mut self.rng, 0)) {
@@ -254,7 +260,7 @@ impl<A: Address> Swarm<A> {
                 Ask { origin: name, first: span.last - BACKLOG + 1, count: BACKLOG as u16 },
                 1,
             ),
-            (Some(origin), None) => origin.asks(now.saturating_sub(self.upkeep.patience)),
+            (Some(origin), None) => origin.asks(now.saturating_sub(self.patience())),
         };
         let items: SmallVec<[_; 16]> = asks.into_iter().map(Ask::to_bytes).collect();
         write_items(writer, ASK, &items);

@@ -12,11 +12,10 @@ const PUBLISHERS: usize = 10;
 
 /// Each message reaches each member once, in the order of its origin.
 ///
-/// `SWARM_MEMBERS` and `SWARM_MESSAGES` in the environment set the size, and `SWARM_BURST` the number of messages
-/// that are published before all members must have them.
+/// `SWARM_MEMBERS` and `SWARM_MESSAGES` in the environment set the size. All messages are published at once.
 pub fn one_swarm_of_all_adapters(adapters: &[Start]) {
     let (size, messages) = (number("SWARM_MEMBERS", 24), number("SWARM_MESSAGES", 100));
-    let (burst, publishers) = (number("SWARM_BURST", 50), PUBLISHERS.min(size));
+    let publishers = PUBLISHERS.min(size);
     let began = Instant::now();
     let mut members = vec![member(adapters[0]).start().unwrap()];
     for &start in adapters.iter().cycle().take(size).skip(1) {
@@ -26,12 +25,10 @@ pub fn one_swarm_of_all_adapters(adapters: &[Start]) {
 
     let began = Instant::now();
     let mut readers = Vec::from_iter(members.iter().map(|member| Reader::new(member, publishers)));
-    for numbers in Vec::from_iter(0..messages).chunks(burst) {
-        for number in numbers {
-            done(members[number % publishers].publish(number.to_string())).unwrap();
-        }
-        readers.iter_mut().for_each(|reader| reader.read(numbers.len()));
+    for number in 0..messages {
+        done(members[number % publishers].publish(number.to_string())).unwrap();
     }
+    readers.iter_mut().for_each(|reader| reader.read(messages));
     println!("{messages} messages reached each of them in {:.1?}", began.elapsed());
     print_counters(&members);
 
