@@ -1,6 +1,5 @@
 //! Nodes of iroh-gossip, the state machine alone, on one topic over simulated QUIC.
 
-use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use gossip_sim::{Network, Traffic};
@@ -12,6 +11,7 @@ use rand::rngs::SmallRng;
 use tokio::time::Instant;
 
 use super::run::{Heard, Report, Speakers, number};
+use super::streams::Streams;
 use crate::Error;
 use crate::simulated::{Air, Nodes};
 
@@ -19,10 +19,6 @@ const TOPIC: TopicId = TopicId::from_bytes([0; 32]);
 
 /// Bytes that a message has more than its frame: a stream names the topic once, and a frame its length.
 const TOPIC_LESS_LENGTH: usize = 32 - 4;
-
-/// Time until QUIC sends a lost packet again for the first time, by RFC 9002: about one round trip,
-/// and the 25 ms by which the receiver may delay its acknowledgement.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(30);
 
 /// A cluster of nodes, which join the topic through node 0.
 pub(super) struct IrohSpeakers {
@@ -58,7 +54,7 @@ impl IrohSpeakers {
         let Self { nodes, streams, origin, heard } = self;
         let at = streams.air.now();
         if let InEvent::RecvMessage(from, message) = &event {
-            streams.open.insert(ends(*from, node));
+            streams.on_received(*from, node);
             heard.copies += u64::from(matches!(message.kind(), MessageKind::Data));
         }
         let now = *origin + Duration::from_micros(at);
@@ -106,46 +102,4 @@ impl Speakers for IrohSpeakers {
     fn heard(self) -> Heard {
         self.heard
     }
-}
-
-/// Reliable streams over the simulated network: each frame is a datagram of its own.
-struct Streams {
-    air: Air<(u32, InEvent<u32>)>,
-    /// When the last frame from one node to another arrives.
-    arrivals: HashMap<(u32, u32), u64>,
-    /// The connections on which a node received something, by their ends.
-    open: HashSet<[u32; 2]>,
-}
-
-impl Streams {
-    fn new(air: Air<(u32, InEvent<u32>)>) -> Self {
-        Self { air, arrivals: HashMap::new(), open: HashSet::new() }
-    }
-
-    /// Sends a frame until it is not lost. It arrives after all earlier ones of its stream.
-    fn send(&mut self, from: u32, to: u32, len: usize, event: InEvent<u32>) {
-        let (mut waited, mut timeout) = (Duration::ZERO, PROBE_TIMEOUT);
-        let delay = loop {
-            if let Some(passage) = self.air.send(from, to, len) {
-                break passage.delay;
-            }
-            waited += timeout;
-            timeout *= 2;
-        };
-        let last = self.arrivals.entry((from, to)).or_default();
-        *last = (*last).max(self.air.after(waited) + delay);
-        self.air.schedule(*last, (to, event));
-    }
-
-    /// Closes a connection if it is open. The other node notices when it has read all frames.
-    fn close(&mut self, from: u32, to: u32) {
-        if self.open.remove(&ends(from, to)) {
-            self.send(from, to, 0, InEvent::PeerDisconnected(from));
-        }
-    }
-}
-
-/// Returns the ends of a connection in ascending order.
-fn ends(one: u32, other: u32) -> [u32; 2] {
-    [one.min(other), one.max(other)]
 }

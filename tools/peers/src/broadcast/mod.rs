@@ -4,6 +4,7 @@ mod foca;
 mod gossip;
 mod iroh;
 mod run;
+mod streams;
 
 use std::iter;
 use std::time::Duration;
