@@ -3,7 +3,7 @@
 //! Foca, another engine of the SWIM family, takes part in real clusters on loopback ([`sockets`]),
 //! clusters in one simulated network ([`simulated`]), and the cost of a packet ([`packets`]). Chitchat
 //! takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages to all members
-//! ([`broadcast`]).
+//! ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]).
 
 pub mod broadcast;
 mod clusters;
@@ -13,6 +13,7 @@ pub mod packets;
 mod run;
 pub mod simulated;
 pub mod sockets;
+pub mod swarm;
 mod table;
 
 use std::fmt::Debug;

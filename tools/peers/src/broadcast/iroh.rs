@@ -11,47 +11,57 @@ use rand::rngs::SmallRng;
 use tokio::time::Instant;
 
 use super::run::{Heard, Report, Speakers, number};
-use super::streams::Streams;
+use super::streams::{IDLE_TIMEOUT, Streams};
 use crate::Error;
 use crate::simulated::{Air, Nodes};
 
-const TOPIC: TopicId = TopicId::from_bytes([0; 32]);
+pub(crate) const TOPIC: TopicId = TopicId::from_bytes([0; 32]);
 
 /// Bytes that a message has more than its frame: a stream names the topic once, and a frame its length.
 const TOPIC_LESS_LENGTH: usize = 32 - 4;
 
-/// A cluster of nodes, which join the topic through node 0.
-pub(super) struct IrohSpeakers {
-    nodes: Vec<State<u32, SmallRng>>,
-    streams: Streams,
+/// A cluster of nodes on the topic.
+pub(crate) struct IrohSpeakers {
+    pub(crate) nodes: Vec<State<u32, SmallRng>>,
+    pub(crate) streams: Streams,
+    pub(crate) heard: Heard,
+    /// The size of all active views together.
+    pub(crate) neighbors: usize,
     /// The origin of time.
     origin: Instant,
-    heard: Heard,
+    entropy: SmallRng,
 }
 
 impl IrohSpeakers {
-    /// Starts a cluster that begins to join.
+    /// Starts a cluster that begins to join through node 0.
     pub(super) fn start(size: u32, network: Network, seed: u64) -> Self {
-        let mut seeds = SmallRng::seed_from_u64(seed);
-        let mut node = |number| {
-            let rng = SmallRng::from_rng(&mut seeds);
-            State::new(number, PeerData::default(), Config::default(), rng)
-        };
-        let mut this = Self {
-            nodes: (0..size).map(&mut node).collect(),
-            streams: Streams::new(Air::new(size, network, seed)),
-            origin: Instant::now(),
-            heard: Heard::default(),
-        };
-        for number in 0..size {
-            let seeds = if number == 0 { Vec::new() } else { vec![0] };
-            this.handle(number, InEvent::Command(TOPIC, Command::Join(seeds)));
-        }
+        let mut this = Self::new(size, network, seed, IDLE_TIMEOUT);
+        (0..size).for_each(|_| this.add(1));
         this
     }
 
+    /// Creates a cluster without nodes, which has room for `size`.
+    pub(crate) fn new(size: u32, network: Network, seed: u64, idle_timeout: Duration) -> Self {
+        Self {
+            nodes: Vec::new(),
+            streams: Streams::new(Air::new(size, network, seed), idle_timeout),
+            heard: Heard::default(),
+            neighbors: 0,
+            origin: Instant::now(),
+            entropy: SmallRng::seed_from_u64(seed),
+        }
+    }
+
+    /// Starts a node, which joins through the first `seeds` of the earlier ones.
+    pub(crate) fn add(&mut self, seeds: u32) {
+        let (number, rng) = (self.nodes.len() as u32, SmallRng::from_rng(&mut self.entropy));
+        self.nodes.push(State::new(number, PeerData::default(), Config::default(), rng));
+        let join = Command::Join((0..seeds.min(number)).collect());
+        self.handle(number, InEvent::Command(TOPIC, join));
+    }
+
     fn handle(&mut self, node: u32, event: InEvent<u32>) {
-        let Self { nodes, streams, origin, heard } = self;
+        let Self { nodes, streams, heard, neighbors, origin, .. } = self;
         let at = streams.air.now();
         if let InEvent::RecvMessage(from, message) = &event {
             streams.on_received(*from, node);
@@ -68,12 +78,14 @@ impl IrohSpeakers {
                     let number = number(&message.content);
                     heard.reports.extend(number.map(|number| Report { number, at }));
                 }
+                OutEvent::EmitEvent(_, Event::NeighborUp(_)) => *neighbors += 1,
+                OutEvent::EmitEvent(_, Event::NeighborDown(_)) => *neighbors -= 1,
                 OutEvent::ScheduleTimer(after, timer) => {
                     let at = streams.air.after(after);
                     streams.air.schedule(at, (node, InEvent::TimerExpired(timer)));
                 }
                 OutEvent::DisconnectPeer(peer) => streams.close(node, peer),
-                OutEvent::EmitEvent(..) | OutEvent::PeerData(..) => {}
+                OutEvent::PeerData(..) => {}
             }
         }
     }
@@ -82,7 +94,7 @@ impl IrohSpeakers {
 impl Nodes for IrohSpeakers {
     fn run_for(&mut self, duration: Duration) {
         let end = self.streams.air.after(duration);
-        while let Some((node, event)) = self.streams.air.next(end) {
+        while let Some((node, event)) = self.streams.next(end) {
             self.handle(node, event);
         }
     }

@@ -14,8 +14,10 @@ use gossip_sim::Network;
 use serde_json::json;
 
 use self::foca::FocaSpeakers;
-use self::iroh::IrohSpeakers;
+pub(crate) use self::iroh::{IrohSpeakers, TOPIC};
+pub(crate) use self::run::{Heard, Report, Speakers, number, payload};
 use self::run::{Run, Task, run};
+pub(crate) use self::streams::IDLE_TIMEOUT;
 use crate::simulated::probability;
 use crate::{Error, table};
 
@@ -46,7 +48,7 @@ pub struct Broadcast {
 }
 
 /// Reads a loss with which reliable streams still make progress.
-fn loss(text: &str) -> Result<f64, String> {
+pub(crate) fn loss(text: &str) -> Result<f64, String> {
     probability(text)
         .ok()
         .filter(|loss| *loss <= 0.9)

@@ -22,7 +22,7 @@ const PERIOD: Duration = Duration::from_secs(30);
 const STREAM: u64 = u64::MAX;
 
 /// The nodes of one system, which publish messages.
-pub(super) trait Speakers: Nodes + Sized {
+pub(crate) trait Speakers: Nodes + Sized {
     /// Publishes a payload to all nodes.
     fn publish(&mut self, sender: u32, payload: &[u8]) -> Result<(), Error>;
 
@@ -32,19 +32,19 @@ pub(super) trait Speakers: Nodes + Sized {
 
 /// The messages that nodes heard of others.
 #[derive(Debug, Default)]
-pub(super) struct Heard {
+pub(crate) struct Heard {
     /// Number of payloads that arrived, repeated ones included.
-    pub(super) copies: u64,
-    pub(super) reports: Vec<Report>,
+    pub(crate) copies: u64,
+    pub(crate) reports: Vec<Report>,
 }
 
 /// The first arrival of a message at a node.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Report {
+pub(crate) struct Report {
     /// The number of the message.
-    pub(super) number: u32,
+    pub(crate) number: u32,
     /// Microseconds since the origin of time.
-    pub(super) at: u64,
+    pub(crate) at: u64,
 }
 
 /// The parameters of a measurement.
@@ -92,9 +92,7 @@ pub(super) fn run(task: Task, mut cluster: impl Speakers) -> Result<Run, Error> 
 
     let mut random = Random::new(seed, STREAM);
     for number in 0..messages {
-        let mut payload = [0; PAYLOAD];
-        payload[..4].copy_from_slice(&number.to_le_bytes());
-        cluster.publish(random.below(nodes.into()) as u32, &payload)?;
+        cluster.publish(random.below(nodes.into()) as u32, &payload(number))?;
         cluster.run_for(interval);
     }
     cluster.run_for(window - interval * messages);
@@ -128,7 +126,14 @@ fn delays(reports: &[Report], published: impl Fn(u32) -> Duration, task: Task) -
     delays
 }
 
+/// Returns the payload of the message with this number.
+pub(crate) fn payload(number: u32) -> [u8; PAYLOAD] {
+    let mut payload = [0; PAYLOAD];
+    payload[..4].copy_from_slice(&number.to_le_bytes());
+    payload
+}
+
 /// Returns the number of the message with this payload.
-pub(super) fn number(payload: &[u8]) -> Option<u32> {
+pub(crate) fn number(payload: &[u8]) -> Option<u32> {
     payload.first_chunk().copied().map(u32::from_le_bytes)
 }
