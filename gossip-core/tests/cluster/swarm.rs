@@ -105,6 +105,18 @@ fn suspended_member_blames_nobody() {
 }
 
 #[test]
+fn pause_of_a_contact_is_not_its_round_trip() {
+    let mut net = Net::pair(&Config::default());
+    net.now = net.now + Duration::from_secs(1);
+    net.members[0].1.handle_timeout(net.now);
+    while net.carry(0).is_some() {}
+    net.now = net.now + Duration::from_secs(7);
+    net.pass(1);
+    let contact = net.members[0].1.contacts().next().unwrap();
+    assert!(contact.round_trip() < Duration::from_millis(1), "{contact:?}");
+}
+
+#[test]
 fn one_subnet_does_not_fill_a_subtree() {
     let mut net = Net::default();
     net.start(&[at(0, 0)], Config::default());

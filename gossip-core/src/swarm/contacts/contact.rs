@@ -15,7 +15,7 @@ const MAX_PATIENCE: Duration = Duration::from_secs(3);
 pub struct Contact<A> {
     pub(crate) name: Name,
     address: A,
-    pub(crate) rtt: PackedRtt,
+    rtt: PackedRtt,
     /// Rounds of upkeep, pings and overdue copies since it was last heard.
     pub(super) quiet_rounds: u8,
     pub(super) pings: u8,
@@ -63,6 +63,14 @@ impl<A: Clone> Contact<A> {
     /// Returns whether it is probably gone.
     pub(crate) fn is_silent(&self) -> bool {
         self.pings > 3
+    }
+
+    /// Notes a round trip. One that is far shorter than the mean shows that this has measured a pause.
+    pub(super) fn on_round_trip(&mut self, round_trip: Duration) {
+        if self.round_trip() > 16 * round_trip.max(MIN_PATIENCE) {
+            self.rtt = PackedRtt::default();
+        }
+        self.rtt.sample(round_trip);
     }
 
     pub(crate) fn on_heard(&mut self) {

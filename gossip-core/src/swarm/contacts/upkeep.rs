@@ -171,7 +171,7 @@ impl<A: Address> Swarm<A> {
     /// Notes the round trip to a contact. A newcomer does not wait for its next round to go by it.
     pub(crate) fn measure(&mut self, name: Name, round_trip: Duration) {
         if let Some(contact) = self.table.get_mut(name) {
-            contact.rtt.sample(round_trip);
+            contact.on_round_trip(round_trip);
         }
         if self.table.all().len() <= WANTED {
             self.find_patience();
