@@ -206,7 +206,8 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Leaves the swarm: waits for [`Config::leave_timeout`] at most until contacts have taken over this member's
-    /// messages, says goodbye to them, reports [`Event::Left`] and stops.
+    /// messages, says goodbye to them, reports [`Event::Left`] and stops. [`is_heard`](Self::is_heard) tells whether
+    /// the time was enough.
     pub fn leave(&mut self, now: Instant) {
         self.advance(now);
         if self.phase == Phase::Running {
@@ -263,7 +264,7 @@ impl<A: Address> Swarm<A> {
         self.send_waiting();
         self.go_on_publishing();
         let Phase::Leaving(end) = self.phase else { return };
-        match self.heard_at().map_or(end, |heard| heard.min(end)) {
+        match self.dispensable_at().map_or(end, |at| at.min(end)) {
             end if end <= self.state.now => self.stop(),
             end => self.phase = Phase::Leaving(end),
         }

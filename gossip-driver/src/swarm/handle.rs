@@ -73,7 +73,8 @@ impl Swarm {
     }
 
     /// Publishes a message to all members, this one included. Completes with the sequence number once the message is
-    /// on its way, which is mostly at the call.
+    /// queued, which is mostly at the call. **Await [`leave`](Self::leave) before the program ends**, or its last messages
+    /// may never get out.
     ///
     /// It waits while the member has no contact, however long that is, and while it is ahead of its
     /// [pace](super::Config::bytes_per_second). Messages leave in the order of the calls.
@@ -201,11 +202,12 @@ impl Swarm {
         self.member().command(|state, _| state.core.remove_seal_key(id))
     }
 
-    /// Leaves the swarm, within [`Config::leave_timeout`](super::Config::leave_timeout). Completes as
-    /// [`stopped`](Self::stopped) does.
-    pub fn leave(&self) -> Pending<()> {
+    /// Hands the published messages over to contacts and leaves the swarm, within
+    /// [`Config::leave_timeout`](super::Config::leave_timeout). Completes when [`stopped`](Self::stopped) does, with
+    /// whether contacts have taken the messages. Calls of [`publish`](Self::publish) that still wait fail.
+    pub fn leave(&self) -> Pending<bool> {
         self.member().command(|state, now| state.core.leave(now));
-        self.stopped()
+        self.after_stop(Core::is_heard)
     }
 
     /// Stops without a word to the contacts. Completes as [`stopped`](Self::stopped) does.
@@ -216,13 +218,17 @@ impl Swarm {
 
     /// Waits until the member has stopped for any reason and, if it was the last on its socket, that is closed.
     pub fn stopped(&self) -> Pending<()> {
+        self.after_stop(|_| ())
+    }
+
+    fn after_stop<T: Send + 'static>(&self, read: fn(&Core) -> T) -> Pending<T> {
         let (member, engine) = (Arc::clone(self.member()), Arc::clone(&self.running.engine));
         Pending::new(&self.member().ended, move || {
             let has_stopped = member.state.view(|state| state.driver == DriverState::Stopped);
             if has_stopped && engine.is_closed() {
                 engine.link().join_thread();
             }
-            has_stopped.then_some(())
+            has_stopped.then(|| member.state.view(|state| read(&state.core)))
         })
     }
 }

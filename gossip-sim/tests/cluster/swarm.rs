@@ -257,8 +257,10 @@ fn leaving_outlasts_a_short_cut() {
     sim.publish(1, b"goodbye").unwrap();
     sim.command(1, |swarm, now| swarm.leave(now));
     sim.run_for(2 * SECOND);
+    assert!(!sim.command(1, |swarm, _| swarm.is_heard()));
     sim.heal();
     assert_eq!((outcome(&mut sim, SECOND), sim.members().count()), ((1, 0, 0), 1));
+    assert!(sim.command(1, |swarm, _| swarm.is_heard()));
 }
 
 #[test]

@@ -194,13 +194,19 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns when the swarm no longer needs this member for its messages, once contacts have taken them all:
-    /// after its checks, and the requests that follow these.
-    pub(crate) fn heard_at(&self) -> Option<Instant> {
-        let has_messages = self.journal.window.own().is_some_and(|own| !own.kept.is_empty());
-        let linger = if has_messages { 4 * self.settling() } else { Duration::ZERO };
-        let is_taken = !has_messages || self.publisher.taken == self.publisher.numbering.last;
-        (is_taken && self.publisher.large.is_none() && self.delegations.own == 0)
-            .then(|| self.state.now + linger)
+    /// Returns whether contacts have taken over all that this member has published, as far as it can tell.
+    #[must_use]
+    pub fn is_heard(&self) -> bool {
+        let Publisher { large, taken, numbering, .. } = &self.publisher;
+        large.is_none() && *taken == numbering.last
+    }
+
+    /// Returns when the swarm no longer needs this member for its messages: after its checks, and the requests that
+    /// follow these.
+    pub(crate) fn dispensable_at(&self) -> Option<Instant> {
+        if self.journal.window.own().is_none_or(|own| own.kept.is_empty()) {
+            return Some(self.state.now);
+        }
+        (self.is_heard() && self.delegations.own == 0).then(|| self.state.now + 4 * self.settling())
     }
 }

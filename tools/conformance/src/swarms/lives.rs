@@ -26,7 +26,7 @@ pub fn leaver_has_last_words(start: Start) {
     let seed = member(start).start().unwrap();
     let leaver = joined(member(start), &seed);
     done(leaver.publish("bye")).unwrap();
-    done(leaver.leave());
+    assert!(done(leaver.leave()));
     assert!(leaver.events().iter().any(|update| update == Update::Event(Event::Left)));
     assert_eq!(leaver.try_publish("late"), Err(PublishError::Stopped));
     let mut events = seed.events();
