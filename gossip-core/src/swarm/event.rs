@@ -130,6 +130,9 @@ impl<A: Debug> Display for Event<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Message(message) => Display::fmt(message, f),
+            Self::Gap { origin, first, last, .. } if first == last => {
+                write!(f, "message {first} of {origin:.8} is missing")
+            }
             Self::Gap { origin, first, last, .. } => {
                 write!(f, "messages {first} to {last} of {origin:.8} are missing")
             }
@@ -151,7 +154,7 @@ impl Display for Parting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Silent => "it does not answer",
-            Self::Left => "it has left",
+            Self::Left => "it has left or restarted",
             Self::Spare => "there are enough others",
             Self::Banned => "it brought bad messages",
         })

@@ -85,7 +85,11 @@ impl State {
         datagram: &mut [u8],
     ) -> Result<(), Reject> {
         self.core.handle_datagram(now, &from, datagram).inspect_err(|&reject| {
-            self.warn(|filter| filter.refused(now, from, reject));
+            // A contact may have more swarms on its socket than this member.
+            let is_contact = || self.core.contacts().any(|contact| *contact.address() == from);
+            if reject != Reject::Cluster || !is_contact() {
+                self.warn(|filter| filter.refused(now, from, reject));
+            }
         })
     }
 

@@ -6,8 +6,8 @@ use gossip_core::NodeId;
 use tracing::{debug, info, warn};
 
 use super::Event;
+use crate::Warning;
 use crate::events::subscribers::Carrier;
-use crate::{Warning, trace};
 
 /// An item of [`Events`](super::Events).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ use crate::{Warning, trace};
 pub enum Update {
     /// The next event: a message, a gap or a change of the contacts, for instance.
     Event(Event),
-    /// A warning, which is also logged. It calls a swarm a cluster.
+    /// A warning, which is also logged.
     Warning(Warning),
     /// The reader was too slow and lost the next updates. Messages may be among them.
     Lagged {
@@ -32,8 +32,9 @@ impl Update {
 
     pub(super) fn log(&self, node: NodeId, swarm: &str) {
         match self {
-            Self::Warning(warning) => trace::warning(node, warning),
-            Self::Lagged { .. } | Self::Event(Event::Isolated) => warn!(%node, swarm, "{self}"),
+            Self::Warning(_)
+            | Self::Lagged { .. }
+            | Self::Event(Event::Isolated | Event::Gap { .. }) => warn!(%node, swarm, "{self}"),
             Self::Event(Event::Reconnected | Event::Left) => info!(%node, swarm, "{self}"),
             Self::Event(_) => debug!(%node, swarm, "{self}"),
         }
@@ -55,6 +56,13 @@ impl Display for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Event(event) => Display::fmt(event, f),
+            Self::Warning(Warning::NoSeed { seeds }) => {
+                let seeds = Vec::from_iter(seeds.iter().map(|(address, _)| address));
+                write!(f, "no seed of {seeds:?} has answered yet; check addresses, name and keys")
+            }
+            Self::Warning(Warning::OtherCluster { from }) => {
+                write!(f, "datagrams of another swarm arrive from {from}")
+            }
             Self::Warning(warning) => Display::fmt(warning, f),
             Self::Lagged { lost } => write!(f, "{lost} events lost"),
         }
