@@ -10,8 +10,12 @@ use core::net::SocketAddr;
 use serde::{Serialize, Serializer};
 
 use crate::id::ShortId;
+use crate::proof::Signature;
 use crate::wire::{Reader, SEAL_TAG};
 use crate::{Incarnation, NodeId, Tags};
+
+/// Bytes of a signature.
+pub(super) const SIGNATURE: usize = size_of::<Signature>();
 
 /// A field: its name, its bytes and their meaning.
 #[derive(Debug, Serialize)]
@@ -125,6 +129,10 @@ impl<'a> Fields<'a> {
 
     pub(super) fn short(&mut self, name: &'static str, value: ShortId) {
         self.hash(name, value.0);
+    }
+
+    pub(super) fn shorts(&mut self, name: &'static str, shorts: impl IntoIterator<Item = ShortId>) {
+        self.items(shorts, |fields, short| fields.short(name, short));
     }
 
     fn raw_hash(&mut self, name: &'static str) {

@@ -6,18 +6,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::Message;
-use super::fields::Fields;
-use crate::broadcast::message as broadcast;
+use super::fields::{Fields, SIGNATURE};
+use super::{Message, broadcast};
 use crate::claim::message as claim;
 use crate::detector::message as detector;
 use crate::direct::message as direct;
-use crate::id::ShortId;
 use crate::join::message as join;
 use crate::member::message as member;
 use crate::member::{Accusation, Claim};
 use crate::node::message::{Message as Read, check, messages};
-use crate::proof::{RecordProof, Signature};
+use crate::proof::RecordProof;
 use crate::query::message as query;
 use crate::repair::message as repair;
 use crate::replica::{Advert, Set, Want};
@@ -27,9 +25,6 @@ use crate::store::history::Place;
 use crate::store::message as store;
 use crate::store::sequence::{KeyWriter, Sequence};
 use crate::{MessageStats, Reject};
-
-/// Bytes of a signature.
-const SIGNATURE: usize = size_of::<Signature>();
 
 /// Reads messages up to the first malformed one. Returns what is wrong with that.
 pub(super) fn read(bytes: &[u8], into: &mut Vec<Message>) -> Result<(), Reject> {
@@ -105,7 +100,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             }
         }
         Read::Store(message) => of_store(fields, message),
-        Read::Broadcast(message) => of_broadcast(fields, message),
+        Read::Broadcast(message) => broadcast::describe(fields, message),
         Read::Query(query::Message::Question(it)) => {
             let query::Question { id, topic, spread, timeout, payload } = it;
             fields.hash("question", id);
@@ -177,7 +172,7 @@ fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is
     if let Some(Accusation { incarnation, level, accusers }) = accusation {
         fields.incarnation(incarnation);
         fields.variant("level", level);
-        shorts(fields, "accuser", accusers.as_slice().iter().copied());
+        fields.shorts("accuser", accusers.as_slice().iter().copied());
     }
     if let Some(proof) = RecordProof::read(behind) {
         fields.fixed("signature", SIGNATURE, "of the claim");
@@ -195,12 +190,8 @@ fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is
     }
 }
 
-fn shorts(fields: &mut Fields<'_>, name: &'static str, shorts: impl IntoIterator<Item = ShortId>) {
-    fields.items(shorts, |fields, short| fields.short(name, short));
-}
-
 fn wanted(fields: &mut Fields<'_>, name: &'static str, want: Want<'_>) {
-    shorts(fields, name, want.iter());
+    fields.shorts(name, want.iter());
 }
 
 fn of_repair(fields: &mut Fields<'_>, message: repair::Message<'_>) {
@@ -306,87 +297,4 @@ fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>) {
     if more.0 > 0 {
         fields.fixed("ms beyond the time to live", 8, more.0);
     }
-}
-
-fn of_broadcast(fields: &mut Fields<'_>, message: broadcast::Message<'_>) {
-    match message {
-        broadcast::Message::Copy(it) => copy(fields, it),
-        broadcast::Message::Received(items) => {
-            let receipts = items.iter().map(broadcast::Receipt::from_bytes);
-            fields.items(receipts, |fields, broadcast::Receipt { origin, sequence }| {
-                fields.short("origin", origin);
-                fields.fixed("lower half of the sequence number", 4, sequence);
-            });
-        }
-        broadcast::Message::Have(items) => {
-            fields.items(items.iter().map(broadcast::Have::from_bytes), |fields, it| {
-                let broadcast::Have { origin: name, high, count, age } = it;
-                origin(fields, name);
-                fields.fixed("sequence number", 8, high);
-                fields.fixed("young messages", 2, count);
-                fields.fixed("age in ms", 4, age);
-            });
-        }
-        broadcast::Message::Ask(items) => {
-            fields.items(items.iter().map(broadcast::Ask::from_bytes), |fields, it| {
-                let broadcast::Ask { origin: name, first, count } = it;
-                origin(fields, name);
-                fields.fixed("first sequence number", 8, first);
-                fields.fixed("messages", 2, count);
-            });
-        }
-        broadcast::Message::StabilityCheck(it) => {
-            let broadcast::StabilityCheck { origin: name, high, range: part, wait, excused } = it;
-            origin(fields, name);
-            fields.varint("last sequence number", high);
-            range(fields, part);
-            fields.varint("time to wait in ms", wait);
-            shorts(fields, "excused member", excused.iter().map(ShortId::from_bytes));
-        }
-        broadcast::Message::StabilityAnswer(it) => {
-            let broadcast::StabilityAnswer { origin: name, high, is_waiting, late } = it;
-            origin(fields, name);
-            fields.varint("last sequence number", high);
-            fields.flag("waiting", is_waiting);
-            shorts(fields, "late member", late.iter().map(ShortId::from_bytes));
-        }
-    }
-}
-
-fn copy(fields: &mut Fields<'_>, copy: broadcast::Copy<'_>) {
-    let broadcast::Copy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
-    fields.flags(&["first in, first out", "fragment", "pushed", "range"]);
-    origin(fields, copy.origin);
-    fields.varint("sequence number", sequence);
-    fields.varint("distance to the one before", predecessor);
-    fields.varint("recent messages", recent);
-    fields.varint("age in ms", age);
-    fields.fixed("hops", 1, hops);
-    fields.hash("topic", copy.topic.0);
-    if let Some(broadcast::Fragment { distance, index, count }) = copy.fragment {
-        fields.varint("distance to the first fragment", distance);
-        fields.varint("index", index);
-        fields.varint("fragments", count);
-    }
-    if let broadcast::Part::Range(part) = copy.part {
-        range(fields, part);
-    }
-    fields.bytes("payload", copy.payload);
-    if fields.rest().len() >= SIGNATURE {
-        fields.fixed("signature", SIGNATURE, "of the message");
-    }
-    if !fields.rest().is_empty() {
-        fields.varint("surplus", copy.surplus.total);
-        fields.varint("surplus of the recent ones", copy.surplus.recent);
-    }
-}
-
-fn origin(fields: &mut Fields<'_>, broadcast::OriginName { short, life }: broadcast::OriginName) {
-    fields.short("origin", short);
-    fields.hash("life", life);
-}
-
-fn range(fields: &mut Fields<'_>, broadcast::Range { first, last }: broadcast::Range) {
-    fields.short("first of the range", first);
-    fields.short("last of the range", last);
 }

@@ -3,6 +3,7 @@
 //! The readers and the seal of the node take the bytes apart, so this module knows no encoding of its own. It
 //! promises no stable interface.
 
+mod broadcast;
 mod fields;
 mod messages;
 

@@ -1,0 +1,91 @@
+//! The names of the fields of messages to all members.
+
+use super::fields::{Fields, SIGNATURE};
+use crate::broadcast::message::{
+    Ask, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, StabilityAnswer,
+    StabilityCheck,
+};
+use crate::id::ShortId;
+
+pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
+    match message {
+        Message::Copy(it) => copy(fields, it),
+        Message::Received(items) => {
+            let receipts = items.iter().map(Receipt::from_bytes);
+            fields.items(receipts, |fields, Receipt { origin, sequence }| {
+                fields.short("origin", origin);
+                fields.fixed("lower half of the sequence number", 4, sequence);
+            });
+        }
+        Message::Have(items) => {
+            fields.items(items.iter().map(Have::from_bytes), |fields, it| {
+                let Have { origin: name, high, count, age } = it;
+                origin(fields, name);
+                fields.fixed("sequence number", 8, high);
+                fields.fixed("young messages", 2, count);
+                fields.fixed("age in ms", 4, age);
+            });
+        }
+        Message::Ask(items) => {
+            fields.items(items.iter().map(Ask::from_bytes), |fields, it| {
+                let Ask { origin: name, first, count } = it;
+                origin(fields, name);
+                fields.fixed("first sequence number", 8, first);
+                fields.fixed("messages", 2, count);
+            });
+        }
+        Message::StabilityCheck(it) => {
+            let StabilityCheck { origin: name, high, range: part, wait, excused } = it;
+            origin(fields, name);
+            fields.varint("last sequence number", high);
+            range(fields, part);
+            fields.varint("time to wait in ms", wait);
+            fields.shorts("excused member", excused.iter().map(ShortId::from_bytes));
+        }
+        Message::StabilityAnswer(it) => {
+            let StabilityAnswer { origin: name, high, is_waiting, late } = it;
+            origin(fields, name);
+            fields.varint("last sequence number", high);
+            fields.flag("waiting", is_waiting);
+            fields.shorts("late member", late.iter().map(ShortId::from_bytes));
+        }
+    }
+}
+
+fn copy(fields: &mut Fields<'_>, copy: Copy<'_>) {
+    let Copy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
+    fields.flags(&["first in, first out", "fragment", "pushed", "range"]);
+    origin(fields, copy.origin);
+    fields.varint("sequence number", sequence);
+    fields.varint("distance to the one before", predecessor);
+    fields.varint("recent messages", recent);
+    fields.varint("age in ms", age);
+    fields.fixed("hops", 1, hops);
+    fields.hash("topic", copy.topic.0);
+    if let Some(Fragment { distance, index, count }) = copy.fragment {
+        fields.varint("distance to the first fragment", distance);
+        fields.varint("index", index);
+        fields.varint("fragments", count);
+    }
+    if let Part::Range(part) = copy.part {
+        range(fields, part);
+    }
+    fields.bytes("payload", copy.payload);
+    if fields.rest().len() >= SIGNATURE {
+        fields.fixed("signature", SIGNATURE, "of the message");
+    }
+    if !fields.rest().is_empty() {
+        fields.varint("surplus", copy.surplus.total);
+        fields.varint("surplus of the recent ones", copy.surplus.recent);
+    }
+}
+
+fn origin(fields: &mut Fields<'_>, OriginName { short, life }: OriginName) {
+    fields.short("origin", short);
+    fields.hash("life", life);
+}
+
+fn range(fields: &mut Fields<'_>, Range { first, last }: Range) {
+    fields.short("first of the range", first);
+    fields.short("last of the range", last);
+}
