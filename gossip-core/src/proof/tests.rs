@@ -1,10 +1,10 @@
 //! Identities and signatures by themselves, and the bytes of a signed record.
 
-use alloc::string::String;
 use std::format;
 
 use super::*;
-use crate::wire::{Rest, Writer};
+use crate::wire::Rest;
+use crate::wire::vector::check_written;
 use crate::{Address, Epoch};
 
 fn identity(byte: u8) -> Identity {
@@ -98,11 +98,6 @@ fn accusers_with_smallest_short_ids_are_kept() {
     assert_eq!(kept(&known, incarnation), [4]);
 }
 
-/// Bytes in the form of the vectors.
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x} ")).collect()
-}
-
 #[test]
 fn vector_signed_record() {
     let mut known = proofs(identity(7));
@@ -117,14 +112,10 @@ fn vector_signed_record() {
     let claim = (incarnation, phase, versions, address);
     known.sign_claim(Instant::ORIGIN, &claim, b"zone=b");
     let cluster = Key::of_signed_cluster("vectors");
-    let mut buf = [0; 1_200];
-    let mut writer = Writer::datagram(&mut buf, 1_200, cluster.stamp(), cluster.short(&id));
     let proof = known.behind(&id, &[]);
     let record = (0u8, 0u8, id, claim, crate::wire::Bytes(b"zone=b"), false, Rest(&proof));
-    assert!(writer.put(0x20, &record));
-    let (len, _) = writer.finish();
     let vector = include_str!("../../tests/vectors/signed_record.hex");
-    let expected =
-        vector.lines().flat_map(|line| line.split('#').next().unwrap().split_whitespace());
-    assert_eq!(hex(&buf[..len]).trim_end(), expected.collect::<Vec<_>>().join(" "));
+    check_written(vector, cluster.stamp(), cluster.short(&id), |writer| {
+        assert!(writer.put(0x20, &record));
+    });
 }

@@ -1,12 +1,12 @@
 //! The seal by itself: its bytes, what it refuses, and the choice of a key.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 use std::format;
 
 use super::*;
 use crate::Suite;
+use crate::wire::vector::{hex, parse};
 use crate::wire::{Envelope, Writer};
 
 const CLUSTER: [u8; 4] = [0x8b, 0x1b, 0x8f, 0xb0];
@@ -52,17 +52,9 @@ fn open<'b>(
     seal.open(Instant::ORIGIN, bytes, CLUSTER, carrier, LIFE)
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x} ")).collect()
-}
-
 fn check_vector(vector: &str, key: SealKey) {
     let bytes = sealed(&mut seal(key.clone()), bob(), Carrier::Datagram);
-    let expected: Vec<_> = vector
-        .lines()
-        .flat_map(|line| line.split('#').next().unwrap().split_whitespace())
-        .collect();
-    assert_eq!(hex(&bytes).trim_end(), expected.join(" "), "the bytes written differ");
+    assert_eq!(hex(&bytes), hex(&parse(vector)), "the bytes written differ");
     let mut bytes = bytes;
     let opened = open(&mut seal(key), &mut bytes, Carrier::Datagram).unwrap();
     assert_eq!((opened.sender, opened.is_ours), (ALICE, true));

@@ -4,6 +4,8 @@
 mod envelope;
 mod items;
 mod reader;
+#[cfg(test)]
+pub(crate) mod vector;
 mod writer;
 
 pub(crate) use envelope::{Envelope, SealMarks, frames, open};

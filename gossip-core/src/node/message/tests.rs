@@ -3,11 +3,9 @@
 mod keys;
 mod laws;
 
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
-use std::format;
 
 use super::*;
 use crate::broadcast::message::{
@@ -40,6 +38,7 @@ use crate::store::message::{
 };
 use crate::store::sequence::KeyWriter;
 use crate::store::{Holder, KeyMerge, OwnWriter, Store};
+use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECK, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{Config, Epoch, Incarnation, Instant, MAX_META, NodeId, Order, SealKey, Suite, Topic};
 
@@ -116,16 +115,6 @@ fn put_record(writer: &mut Writer<'_>, record: &Record<SocketAddr, &[u8]>) -> bo
     write_record(writer, &table, table.get(id).unwrap(), *round, Instant::ORIGIN)
 }
 
-/// Parses a vector: two hexadecimal digits per byte, up to a `#` in each line.
-fn parse(vector: &str) -> Vec<u8> {
-    let bytes = vector.lines().flat_map(|line| line.split('#').next().unwrap().split_whitespace());
-    bytes.map(|byte| u8::from_str_radix(byte, 16).unwrap()).collect()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x} ")).collect()
-}
-
 /// Asserts that `write` produces the vector, envelope included, and that the vector reads as
 /// `messages`.
 fn check_vector(
@@ -133,20 +122,7 @@ fn check_vector(
     write: impl FnOnce(&mut Writer<'_>),
     messages: &[Message<'_, SocketAddr>],
 ) {
-    let expected = parse(vector);
-    let mut buf = [0; 1_200];
-    let mut writer = Writer::datagram(&mut buf, 1_200, key().stamp(), key().short(&ALICE));
-    write(&mut writer);
-    let (len, sent) = writer.finish();
-    assert_eq!(sent.iter().map(|(_, count)| *count as usize).sum::<usize>(), messages.len());
-    assert_eq!(
-        hex(&buf[..len]),
-        hex(&expected),
-        "the bytes written (left) differ from the vector: \
-         bytes on the wire change only with wire::VERSION"
-    );
-    let (sender, body) = open(&expected, key().stamp()).unwrap();
-    assert_eq!(sender, key().short(&ALICE));
+    let body = &check_written(vector, key().stamp(), key().short(&ALICE), write);
     assert_eq!(check::<SocketAddr>(body, |_| false), Ok(0));
     assert_eq!(read_all(body), messages);
 }
