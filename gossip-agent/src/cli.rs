@@ -276,7 +276,7 @@ pub(crate) struct KeyChoice {
 pub(crate) struct Decode {
     /// A capture (pcap or pcapng), or a datagram as bytes or as a hex dump. `-` reads standard input
     pub(crate) file: PathBuf,
-    /// Name of the cluster, to check that datagrams belong to it, and to skip all others in a capture
+    /// Name of the cluster or swarm, to check that datagrams belong to it, and to skip all others in a capture
     #[arg(long, env = "GOSSIP_CLUSTER")]
     pub(crate) cluster: Option<String>,
     /// File with the keys of the cluster, to open encrypted datagrams

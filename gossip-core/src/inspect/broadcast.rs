@@ -6,10 +6,14 @@ use crate::broadcast::message::{
     StabilityCheck,
 };
 use crate::id::ShortId;
+use crate::wire::Items;
+
+/// Takes the name of an origin, which is two fields in a cluster and one in a swarm.
+type TakeOrigin = fn(&mut Fields<'_>, OriginName);
 
 pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
     match message {
-        Message::Copy(it) => copy(fields, it),
+        Message::Copy(it) => copy(fields, it, origin),
         Message::Received(items) => {
             let receipts = items.iter().map(Receipt::from_bytes);
             fields.items(receipts, |fields, Receipt { origin, sequence }| {
@@ -18,22 +22,9 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
             });
         }
         Message::Have(items) => {
-            fields.items(items.iter().map(Have::from_bytes), |fields, it| {
-                let Have { origin: name, high, count, age } = it;
-                origin(fields, name);
-                fields.fixed("sequence number", 8, high);
-                fields.fixed("young messages", 2, count);
-                fields.fixed("age in ms", 4, age);
-            });
+            fields.items(items.iter().map(Have::from_bytes), |fields, it| have(fields, it, origin));
         }
-        Message::Ask(items) => {
-            fields.items(items.iter().map(Ask::from_bytes), |fields, it| {
-                let Ask { origin: name, first, count } = it;
-                origin(fields, name);
-                fields.fixed("first sequence number", 8, first);
-                fields.fixed("messages", 2, count);
-            });
-        }
+        Message::Ask(items) => asks(fields, items, origin),
         Message::StabilityCheck(it) => {
             let StabilityCheck { origin: name, high, range: part, wait, excused } = it;
             origin(fields, name);
@@ -52,7 +43,26 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
     }
 }
 
-fn copy(fields: &mut Fields<'_>, copy: Copy<'_>) {
+pub(super) fn have(fields: &mut Fields<'_>, have: Have, origin: TakeOrigin) {
+    let Have { origin: name, high, count, age } = have;
+    origin(fields, name);
+    fields.fixed("sequence number", 8, high);
+    fields.fixed("young messages", 2, count);
+    fields.fixed("age in ms", 4, age);
+}
+
+pub(super) fn asks(fields: &mut Fields<'_>, items: Items<'_, { Ask::SIZE }>, origin: TakeOrigin) {
+    fields.items(
+        items.iter().map(Ask::from_bytes),
+        |fields, Ask { origin: name, first, count }| {
+            origin(fields, name);
+            fields.fixed("first sequence number", 8, first);
+            fields.fixed("messages", 2, count);
+        },
+    );
+}
+
+pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) {
     let Copy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
     fields.flags(&["first in, first out", "fragment", "pushed", "range"]);
     origin(fields, copy.origin);

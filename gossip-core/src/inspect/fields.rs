@@ -179,7 +179,7 @@ impl<'a> Fields<'a> {
         self.long(name, value, text(value));
     }
 
-    fn long(&mut self, name: &'static str, bytes: &[u8], value: String) {
+    pub(super) fn long(&mut self, name: &'static str, bytes: &[u8], value: String) {
         self.rest.varint();
         self.fixed(name, bytes.len(), value);
     }

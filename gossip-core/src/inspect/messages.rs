@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::fields::{Fields, SIGNATURE};
-use super::{Message, broadcast};
+use super::{Message, broadcast, swarm};
 use crate::claim::message as claim;
 use crate::detector::message as detector;
 use crate::direct::message as direct;
@@ -24,24 +24,30 @@ use crate::seal::message as seal;
 use crate::store::history::Place;
 use crate::store::message as store;
 use crate::store::sequence::{KeyWriter, Sequence};
+use crate::swarm::wire::Message as SwarmMessage;
+use crate::wire::Unread;
 use crate::{MessageStats, Reject};
 
 /// Reads messages up to the first malformed one. Returns what is wrong with that.
 pub(super) fn read(bytes: &[u8], into: &mut Vec<Message>) -> Result<(), Reject> {
-    into.extend(messages(bytes, 0).map(|(kind, body, message)| {
+    for (kind, body, message) in messages(bytes, 0) {
         let mut fields = Fields::new(body);
-        describe(&mut fields, kind, message);
-        Message { kind, name: name(kind), length: body.len(), fields: fields.finish() }
-    }));
+        match SwarmMessage::read(kind, body) {
+            Ok(message) => swarm::describe(&mut fields, message),
+            Err(Unread::Unknown) => describe(&mut fields, kind, message),
+            Err(Unread::Malformed) => return Err(Reject::Malformed { kind }),
+        }
+        into.push(Message { kind, name: name(kind), length: body.len(), fields: fields.finish() });
+    }
     check::<SocketAddr>(bytes, |_| false).map(drop)
 }
 
-/// Returns the name of a kind: that of its counter.
+/// Returns the name of a kind: in a cluster that of its counter.
 #[must_use]
 pub fn name(kind: u8) -> String {
     let mut stats = MessageStats::default();
     stats.count(kind, 1);
-    let mut name = "unknown message";
+    let mut name = swarm::name(kind).unwrap_or("unknown message");
     if stats.unknown == 0 {
         stats.each(|_, counter, count| {
             if count == 1 {

@@ -6,6 +6,7 @@
 mod broadcast;
 mod fields;
 mod messages;
+mod swarm;
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -46,16 +47,22 @@ pub struct Content {
 /// A reader with the secrets of a cluster.
 #[derive(Debug)]
 pub struct Inspector {
-    stamp: Option<Stamp>,
+    /// The marks of the cluster and of the swarm with its name, open and signed.
+    stamps: Option<[Stamp; 4]>,
     seal: Seal,
 }
 
 impl Inspector {
-    /// Creates a reader. Without the name of the cluster it verifies no tag and no check.
+    /// Creates a reader. Without the name of the cluster or swarm it verifies no tag and no check.
     #[must_use]
     pub fn new(cluster: Option<&str>, ring: KeyRing) -> Self {
-        let stamp = cluster.map(|name| Key::of_cluster(name).stamp());
-        Self { stamp, seal: Seal::new(ring, &[0; 32], b"", Key::new(0, 0), 1) }
+        let stamps = cluster.map(|name| {
+            let [swarm, signed_swarm] =
+                [false, true].map(|is_signed| Key::of_swarm(name, is_signed));
+            [Key::of_cluster(name), Key::of_signed_cluster(name), swarm, signed_swarm]
+                .map(Key::stamp)
+        });
+        Self { stamps, seal: Seal::new(ring, &[0; 32], b"", Key::new(0, 0), 1) }
     }
 
     /// Returns whether bytes look like a datagram of the cluster, or of any if its name is unknown.
@@ -63,7 +70,7 @@ impl Inspector {
     pub fn fits(&self, bytes: &[u8]) -> bool {
         let is_known =
             bytes.len() >= ENVELOPE + CHECK && [VERSION << 4, SEALED].contains(&bytes[0]);
-        is_known && self.stamp.is_none_or(|stamp| bytes[1..5] == stamp.tag)
+        is_known && self.stamp(bytes).is_none_or(|stamp| bytes[1..5] == stamp.tag)
     }
 
     /// Reads a datagram.
@@ -87,9 +94,14 @@ impl Inspector {
         content
     }
 
+    /// Returns the marks by which to judge bytes: those with their tag, if any have it.
+    fn stamp(&self, bytes: &[u8]) -> Option<Stamp> {
+        self.stamps?.into_iter().max_by_key(|stamp| bytes.get(1..5) == Some(&stamp.tag))
+    }
+
     /// Returns why a node of the cluster refuses the marks of these bytes, if it does.
     fn refused(&self, bytes: &[u8]) -> Option<Reject> {
-        let stamp = self.stamp?;
+        let stamp = self.stamp(bytes)?;
         if bytes.first() == Some(&SEALED) {
             return (bytes.get(1..5) != Some(&stamp.tag)).then_some(Reject::Cluster);
         }
@@ -130,7 +142,7 @@ impl Content {
             _ if flags != 0 => Err(Reject::Flags(flags)),
             _ => {
                 let (text, check) = rest.split_last_chunk::<CHECK>().ok_or(Reject::TooShort)?;
-                let verdict = match inspector.stamp {
+                let verdict = match inspector.stamps {
                     None => "not verified without the name of the cluster",
                     Some(_) if is_right => "right",
                     Some(_) => "wrong",

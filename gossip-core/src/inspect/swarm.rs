@@ -1,0 +1,117 @@
+//! The names of the messages of a swarm, and of their fields.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use super::broadcast::{asks, copy, have};
+use super::fields::{Fields, SIGNATURE};
+use crate::broadcast::message::OriginName;
+use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt, Summary};
+
+pub(super) fn name(kind: u8) -> Option<&'static str> {
+    Some(match kind {
+        wire::PING => "swarm ping",
+        wire::ACK => "swarm ack",
+        wire::BYE => "swarm bye",
+        wire::REFERRAL => "swarm referral",
+        wire::PUNCH_REQUEST => "swarm punch request",
+        wire::PUNCH => "swarm punch",
+        wire::COPY => "swarm copy",
+        wire::RECEIPT => "swarm receipt",
+        wire::HAVE => "swarm have",
+        wire::ASK => "swarm ask",
+        wire::HELP => "swarm help",
+        wire::SUMMARY => "swarm summary",
+        _ => return None,
+    })
+}
+
+pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>) {
+    match message {
+        Message::Ping(it) => ping(fields, it),
+        Message::Ack(it) => ack(fields, it),
+        Message::Bye { has_left } => fields.flag("left", has_left),
+        Message::Referral(Peer { name, address }) | Message::Punch(Peer { name, address }) => {
+            member(fields, "member", name);
+            fields.address(address, false);
+        }
+        Message::PunchRequest { from, to } => {
+            member(fields, "sender", from);
+            member(fields, "target", to);
+        }
+        Message::Copy(it) => parcel(fields, it),
+        Message::Receipt(Receipt { echo, level, origin: name, sequence }) => {
+            token(fields, "echo", echo.0);
+            fields.fixed("level", 1, level);
+            origin(fields, name);
+            fields.varint("sequence number", sequence);
+        }
+        Message::Have { level, have: it } => {
+            fields.fixed("level", 1, level);
+            have(fields, it, origin);
+        }
+        Message::Ask(items) => asks(fields, items, origin),
+        Message::Help(Help { subtree, origin: name, sequence }) => {
+            fields.fixed("subtree", 1, subtree);
+            origin(fields, name);
+            fields.varint("sequence number", sequence);
+        }
+        Message::Summary(Summary { max_age, salt, bits }) => {
+            fields.varint("maximum age in ms", max_age);
+            fields.fixed("salt", 1, salt);
+            let set: u32 = bits.iter().map(|byte| byte.count_ones()).sum();
+            fields.long("filter", bits, format!("{set} of {} bits set", 8 * bits.len()));
+        }
+    }
+}
+
+fn ping(fields: &mut Fields<'_>, Ping { from, token: own, interest, is_walk, filled }: Ping) {
+    member(fields, "sender", from);
+    token(fields, "token", own.0);
+    fields.variant("interest", interest);
+    fields.flag("walk", is_walk);
+    let filled: Vec<_> = (0..u64::BITS).filter(|subtree| filled >> subtree & 1 == 1).collect();
+    fields.varint("filled subtrees", format_args!("{filled:?}"));
+}
+
+fn ack(fields: &mut Fields<'_>, Ack { from, echo, interest, is_walk, token: own }: Ack) {
+    member(fields, "sender", from);
+    token(fields, "echo", echo.0);
+    fields.variant("interest", interest);
+    fields.flag("walk", is_walk);
+    fields.flag("asks for an ack", own.is_some());
+    if let Some(own) = own {
+        token(fields, "token", own.0);
+    }
+}
+
+fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {
+    let Parcel { token: own, level, byline, copy: it, signature: _ } = parcel;
+    token(fields, "token", own.0);
+    fields.fixed("level", 1, level);
+    fields.id("id of the origin", &byline.id);
+    fields.hash("life", byline.life);
+    let len = byline.credentials.len();
+    fields.fixed("bytes of credentials", 1, len);
+    if len > 0 {
+        fields.fixed("public key", 32, "of the origin");
+    }
+    if len > 32 {
+        fields.fixed("certificate", SIGNATURE, "of the authority");
+    }
+    copy(fields, it, origin);
+}
+
+fn token(fields: &mut Fields<'_>, name: &'static str, token: u64) {
+    fields.fixed(name, 8, format_args!("{token:016x}"));
+}
+
+/// Takes a name, which is shown as its position.
+fn member(fields: &mut Fields<'_>, role: &'static str, OriginName { short, life }: OriginName) {
+    fields.fixed(role, 8, format_args!("{:08x}{life:08x}", short.0));
+}
+
+fn origin(fields: &mut Fields<'_>, name: OriginName) {
+    member(fields, "origin", name);
+}
