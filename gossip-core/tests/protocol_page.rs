@@ -1,4 +1,4 @@
-//! The examples and the table of kinds in `docs/protocol.md` agree with the vectors.
+//! The examples and the tables of kinds in `docs/protocol.md` agree with the vectors.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -32,10 +32,11 @@ fn examples() -> Vec<(&'static str, &'static str)> {
     blocks.map(block).collect()
 }
 
-/// Returns the rows of the table of kinds: kind, message and body length.
+/// Returns the rows of the tables of kinds: kind, message and body length.
 fn kinds() -> Vec<(u8, &'static str, Option<usize>)> {
-    let (_, table) = PAGE.split_once("\n| kind | message | body |").expect("a table");
-    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let tables = PAGE.split("\n| kind | message | body |").skip(1);
+    let rows =
+        tables.flat_map(|table| table.lines().skip(2).take_while(|line| line.starts_with('|')));
     let row = |line: &'static str| {
         let cells: Vec<_> = line.split('|').map(str::trim).collect();
         let kind = cells[1];
@@ -54,10 +55,10 @@ fn messages(vector: &str) -> Vec<(u8, usize)> {
     let bytes: Vec<_> = bytes.map(|byte| u8::from_str_radix(byte, 16).unwrap()).collect();
     let mut rest = &bytes[ENVELOPE..bytes.len() - CHECK];
     let mut messages = Vec::new();
-    while let [kind, len, after @ ..] = rest {
-        assert!(*len < 0x80, "the bodies of the vectors have lengths of one byte");
-        messages.push((*kind, usize::from(*len)));
-        rest = &after[usize::from(*len)..];
+    while !rest.is_empty() {
+        let ((kind, body), after) = postcard::take_from_bytes::<(u8, &[u8])>(rest).unwrap();
+        messages.push((kind, body.len()));
+        rest = after;
     }
     messages
 }
@@ -74,8 +75,8 @@ fn examples_equal_their_vectors() {
 #[test]
 fn table_of_kinds_matches_vectors() {
     let (kinds, vectors) = (kinds(), vectors());
-    // Two are hashes, two hide their message, one has a body of 144 bytes, and one is of no kind.
-    let others = ["hashes", "key_hashes", "sealed", "sealed_aes", "signed_record", "unknown_kind"];
+    // Three are hashes, two hide their message, and one is of no kind.
+    let others = ["hashes", "key_hashes", "swarm_hashes", "sealed", "sealed_aes", "unknown_kind"];
     for (name, vector) in vectors.iter().filter(|(name, _)| !others.contains(&name.as_str())) {
         let has_row = |(kind, _)| kinds.iter().any(|(other, ..)| *other == kind);
         assert!(messages(vector).into_iter().all(has_row), "a kind in {name}.hex has no row");

@@ -6,6 +6,7 @@ use super::author::Byline;
 use super::subtree::{LEVELS, Name};
 use super::token::Token;
 use crate::broadcast::message::{Ask, Copy, Have};
+use crate::hash::Key;
 use crate::member::fits;
 use crate::proof::Signature;
 use crate::wire::{Items, Reader, Unread, take};
@@ -199,3 +200,14 @@ pub(crate) struct Summary<'a> {
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) bits: &'a [u8],
 }
+
+impl Summary<'_> {
+    /// Returns the byte and the bit for a message in a filter of `len` bytes, unless it has none.
+    pub(super) fn place(origin: Name, sequence: u64, salt: u8, len: usize) -> Option<(usize, u8)> {
+        let hash = Key::new(origin.position(), sequence).hash(&[salt]);
+        Some(((hash >> 3).checked_rem(len as u64)? as usize, 1 << (hash & 7)))
+    }
+}
+
+#[cfg(test)]
+mod tests;

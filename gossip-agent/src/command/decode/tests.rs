@@ -42,7 +42,7 @@ fn every_vector_is_read_completely() {
     let names = names.map(|name| name.into_string().unwrap());
     let is_datagram = |name: &String| !name.contains("hashes") && !name.starts_with("sealed");
     for name in names.filter(is_datagram) {
-        let explanation = explain_one(&name, &open(None));
+        let explanation = explain_one(&name, &open(Some("vectors")));
         assert_eq!(explanation.fault, None, "{name}");
         assert!(!explanation.messages.is_empty(), "{name}");
         let unknown =
@@ -74,6 +74,24 @@ fn wide_record_has_further_addresses() {
     let record = &explanation.messages[0];
     assert_eq!(values(record, "address"), ["192.0.2.1:7946"]);
     assert_eq!(values(record, "further addresses"), ["of a form that a reader skips"]);
+}
+
+#[test]
+fn signed_copy_of_swarm_has_its_values() {
+    let explanation = explain_one("swarm_signed_copy.hex", &open(None));
+    let copy = &explanation.messages[0];
+    assert_eq!(copy.name, "swarm copy");
+    assert_eq!(values(copy, "certificate"), ["of the authority"]);
+    let payload = copy.fields.iter().find(|field| field.name == "payload").unwrap();
+    assert_eq!(payload.bytes, b"v1.2");
+    assert_eq!(values(copy, "surplus"), ["10"]);
+}
+
+#[test]
+fn malformed_message_of_swarm_is_a_fault() {
+    let mut bytes = vector("swarm_help.hex");
+    bytes[11] = 96;
+    assert!(explain(&bytes, &open(None)).remove(0).fault.unwrap().contains("swarm help"));
 }
 
 #[test]

@@ -6,7 +6,6 @@
 use smallvec::SmallVec;
 
 use crate::Address;
-use crate::hash::Key;
 use crate::journal::origin::Origin;
 use crate::swarm::Swarm;
 use crate::swarm::output::Draft;
@@ -55,6 +54,5 @@ impl<A: Address> Swarm<A> {
 
 /// Returns the byte and the bit for the newest message of an origin, unless the filter has no bytes.
 fn place(origin: &Origin<Name>, salt: u8, len: usize) -> Option<(usize, u8)> {
-    let hash = Key::new(origin.name.position(), origin.seen.top()).hash(&[salt]);
-    Some(((hash >> 3).checked_rem(len as u64)? as usize, 1 << (hash & 7)))
+    Summary::place(origin.name, origin.seen.top(), salt, len)
 }

@@ -1,0 +1,201 @@
+//! The vectors of a swarm, which pin every byte of its wire.
+
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use super::*;
+use crate::broadcast::message::{Part, Surplus};
+use crate::hash::Key;
+use crate::journal::kept::Kept;
+use crate::swarm::author::Author;
+use crate::wire::vector::{check_written, hex, parse};
+use crate::wire::{CHECK, ENVELOPE, frames};
+use crate::{Instant, NodeId, Order};
+
+const SWARM: &str = "vectors";
+const LIFE: u32 = 0xa4a3_a2a1;
+const TOKEN: Token = Token(0x8877_6655_4433_2211);
+const SALT: u8 = 0x2a;
+
+macro_rules! vector {
+    ($name:literal) => {
+        include_str!(concat!("../../../tests/vectors/swarm_", $name, ".hex"))
+    };
+}
+
+fn alice() -> Author {
+    Author::own(NodeId(*b"alice's 16 bytes"), LIFE, None)
+}
+
+fn bob() -> Author {
+    Author::own(NodeId(*b"bob, 16 bytes..."), LIFE, None)
+}
+
+/// Asserts that a body is written as the vector, and that the vector reads as `message`.
+fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, SocketAddr>) {
+    let is_signed = matches!(message, Message::Copy(Parcel { signature: Some(_), .. }));
+    let (stamp, sender) = (Key::of_swarm(SWARM, is_signed).stamp(), alice().name().short);
+    let bytes = check_written(vector, stamp, sender, |writer| assert!(writer.put(kind, body)));
+    let read = frames(&bytes).flatten().map(|(kind, body)| Message::read(kind, body).ok());
+    assert_eq!(read.collect::<Vec<_>>(), [Some(message)]);
+}
+
+#[test]
+fn vector_ping() {
+    let (from, interest) = (alice().name(), Interest::Wants);
+    let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
+    check(vector!("ping"), PING, &ping, Message::Ping(ping));
+}
+
+#[test]
+fn vector_ack() {
+    let (from, token) = (alice().name(), Some(Token(TOKEN.0.swap_bytes())));
+    let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
+    check(vector!("ack"), ACK, &ack, Message::Ack(ack));
+}
+
+#[test]
+fn vector_bye() {
+    check(vector!("bye"), BYE, &true, Message::Bye { has_left: true });
+}
+
+#[test]
+fn vector_referral_and_punch() {
+    let peer = Peer { name: bob().name(), address: "192.0.2.2:7946".parse().unwrap() };
+    check(vector!("referral"), REFERRAL, &peer, Message::Referral(peer.clone()));
+    check(vector!("punch"), PUNCH, &peer, Message::Punch(peer.clone()));
+}
+
+#[test]
+fn vector_punch_request() {
+    let (from, to) = (alice().name(), bob().name());
+    check(vector!("punch_request"), PUNCH_REQUEST, &(from, to), Message::PunchRequest { from, to });
+}
+
+fn copy(author: &Author) -> Copy<'static> {
+    Copy {
+        origin: author.name(),
+        sequence: 300,
+        predecessor: 1,
+        recent: 40,
+        age: 12,
+        hops: 2,
+        order: Order::Fifo,
+        topic: TOPIC,
+        fragment: None,
+        part: Part::Leaf,
+        payload: b"v1.2",
+        surplus: Surplus::default(),
+    }
+}
+
+/// Checks a copy as a member passes it on.
+fn check_copy(vector: &str, parcel: Parcel<'_>) {
+    let Parcel { token, level, byline, copy, signature } = parcel;
+    let signature = signature.copied().map(Into::into);
+    let kept = Kept { hops: copy.hops - 1, signature, ..Kept::of(&copy, Instant::ORIGIN) };
+    let body = (token, level, byline, kept.signed_copy(copy.origin, Instant::ORIGIN, copy.part));
+    check(vector, COPY, &body, Message::Copy(parcel));
+}
+
+#[test]
+fn vector_copy() {
+    let bob = bob();
+    let (byline, copy) = (bob.byline(), copy(&bob));
+    check_copy(vector!("copy"), Parcel { token: TOKEN, level: 2, byline, copy, signature: None });
+}
+
+#[cfg(feature = "signed")]
+#[test]
+fn vector_signed_copy() {
+    use crate::broadcast::message::Fragment;
+    use crate::proof::Identity;
+    use crate::swarm::{Config, Local, Swarm, author};
+
+    let [identity, authority] = [[7; 32], [9; 32]].map(Identity::new);
+    let id = identity.id();
+    let local = Local::new(id).name(SWARM).signed(identity.certified(authority.certify(SWARM, id)));
+    let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
+    let proofs = member.proofs.unwrap();
+    let origin = Author::own(id, LIFE, Some(&proofs));
+    let copy = Copy {
+        predecessor: 8,
+        fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
+        part: Part::Pulled,
+        surplus: Surplus { total: 10, recent: 8 },
+        ..copy(&origin)
+    };
+    let signature = author::sign(&proofs, &copy);
+    let (byline, signature) = (origin.byline(), Some(&*signature));
+    check_copy(vector!("signed_copy"), Parcel { token: TOKEN, level: 0, byline, copy, signature });
+}
+
+#[test]
+fn vector_receipt() {
+    let receipt = Receipt { echo: TOKEN, level: 2, origin: bob().name(), sequence: 300 };
+    check(vector!("receipt"), RECEIPT, &receipt, Message::Receipt(receipt));
+}
+
+#[test]
+fn vector_have() {
+    let (level, have) = (2, Have { origin: bob().name(), high: 300, count: 41, age: 1_500 });
+    check(vector!("have"), HAVE, &(level, have.to_bytes()), Message::Have { level, have });
+}
+
+#[test]
+fn vector_ask() {
+    let item = Ask { origin: bob().name(), first: 298, count: 2 }.to_bytes();
+    check(vector!("ask"), ASK, &item.as_slice(), Message::Ask(Items(&item)));
+}
+
+#[test]
+fn vector_help() {
+    let help = Help { subtree: 7, origin: bob().name(), sequence: 300 };
+    check(vector!("help"), HELP, &help, Message::Help(help));
+}
+
+#[test]
+fn vector_summary() {
+    let mut bits = [0; 2];
+    let (byte, bit) = Summary::place(bob().name(), 300, SALT, bits.len()).unwrap();
+    bits[byte] = bit;
+    let summary = Summary { max_age: 30_000, salt: SALT, bits: &bits };
+    check(vector!("summary"), SUMMARY, &summary, Message::Summary(summary));
+}
+
+#[test]
+fn vector_hashes() {
+    let keys = [false, true].map(|is_signed| Key::of_swarm(SWARM, is_signed));
+    let names @ [alice, bob] = [alice().name(), bob().name()];
+    let (byte, bit) = Summary::place(bob, 300, SALT, 500).unwrap();
+    let computed = (
+        keys.map(|key| (key.to_bytes(), key.tag())),
+        names,
+        names.map(|name| name.position().to_le_bytes()),
+        alice.subtree_of(bob).0,
+        ((byte as u16).to_le_bytes(), bit),
+    );
+    let computed = postcard::to_extend(&computed, Vec::new()).unwrap();
+    assert_eq!(hex(&computed), hex(&parse(vector!("hashes"))));
+}
+
+#[test]
+fn fields_beyond_their_bounds_are_malformed() {
+    let bounds = [
+        ("interest", vector!("ping"), 16, 4),
+        ("level of a copy", vector!("copy"), 8, 32),
+        ("length of the credentials", vector!("copy"), 29, 0),
+        ("topic", vector!("copy"), 45, 1),
+        ("level of a have", vector!("have"), 0, 32),
+        ("upper byte of the count", vector!("have"), 18, 1),
+        ("subtree", vector!("help"), 0, 95),
+    ];
+    for (field, vector, place, max) in bounds {
+        let bytes = parse(vector);
+        let (kind, body) = frames(&bytes[ENVELOPE..bytes.len() - CHECK]).next().unwrap().unwrap();
+        for value in [max, max + 1] {
+            let body = [&body[..place], &[value], &body[place + 1..]].concat();
+            assert_eq!(Message::<SocketAddr>::read(kind, &body).is_ok(), value == max, "{field}");
+        }
+    }
+}
