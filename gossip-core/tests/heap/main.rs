@@ -6,6 +6,11 @@ mod per_member;
 mod steady_state;
 #[path = "../support/mod.rs"]
 mod support;
+mod swarm_hostile;
+mod swarm_idle;
+#[path = "../support/swarm/mod.rs"]
+mod swarm_net;
+mod swarm_screening;
 #[path = "../support/teach.rs"]
 mod teach;
 

@@ -51,7 +51,7 @@ pub(crate) const LEFT: u8 = 2;
 /// The keys of a cluster, and all that follows from its name.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forge {
-    keys: (u64, u64),
+    pub(crate) keys: (u64, u64),
 }
 
 impl Forge {
@@ -342,7 +342,7 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend(bytes);
 }
 
-fn put_varint(out: &mut Vec<u8>, mut number: u64) {
+pub(crate) fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
         number >>= 7;

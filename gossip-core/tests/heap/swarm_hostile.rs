@@ -1,0 +1,192 @@
+//! Strangers and a contact that flood a member of a swarm: memory stays within its bounds, refusals are counted, and
+//! honest messages arrive afterwards.
+
+use std::time::Duration;
+
+use gossip_core::Order;
+use gossip_core::swarm::{Config, Event, Stats};
+use stats_alloc::Region;
+
+use crate::swarm_net::forge::{Author, Copy, NEEDS, ack, ask, have, kind, peer, ping};
+use crate::swarm_net::trust::Trust;
+use crate::swarm_net::{Mask, Net, PER_SUBTREE};
+use crate::{HEAP, alone};
+
+pub(crate) const LIAR: Mask = Mask { name: 7, address: 100 };
+
+const WINDOW: usize = 32 << 10;
+
+/// Heap of a member with a few contacts, and of one with a full window.
+const IDLE: usize = 8 << 10;
+const FULL: usize = 6 * WINDOW;
+
+pub(crate) fn config() -> Config {
+    Config::default().with(|config| {
+        config.broadcast.window_bytes = WINDOW;
+        config.broadcast.max_payload = WINDOW / 4;
+        config.broadcast.max_origins = 64;
+    })
+}
+
+/// Returns three members, of which the first has the liar as a contact.
+pub(crate) fn net_of(trust: Trust, config: &Config) -> Net {
+    let mut net = Net::joined(3, trust, config);
+    assert!(net.befriend(LIAR, 0));
+    net.outside.clear();
+    net
+}
+
+fn net() -> Net {
+    net_of(Trust::default(), &config())
+}
+
+fn author(life: u64) -> Author {
+    Author { life: life as u32, ..Author::open(100) }
+}
+
+/// Returns one of many masks, spread over all names.
+fn mask(number: u64) -> Mask {
+    Mask { name: number.wrapping_mul(0x9e37_79b9_7f4a_7c15), address: 1_000 + number as u32 }
+}
+
+/// Sends the first member the liar's messages for the numbers from 1 to `count`.
+fn flood(net: &mut Net, count: u64, message: impl Fn(u64) -> Vec<u8>) {
+    for first in (1..=count).step_by(8) {
+        let messages: Vec<_> = (first..=count).take(8).map(&message).collect();
+        net.tell(LIAR, 0, &messages.concat()).unwrap();
+    }
+}
+
+/// Asserts that the first member has at most `max` bytes of heap, and still hears others. Returns its counters.
+#[track_caller]
+fn check(mut net: Net, max: usize) -> Stats {
+    let clone = net.members[0].clone();
+    let (stats, region) = (*clone.stats(), Region::new(HEAP));
+    net.members[0] = clone;
+    let heap = region.change().bytes_deallocated;
+    assert!(heap <= max, "{heap} bytes of heap");
+    net.packets.clear();
+    net.events.clear();
+    net.call(1, |swarm, now| swarm.publish(now, b"honest", Order::Fifo)).unwrap();
+    net.pass(Duration::from_millis(5));
+    let heard = net.events.iter().filter(|event| {
+        matches!(event, (0, Event::Message(message) | Event::Pending { message, .. })
+            if message.payload == b"honest")
+    });
+    assert_eq!(heard.count(), 1);
+    stats
+}
+
+#[test]
+fn strangers_take_no_memory_and_get_little() {
+    let _alone = alone();
+    let mut net = net();
+    for number in 0..3_000 {
+        let stranger = mask(number);
+        let message = match number % 6 {
+            0 => ping(stranger.name, NEEDS, true, 0),
+            1 => ack(stranger.name, number.to_le_bytes(), NEEDS, true, true),
+            2 => peer(kind::REFERRAL, number, stranger.address),
+            3 => have(0, number, 1, 1, 0),
+            4 => ask(number, 1, 100),
+            _ => Copy::new(&author(number), 1).message(),
+        };
+        let packet = net.packet(stranger, 0, &message);
+        let allowed = if number % 6 == 0 { 3 * packet.bytes.len() } else { 0 };
+        net.receive(packet).unwrap();
+        assert!(net.outside.drain(..).map(|packet| packet.bytes.len()).sum::<usize>() <= allowed);
+    }
+    assert_eq!(check(net, IDLE).datagrams.unsolicited, 2_500);
+}
+
+#[test]
+fn guests_fill_their_subtrees_and_displace_nobody() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    let mut offer =
+        |number, difference| net.befriend(Mask { name: own ^ difference, ..mask(number) }, 0);
+    assert_eq!((0..100).filter(|&number| offer(number, 1 << 20 | number)).count(), PER_SUBTREE);
+    for number in 100..1_500 {
+        offer(number, mask(number).name >> (number / 24));
+    }
+    // No guest beyond 256 contacts, and six others in each subtree.
+    assert!((256..=256 + 6 * 96).contains(&check(net, IDLE + (32 << 10)).contacts.gained));
+}
+
+#[test]
+fn referrals_bring_few_pings() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    flood(&mut net, 2_000, |number| {
+        peer(kind::REFERRAL, own ^ mask(number).name >> (number % 60), mask(number).address)
+    });
+    assert!(net.outside.len() <= 64);
+    assert!(check(net, 2 * IDLE).contacts.not_tried > 1_000);
+}
+
+#[test]
+fn names_of_unknown_origins_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 8_000, |number| have(0, number, 1 << 62, 1, 0));
+    assert_eq!(check(net, 2 * IDLE).broadcast.unknown_origin, 8_000 - 64);
+}
+
+#[test]
+fn origins_displace_each_other() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 2_000, |number| Copy::new(&author(number), 2).message());
+    assert_eq!(check(net, FULL).broadcast.lost, 2_000 - 64);
+}
+
+#[test]
+fn holes_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 4_000, |number| {
+        Copy { predecessor: 0, ..Copy::new(&author(0), 2 * number) }.message()
+    });
+    assert_eq!(check(net, FULL).broadcast.refused, 4_000 - 1_024);
+}
+
+/// Returns a fragment of an endless payload that begins with number 1.
+fn fragment(author: &Author, sequence: u64, index: u64) -> Copy<'_> {
+    let fragment = Some([sequence - 1, index, 1 << 16]);
+    Copy { fragment, predecessor: 0, payload: &[0; 1_000], ..Copy::new(author, sequence) }
+}
+
+#[test]
+fn fragments_stay_within_the_window() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 1_000, |number| fragment(&author(0), number, number - 1).message());
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
+
+#[test]
+fn unjudged_messages_stay_within_the_window() {
+    let _alone = alone();
+    let mut net = net_of(Trust::default(), &config().with(|config| config.judge = true));
+    flood(&mut net, 1_000, |number| {
+        Copy { payload: &[0; 1_000], level: Some(0), ..Copy::new(&author(0), number) }.message()
+    });
+    assert!(net.packets.is_empty());
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
+
+#[test]
+fn duties_without_receipts_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    for bit in 0..60 {
+        assert!(net.befriend(Mask { name: own ^ 1 << bit, ..mask(bit) }, 0));
+    }
+    flood(&mut net, 1_200, |number| {
+        Copy { level: Some(0), ..Copy::new(&author(0), number) }.message()
+    });
+    assert!(check(net, FULL + (1 << 20)).broadcast.not_passed_on > 30_000);
+}
