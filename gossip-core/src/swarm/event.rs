@@ -76,6 +76,8 @@ pub struct Ticket {
     pub(super) origin: Name,
     pub(super) base: u64,
     pub(super) from: Name,
+    /// A secret hash of the payload. A message that had to make room may come again with another one.
+    pub(super) digest: u64,
 }
 
 /// A change of the contacts.

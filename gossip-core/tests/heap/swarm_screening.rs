@@ -83,3 +83,18 @@ fn only_accepted_messages_travel_on() {
         assert_eq!(spread(&mut net), if verdict == Verdict::Accept { (1, 2) } else { (0, 0) });
     }
 }
+
+#[test]
+fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
+    let _alone = alone();
+    let mut net = net_of(Trust::default(), &judged().with(|it| it.broadcast.max_origins = 2));
+    let good = submit(&mut net, &copy(&Author::open(100), b"good"));
+    net.pass(Duration::from_millis(1));
+    for other in [101, 102] {
+        submit(&mut net, &copy(&Author::open(other), b"displaces"));
+    }
+    let evil = submit(&mut net, &copy(&Author::open(100), b"evil"));
+    assert!(!net.call(0, |swarm, now| swarm.judge(now, good, Verdict::Accept)));
+    assert!(net.call(0, |swarm, now| swarm.judge(now, evil, Verdict::Reject)));
+    assert_eq!(spread(&mut net), (0, 0));
+}

@@ -1,7 +1,9 @@
 //! The verdicts of the application on messages. There are no scores: only the application knows what is bad.
 
+use core::hash::BuildHasher;
+
 use crate::swarm::Swarm;
-use crate::swarm::event::{Event, Ticket};
+use crate::swarm::event::{Event, Message, Ticket};
 use crate::swarm::subtree::Name;
 use crate::{Address, Instant};
 
@@ -25,10 +27,12 @@ impl<A: Address> Swarm<A> {
     /// [`hold`](crate::BroadcastConfig::hold), and then follow a gap.
     pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
         self.advance(now);
-        if self.is_stopped() {
+        let Ticket { origin, base, from, .. } = ticket;
+        if self.is_stopped()
+            || self.pending(from, origin, base).is_none_or(|(valid, _)| valid != ticket)
+        {
             return false;
         }
-        let Ticket { origin, base, from } = ticket;
         let parts = self
             .journal
             .window
@@ -57,13 +61,14 @@ impl<A: Address> Swarm<A> {
 
     /// Asks the application for its verdict on a message, if that is whole now.
     pub(super) fn submit(&mut self, from: Name, origin: Name, base: u64) {
-        let whole = self
-            .journal
-            .window
-            .get(&origin)
-            .and_then(|origin| origin.pending(self.state.now, base));
-        if let Some(message) = whole.and_then(|whole| self.state.message(origin, whole)) {
-            self.state.emit(Event::Pending { ticket: Ticket { origin, base, from }, message });
+        if let Some((ticket, message)) = self.pending(from, origin, base) {
+            self.state.emit(Event::Pending { ticket, message });
         }
+    }
+
+    fn pending(&self, from: Name, origin: Name, base: u64) -> Option<(Ticket, Message)> {
+        let whole = self.journal.window.get(&origin)?.pending(self.state.now, base)?;
+        let digest = self.secret.hash_one(&whole.payload);
+        Some((Ticket { origin, base, from, digest }, self.state.message(origin, whole)?))
     }
 }
