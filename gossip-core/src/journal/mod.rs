@@ -164,6 +164,10 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         let (dropped, forgotten) = self.window.make_room(now, &id, host.limits().window_bytes);
         host.stats().evicted += dropped;
         self.give_up(host, id, gone);
+        // A payload around lost numbers cannot be fetched again, so it makes room only as a gap.
+        if self.window.exceeds(host.limits().window_bytes) {
+            self.drop(host, id, sequence);
+        }
         Entry { may_release, forgotten }
     }
 }

@@ -63,6 +63,11 @@ impl<K: Copy + Ord + Hash> Window<K> {
         self.load.count == 0 && self.own().is_none_or(|own| own.kept.is_empty())
     }
 
+    /// Returns whether the messages of others take more than `max` bytes.
+    pub(crate) fn exceeds(&self, max: usize) -> bool {
+        self.load.bytes > max
+    }
+
     pub(crate) fn origins(&self) -> &[Origin<K>] {
         &self.origins
     }
@@ -197,7 +202,7 @@ impl<K: Copy + Ord + Hash> Window<K> {
         max: usize,
     ) -> (u64, SmallVec<[K; 2]>) {
         let (before, mut forgotten) = (self.load.count, SmallVec::new());
-        while self.load.bytes > max {
+        while self.exceeds(max) {
             let is_crowded = self.load.waiting > max / 4 * 3;
             if is_crowded && let Some(origin) = self.last_in_line(newest, max) {
                 self.change(&origin, |origin| origin.forget_last(now));

@@ -190,3 +190,15 @@ fn duties_without_receipts_are_bounded() {
     });
     assert!(check(net, FULL + (1 << 20)).broadcast.not_passed_on > 30_000);
 }
+
+#[test]
+fn fragments_around_a_lost_number_stay_within_the_window() {
+    let _alone = alone();
+    let (mut net, author) = (net(), author(0));
+    flood(&mut net, 1_000, |number| {
+        let sequence = number + u64::from(number > 1);
+        Copy { recent: 0, ..fragment(&author, sequence, number - 1) }.message()
+    });
+    assert!(net.events.iter().any(|event| matches!(event, (0, Event::Gap { first: 1, .. }))));
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
