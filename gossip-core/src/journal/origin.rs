@@ -288,7 +288,7 @@ impl<K: Copy> Origin<K> {
         }
     }
 
-    /// Returns the message that waits with this number. What has left the window was no fragment.
+    /// Returns the message that waits with this number. What has left the window is taken for no fragment.
     fn waiting_with(&self, sequence: u64) -> Option<&Waiting> {
         let base = self.get(sequence).map_or(sequence, Kept::base);
         self.place(base).ok().map(|place| &self.waiting[place])
@@ -377,11 +377,16 @@ impl<K: Copy> Origin<K> {
         if predecessor == 0 {
             return true;
         }
-        if self.get(predecessor).is_some_and(|kept| kept.topic != topic) {
+        let before = self.get(predecessor);
+        if before.is_some_and(|kept| kept.topic != topic) {
             let first = self.waiting.front().map_or(u64::MAX, |waiting| waiting.base);
             return self.seen.floor() >= predecessor && first > predecessor;
         }
-        self.seen.contains(predecessor) && self.waiting_with(predecessor).is_none()
+        // Of a number that has left the window nobody knows the payload, so all before it on the topic count.
+        let mut earlier = self.waiting.iter().take_while(|waiting| waiting.base <= predecessor);
+        self.seen.contains(predecessor)
+            && self.waiting_with(predecessor).is_none()
+            && (before.is_some() || earlier.all(|waiting| waiting.topic != topic))
     }
 
     /// Returns the kept parts of a message.

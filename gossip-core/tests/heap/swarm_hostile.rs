@@ -202,3 +202,23 @@ fn fragments_around_a_lost_number_stay_within_the_window() {
     assert!(net.events.iter().any(|event| matches!(event, (0, Event::Gap { first: 1, .. }))));
     assert!(check(net, FULL).broadcast.evicted > 900);
 }
+
+#[test]
+fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
+    let _alone = alone();
+    let (mut net, first) = (net(), author(0));
+    flood(&mut net, 2, |number| {
+        let fragment = Some([number - 1, number - 1, 2]);
+        Copy { fragment, predecessor: number, is_ordered: false, ..Copy::new(&first, number + 1) }
+            .message()
+    });
+    flood(&mut net, 100, |number| {
+        Copy { payload: &[0; 1_000], ..Copy::new(&author(2 + number % 4), number.div_ceil(4)) }
+            .message()
+    });
+    net.events.clear();
+    flood(&mut net, 1, |_| Copy::new(&first, 4).message());
+    assert_eq!(net.events, []);
+    flood(&mut net, 1, |_| Copy::new(&first, 1).message());
+    assert_eq!(net.events.len(), 2);
+}
