@@ -6,7 +6,7 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::kept::Kept;
-use super::origin::Whole;
+use super::origin::{Origin, Whole};
 use super::seen::Lost;
 use super::{Host, Journal};
 use crate::broadcast::topic::Topic;
@@ -37,6 +37,15 @@ impl<K: Copy + Ord + Hash> Journal<K> {
                 self.release(host, id, 0);
             }
         }
+    }
+
+    /// Gives up the holes of an origin if too many messages have passed them.
+    pub(super) fn shorten_line(&mut self, host: &mut impl Host<K>) {
+        let Some(origin) = self.window.overlong(host.limits().window_bytes) else { return };
+        let id = origin.id;
+        self.give_up(host, id, u64::MAX);
+        self.window.change(&id, Origin::close_ranks);
+        self.release(host, id, 0);
     }
 
     /// Gives up all payloads of an origin that are incomplete.

@@ -168,6 +168,7 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         if self.window.exceeds(host.limits().window_bytes) {
             self.drop(host, id, sequence);
         }
+        self.shorten_line(host);
         Entry { may_release, forgotten }
     }
 }

@@ -60,15 +60,17 @@ pub(crate) struct Load {
     pub(crate) bytes: usize,
     /// Bytes of those that the application is to have and has not.
     pub(crate) waiting: usize,
+    /// Number of places in line, also of messages that the application has.
+    pub(crate) places: usize,
 }
 
 impl Add for Load {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
-        let Self { count, bytes, waiting } = other;
+        let Self { count, bytes, waiting, places } = other;
         let (count, bytes) = (self.count + count, self.bytes + bytes);
-        Self { count, bytes, waiting: self.waiting + waiting }
+        Self { count, bytes, waiting: self.waiting + waiting, places: self.places + places }
     }
 }
 
@@ -76,9 +78,9 @@ impl Sub for Load {
     type Output = Self;
 
     fn sub(self, other: Self) -> Self {
-        let Self { count, bytes, waiting } = other;
+        let Self { count, bytes, waiting, places } = other;
         let (count, bytes) = (self.count - count, self.bytes - bytes);
-        Self { count, bytes, waiting: self.waiting - waiting }
+        Self { count, bytes, waiting: self.waiting - waiting, places: self.places - places }
     }
 }
 
@@ -146,7 +148,8 @@ impl<K: Copy> Origin<K> {
     }
 
     pub(crate) fn load(&self) -> Load {
-        Load { count: self.kept.len(), bytes: self.bytes, waiting: self.waiting_bytes }
+        let (count, places) = (self.kept.len(), self.waiting.len());
+        Load { count, bytes: self.bytes, waiting: self.waiting_bytes, places }
     }
 
     /// Notes that a message has arrived. Of the first one's origin nothing up to `floor` is missing.
@@ -419,6 +422,13 @@ impl<K: Copy> Origin<K> {
         let waiting = self.waiting.remove(place).filter(|waiting| !waiting.is_told)?;
         self.waiting_bytes -= waiting.bytes;
         Some((waiting.topic, number))
+    }
+
+    /// Frees the places in line of messages that have left the window. Without holes no order depends on them.
+    pub(crate) fn close_ranks(&mut self) {
+        let mut line = core::mem::take(&mut self.waiting);
+        line.retain(|waiting| !waiting.is_told || self.get(waiting.last).is_some());
+        self.waiting = line;
     }
 
     /// Makes room: forgets the last message that waits, as if nothing of it had arrived. Its origin still

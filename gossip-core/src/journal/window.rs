@@ -9,7 +9,7 @@ use core::time::Duration;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
-use super::kept::Kept;
+use super::kept::{KEPT, Kept};
 use super::origin::{Load, Origin};
 use crate::broadcast::message::Have;
 use crate::hash::Key;
@@ -17,6 +17,9 @@ use crate::{Instant, NodeId, queue};
 
 /// Number of requests without an answer after which other origins have their turn.
 const IN_VAIN: u8 = 3;
+
+/// Number of places in line that even the smallest window has beyond those of its messages.
+const SPARE_PLACES: usize = 1_024;
 
 /// A kept message of another origin, by its arrival.
 #[derive(Clone, Copy, Debug)]
@@ -239,6 +242,14 @@ impl<K: Copy + Ord + Hash> Window<K> {
         let others = others.filter(|origin| !is_busy || origin.id == *newest);
         let last = others.filter_map(|origin| Some((origin.last_waiting()?.base, origin.id)));
         last.max().map(|(_, last)| last)
+    }
+
+    /// Returns the origin with the most places in line beyond its kept messages, if all have more than twice as many as
+    /// `max` bytes can hold. A message without order keeps its place behind a hole when it leaves the window.
+    pub(crate) fn overlong(&self, max: usize) -> Option<&Origin<K>> {
+        let excess = |origin: &&Origin<K>| origin.load().places.saturating_sub(origin.kept.len());
+        let is_overlong = self.load.places > max / KEPT * 2 + SPARE_PLACES;
+        is_overlong.then(|| self.origins.iter().max_by_key(excess))?
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {

@@ -222,3 +222,26 @@ fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
     flood(&mut net, 1, |_| Copy::new(&first, 1).message());
     assert_eq!(net.events.len(), 2);
 }
+
+#[test]
+fn unordered_messages_behind_a_hole_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 6_000, |number| {
+        Copy { is_ordered: false, ..Copy::new(&author(0), number + 1) }.message()
+    });
+    assert!(check(net, FULL).broadcast.lost > 0);
+}
+
+#[test]
+fn unordered_messages_that_wait_for_themselves_are_bounded() {
+    let _alone = alone();
+    let (mut net, author) = (net(), author(0));
+    flood(&mut net, 6_000, |number| {
+        // The second fragment comes first, and calls the first one the message before.
+        let index = number % 2;
+        let copy = Copy::new(&author, number + 2 * index - 1);
+        Copy { is_ordered: false, fragment: Some([index, index, 2]), ..copy }.message()
+    });
+    check(net, FULL);
+}
