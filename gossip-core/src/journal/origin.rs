@@ -286,9 +286,8 @@ impl<K: Copy> Origin<K> {
             return;
         };
         self.bytes -= kept.weight();
-        if self.kept.capacity() > MIN_ROOM.max(4 * self.kept.len()) {
-            self.kept.shrink_to(2 * self.kept.len());
-        }
+        trim(&mut self.kept);
+        trim(&mut self.waiting);
     }
 
     /// Returns the message that waits with this number. What has left the window is taken for no fragment.
@@ -340,6 +339,7 @@ impl<K: Copy> Origin<K> {
                 place += 1;
             }
         }
+        trim(&mut self.waiting);
     }
 
     /// Returns the place of a message that waits with all of its fragments.
@@ -502,4 +502,11 @@ impl<K: Copy> Origin<K> {
 /// Returns the fragment with the higher sequence number.
 fn later(one: Option<(u64, Fragment)>, other: Option<(u64, Fragment)>) -> Option<(u64, Fragment)> {
     one.into_iter().chain(other).max_by_key(|(base, fragment)| base + fragment.distance)
+}
+
+/// Frees the room of a queue that is mostly empty.
+fn trim<T>(queue: &mut VecDeque<T>) {
+    if queue.capacity() > MIN_ROOM.max(4 * queue.len()) {
+        queue.shrink_to(2 * queue.len());
+    }
 }

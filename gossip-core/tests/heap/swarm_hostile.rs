@@ -245,3 +245,14 @@ fn unordered_messages_that_wait_for_themselves_are_bounded() {
     });
     check(net, FULL);
 }
+
+#[test]
+fn origins_give_back_the_room_of_what_has_waited() {
+    let _alone = alone();
+    let mut net = net();
+    for author in (0..40).map(author) {
+        // The first one comes last.
+        flood(&mut net, 140, |number| Copy::new(&author, number % 140 + 1).message());
+    }
+    check(net, FULL + 40 * (4 << 10));
+}
