@@ -256,3 +256,20 @@ fn origins_give_back_the_room_of_what_has_waited() {
     }
     check(net, FULL + 40 * (4 << 10));
 }
+
+#[test]
+fn additions_to_a_whole_message_make_no_holes() {
+    let _alone = alone();
+    let (mut net, author) =
+        (net_of(Trust::default(), &config().with(|it| it.judge = true)), author(0));
+    flood(&mut net, 1, |_| Copy::new(&author, 1).message());
+    flood(&mut net, 5_000, |number| {
+        // A number right behind those that are said to be gone always finds room.
+        let says =
+            Copy { recent: (1 << 30) - 2 * number, ..fragment(&author, (1 << 30) + number, 1) };
+        [says, fragment(&author, 3 * number, 1)]
+            .map(|copy| Copy { payload: &[], ..copy }.message())
+            .concat()
+    });
+    assert!(check(net, FULL).broadcast.forged >= 5_000);
+}

@@ -84,7 +84,7 @@ impl<A: Address> Swarm<A> {
             }
             // The origin has signed a count that cannot be. With the corrected one this member would seem to forge.
             Arrival::New(kept) if signature.is_some() && kept.surplus != copy.surplus => {
-                self.state.stats.broadcast.forged += 1;
+                self.discard(copy.origin);
                 false
             }
             Arrival::New(mut kept) => {
@@ -99,7 +99,7 @@ impl<A: Address> Swarm<A> {
         let (sequence, base) = (kept.sequence, kept.base());
         // A liar adds to what the application may have judged.
         if self.journal.window.get(&origin).is_some_and(|origin| origin.is_whole(base)) {
-            self.state.stats.broadcast.forged += 1;
+            self.discard(origin);
             return false;
         }
         let level = pushed.unwrap_or_else(|| self.repair.on_answer(origin));
@@ -118,6 +118,13 @@ impl<A: Address> Swarm<A> {
             self.seek(lacking, from, level, due);
         }
         self.journal.window.has(&origin, sequence)
+    }
+
+    /// Drops a false copy whose number was noted. The bound of holes relies on giving up what it calls gone.
+    fn discard(&mut self, origin: Name) {
+        self.state.stats.broadcast.forged += 1;
+        let gone = self.journal.window.get(&origin).map_or(0, |origin| origin.gone);
+        self.journal.give_up(&mut self.state, origin, gone);
     }
 
     /// Takes the first duty for a message that this member had already. A second one comes of a lost receipt, and
