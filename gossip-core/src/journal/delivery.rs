@@ -143,12 +143,12 @@ impl<K: Copy + Ord + Hash> Journal<K> {
 
     /// Reports the messages of an origin from a number on that wait for nothing any more.
     pub(crate) fn release(&mut self, host: &mut impl Host<K>, id: K, from: u64) {
-        let (topics, now) = (&self.topics, host.now());
+        let (topics, now, is_chain) = (&self.topics, host.now(), host.is_chain());
         let report = |whole: Whole| {
             if topics.binary_search(&whole.topic).is_ok() {
                 host.deliver(id, whole);
             }
         };
-        self.window.change(&id, |origin| origin.release(now, from, report));
+        self.window.change(&id, |origin| origin.release(now, from, is_chain, report));
     }
 }

@@ -36,6 +36,11 @@ pub(crate) trait Host<K> {
 
     fn stats(&mut self) -> &mut BroadcastStats;
 
+    /// Returns whether each message of an origin follows the one before it, because there is one topic.
+    fn is_chain(&self) -> bool {
+        false
+    }
+
     /// Gives the application a message.
     fn deliver(&mut self, origin: K, whole: Whole);
 

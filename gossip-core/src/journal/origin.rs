@@ -321,8 +321,15 @@ impl<K: Copy> Origin<K> {
         last.filter(|waiting| waiting.base > self.lost)
     }
 
-    /// Takes the messages from a number on that the application may have now, in order.
-    pub(crate) fn release(&mut self, now: Instant, from: u64, mut deliver: impl FnMut(Whole)) {
+    /// Takes the messages from a number on that the application may have now, in order. In a chain the first one
+    /// that stays holds up all others.
+    pub(crate) fn release(
+        &mut self,
+        now: Instant,
+        from: u64,
+        is_chain: bool,
+        mut deliver: impl FnMut(Whole),
+    ) {
         let mut place = self.waiting.partition_point(|waiting| waiting.base < from);
         while let Some(&waiting) = self.waiting.get(place) {
             let is_next =
@@ -335,6 +342,8 @@ impl<K: Copy> Origin<K> {
             }
             if self.waiting[place].is_told && is_next {
                 self.waiting.remove(place);
+            } else if is_chain {
+                break;
             } else {
                 place += 1;
             }

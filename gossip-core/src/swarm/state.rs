@@ -56,6 +56,10 @@ impl<A> Host<Name> for State<A> {
         &mut self.stats.broadcast
     }
 
+    fn is_chain(&self) -> bool {
+        true
+    }
+
     fn deliver(&mut self, origin: Name, whole: Whole) {
         if let Some(message) = self.message(origin, whole) {
             self.emit(Event::Message(message));

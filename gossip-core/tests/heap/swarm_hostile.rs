@@ -273,3 +273,19 @@ fn additions_to_a_whole_message_make_no_holes() {
     });
     assert!(check(net, FULL).broadcast.forged >= 5_000);
 }
+
+#[test]
+fn long_line_expires_about_as_fast_as_it_came() {
+    let _alone = alone();
+    let (mut net, author) = (net_of(Trust::default(), &Config::default()), author(0));
+    let start = std::time::Instant::now();
+    flood(&mut net, 10_000, |number| {
+        Copy { fragment: Some([0, 0, 2]), ..Copy::new(&author, number) }.message()
+    });
+    let came = start.elapsed();
+    net.events.clear();
+    net.now = net.now + Config::default().broadcast.window;
+    net.wake(0);
+    assert_eq!(net.events.len(), 10_000);
+    assert!(start.elapsed() < 50 * came, "{:?} after {came:?}", start.elapsed());
+}
