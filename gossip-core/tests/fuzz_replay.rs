@@ -15,6 +15,8 @@ use fuzz::reconcile::{self, reconcile};
 use fuzz::sealed::sealed;
 use fuzz::socket_addr::{self, socket_addr};
 use fuzz::store::{self, store};
+use fuzz::swarm::swarm;
+use fuzz::swarm_net::forge::kind;
 use gossip_core::Stats;
 
 /// Lets one test run at a time, because the targets count allocations.
@@ -172,6 +174,26 @@ fn stored_messages_reach_all_or_leave_gaps() {
     }
     // Nobody forges, and a few nodes leave neither a copy nor a thousand holes behind.
     counters.retain(|name, _| !["forged", "not_passed_on", "refused"].contains(name));
+    assert!(counters.values().all(|count| *count > 0), "{counters:?}");
+}
+
+#[test]
+fn stored_swarms_keep_their_laws() {
+    let _alone = alone();
+    let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
+    for kind in kind::PING..=kind::SUMMARY {
+        assert!(runs.iter().any(|run| run.believed.contains(&kind)), "no lie of kind {kind:#x}");
+    }
+    let mut counters = Counts::new();
+    for stats in runs.iter().flat_map(|run| &run.stats) {
+        stats.each(|group, name, count| {
+            if group != "rejected" {
+                *counters.entry(name).or_default() |= count;
+            }
+        });
+    }
+    // The first two take floods, and the last one signatures. The tests of the heap have both.
+    counters.retain(|name, _| !["not_passed_on", "refused", "not_admitted"].contains(name));
     assert!(counters.values().all(|count| *count > 0), "{counters:?}");
 }
 

@@ -8,10 +8,14 @@ impl Choices<'_> {
         self.0.is_empty()
     }
 
-    fn byte(&mut self) -> u8 {
+    pub(crate) fn byte(&mut self) -> u8 {
         let Some((&byte, rest)) = self.0.split_first() else { return 0 };
         self.0 = rest;
         byte
+    }
+
+    pub(crate) fn flag(&mut self) -> bool {
+        self.below(2) == 1
     }
 
     /// Returns a number below a bound of at most 256.

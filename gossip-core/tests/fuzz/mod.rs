@@ -18,3 +18,6 @@ pub(crate) mod socket_addr;
 pub(crate) mod store;
 #[path = "../support/mod.rs"]
 pub(crate) mod support;
+pub(crate) mod swarm;
+#[path = "../support/swarm/mod.rs"]
+pub(crate) mod swarm_net;

@@ -61,7 +61,7 @@ impl Run {
         let hosts = 3 + choices.below(5);
         let epoch = choices.pick(&[1, 1_700_000_000_000, Epoch::MAX.get() - 1]);
         let config = config(choices);
-        let max_meta = if choices.below(2) == 0 { 0 } else { config.datagram_budget - 200 };
+        let max_meta = if choices.flag() { config.datagram_budget - 200 } else { 0 };
         let mut net = Net::new(&(0..hosts).map(id).collect::<Vec<_>>(), epoch, &config);
         net.checked = choices.below(16) == 0;
         net.loss = Loss::new(choices.pick(&[0, 0, 5, 10, 20, 30]), choices.word());
