@@ -8,7 +8,6 @@ mod delivery;
 pub(crate) mod kept;
 pub(crate) mod numbering;
 pub(crate) mod origin;
-mod requests;
 pub(crate) mod seen;
 pub(crate) mod window;
 

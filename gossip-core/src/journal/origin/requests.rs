@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::kept::Kept;
-use super::origin::Origin;
-use super::seen::Span;
+use super::Origin;
 use crate::Instant;
 use crate::broadcast::message::Ask;
+use crate::journal::kept::Kept;
+use crate::journal::seen::Span;
 
 /// Number of ranges in a request.
 const MAX_ASKS: usize = 16;

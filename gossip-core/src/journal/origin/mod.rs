@@ -1,11 +1,13 @@
 //! The messages of one life of one origin: those seen, those kept, and those that wait for others.
 
+mod loss;
+mod pending;
+mod requests;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::ops::{Add, Sub};
 use core::time::Duration;
-
-use smallvec::SmallVec;
 
 use super::kept::Kept;
 use super::seen::{Seen, Span};
@@ -15,9 +17,6 @@ use crate::{Instant, NodeId};
 
 /// Number of messages for which an origin keeps room.
 pub(crate) const MIN_ROOM: usize = 32;
-
-/// Number of messages between two fragments behind which a node does not look for the second one.
-const MAX_BETWEEN: usize = 64;
 
 /// Number of held messages and fragments behind which a member looks for none to name.
 const MAX_HELD: usize = 1_024;
@@ -351,32 +350,6 @@ impl<K: Copy> Origin<K> {
         trim(&mut self.waiting);
     }
 
-    /// Returns the place of a message that waits with all of its fragments.
-    fn place_of_whole(&self, base: u64) -> Option<usize> {
-        self.place(base).ok().filter(|&place| self.waiting[place].missing == 0)
-    }
-
-    /// Returns whether a message waits with all of its fragments.
-    pub(crate) fn is_whole(&self, base: u64) -> bool {
-        self.place_of_whole(base).is_some()
-    }
-
-    /// Returns a message that is whole, and waits for the verdict of the application.
-    pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
-        let waiting = self.waiting[self.place_of_whole(base)?];
-        waiting.is_held.then(|| self.put_together(now, waiting))
-    }
-
-    /// Notes the verdict on a pending message, and returns the numbers of its parts. One that is not accepted keeps
-    /// its place in the order, as if the application had it.
-    pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
-        let place = self.place_of_whole(base).filter(|&place| self.waiting[place].is_held)?;
-        let waiting = &mut self.waiting[place];
-        (waiting.is_held, waiting.is_told) = (false, !is_accepted);
-        self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
-        Some(self.parts(self.waiting[place]).map(|kept| kept.sequence).collect())
-    }
-
     /// Returns the first hole if nothing has arrived before it.
     pub(crate) fn backlog(&self) -> Option<Span> {
         let (first, _) = self.seen.holes().next()?;
@@ -450,53 +423,6 @@ impl<K: Copy> Origin<K> {
             self.remove(mark.sequence);
             self.seen.forget(now, mark);
         }
-    }
-
-    /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
-    /// number of each that the application is to have and has not.
-    pub(crate) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
-        self.lost = self.lost.max(lost.last);
-        let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
-        let cut: SmallVec<[u64; 2]> = begun
-            .filter(|waiting| waiting.missing > 0 && self.is_cut(**waiting, lost))
-            .map(|waiting| waiting.base)
-            .collect();
-        cut.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
-    }
-
-    /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
-    /// around these are neighbours.
-    fn is_cut(&self, waiting: Waiting, lost: Span) -> bool {
-        let index = |kept: &Kept| kept.fragment.map(|fragment| fragment.index);
-        let before = self.parts(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
-        let behind = self.parts(waiting).find(|kept| kept.sequence > lost.last).and_then(index);
-        before.zip(behind).is_none_or(|(before, behind)| before + 1 != behind)
-    }
-
-    /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
-    /// message says that the one before it on the topic came earlier.
-    pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
-        let from = self.kept.partition_point(|kept| kept.sequence <= lost.last);
-        let next = self.kept.range(from..).find(|kept| kept.topic == topic);
-        next.is_none_or(|next| next.predecessor >= lost.first)
-    }
-
-    /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
-    /// around them say.
-    pub(crate) fn may_continue(&self, lost: Span) -> bool {
-        let from = self.kept.partition_point(|kept| kept.sequence < lost.first);
-        let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
-        let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
-        let dropped = self.dropped.filter(|(base, fragment)| base + fragment.distance < lost.first);
-        let missing = match (later(before, dropped), behind) {
-            (Some((base, before)), Some((same, behind))) if base == same => {
-                behind.index.saturating_sub(before.index + 1)
-            }
-            (_, Some((base, behind))) if base < lost.first => behind.index.saturating_sub(1),
-            (Some((_, before)), _) => before.count - 1 - before.index,
-            _ => 0,
-        };
-        lost.len() <= missing.into()
     }
 
     /// Returns the name of the highest kept message that is at least `settled` old: those on their way

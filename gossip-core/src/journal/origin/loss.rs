@@ -1,0 +1,60 @@
+//! Which payloads and topics are concerned when numbers of an origin are lost.
+
+use smallvec::SmallVec;
+
+use super::{Origin, Waiting, later};
+use crate::broadcast::topic::Topic;
+use crate::journal::kept::Kept;
+use crate::journal::seen::Span;
+
+/// Number of messages between two fragments behind which a node does not look for the second one.
+const MAX_BETWEEN: usize = 64;
+
+impl<K: Copy> Origin<K> {
+    /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
+    /// number of each that the application is to have and has not.
+    pub(crate) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
+        self.lost = self.lost.max(lost.last);
+        let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
+        let cut: SmallVec<[u64; 2]> = begun
+            .filter(|waiting| waiting.missing > 0 && self.is_cut(**waiting, lost))
+            .map(|waiting| waiting.base)
+            .collect();
+        cut.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
+    }
+
+    /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
+    /// around these are neighbours.
+    fn is_cut(&self, waiting: Waiting, lost: Span) -> bool {
+        let index = |kept: &Kept| kept.fragment.map(|fragment| fragment.index);
+        let before = self.parts(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
+        let behind = self.parts(waiting).find(|kept| kept.sequence > lost.last).and_then(index);
+        before.zip(behind).is_none_or(|(before, behind)| before + 1 != behind)
+    }
+
+    /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
+    /// message says that the one before it on the topic came earlier.
+    pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
+        let from = self.kept.partition_point(|kept| kept.sequence <= lost.last);
+        let next = self.kept.range(from..).find(|kept| kept.topic == topic);
+        next.is_none_or(|next| next.predecessor >= lost.first)
+    }
+
+    /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
+    /// around them say.
+    pub(crate) fn may_continue(&self, lost: Span) -> bool {
+        let from = self.kept.partition_point(|kept| kept.sequence < lost.first);
+        let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
+        let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
+        let dropped = self.dropped.filter(|(base, fragment)| base + fragment.distance < lost.first);
+        let missing = match (later(before, dropped), behind) {
+            (Some((base, before)), Some((same, behind))) if base == same => {
+                behind.index.saturating_sub(before.index + 1)
+            }
+            (_, Some((base, behind))) if base < lost.first => behind.index.saturating_sub(1),
+            (Some((_, before)), _) => before.count - 1 - before.index,
+            _ => 0,
+        };
+        lost.len() <= missing.into()
+    }
+}

@@ -1,0 +1,34 @@
+//! The messages of an origin that wait for a verdict of the application.
+
+use smallvec::SmallVec;
+
+use super::{Origin, Whole};
+use crate::Instant;
+
+impl<K: Copy> Origin<K> {
+    /// Returns the place of a message that waits with all of its fragments.
+    fn place_of_whole(&self, base: u64) -> Option<usize> {
+        self.place(base).ok().filter(|&place| self.waiting[place].missing == 0)
+    }
+
+    /// Returns whether a message waits with all of its fragments.
+    pub(crate) fn is_whole(&self, base: u64) -> bool {
+        self.place_of_whole(base).is_some()
+    }
+
+    /// Returns a message that is whole, and waits for the verdict of the application.
+    pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
+        let waiting = self.waiting[self.place_of_whole(base)?];
+        waiting.is_held.then(|| self.put_together(now, waiting))
+    }
+
+    /// Notes the verdict on a pending message, and returns the numbers of its parts. One that is not accepted keeps
+    /// its place in the order, as if the application had it.
+    pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
+        let place = self.place_of_whole(base).filter(|&place| self.waiting[place].is_held)?;
+        let waiting = &mut self.waiting[place];
+        (waiting.is_held, waiting.is_told) = (false, !is_accepted);
+        self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
+        Some(self.parts(self.waiting[place]).map(|kept| kept.sequence).collect())
+    }
+}
