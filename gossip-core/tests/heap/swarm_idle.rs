@@ -13,7 +13,7 @@ use crate::{HEAP, alone};
 #[test]
 fn idle_members_allocate_nothing() {
     let _alone = alone();
-    for (count, is_sealed) in [(8, false), (4, true)] {
+    for (count, is_sealed) in [(32, false), (4, true)] {
         let trust = Trust { is_sealed, ..Trust::default() };
         let Net { mut members, mut now, .. } = Net::joined(count, trust, &Config::default());
         rounds(&mut members, &mut now, 120);

@@ -127,7 +127,10 @@ impl<A: Address> Swarm<A> {
     pub(super) fn search(&mut self) {
         let now = self.state.now;
         self.search.attempts.retain(|attempt| attempt.is_open() || attempt.due + REST > now);
-        self.search.attempts.shrink_to_fit();
+        // The room of a join is given back. That for a few stays, since some members never have all that they want.
+        if self.search.attempts.capacity() > REFERRALS {
+            self.search.attempts.shrink_to_fit();
+        }
         self.search.punches = 0;
         if self.search.next_walk <= now {
             self.walk();
