@@ -6,9 +6,9 @@ use gossip_core::swarm::{Config, Event, Ticket, Verdict};
 
 use crate::alone;
 use crate::swarm_hostile::{LIAR, config, net_of};
-use crate::swarm_net::Net;
 use crate::swarm_net::forge::{Author, Copy};
 use crate::swarm_net::trust::Trust;
+use crate::swarm_net::{Mask, Net};
 
 /// Returns the first message of an origin, with the duty for all members.
 fn copy(author: &Author, payload: &[u8]) -> Vec<u8> {
@@ -97,4 +97,22 @@ fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
     assert!(!net.call(0, |swarm, now| swarm.judge(now, good, Verdict::Accept)));
     assert!(net.call(0, |swarm, now| swarm.judge(now, evil, Verdict::Reject)));
     assert_eq!(spread(&mut net), (0, 0));
+}
+
+#[test]
+fn contact_answers_only_for_payloads_that_it_brought_whole() {
+    let _alone = alone();
+    let other = Mask { name: u64::MAX, address: 101 };
+    for (first, banned) in [(other, 0), (LIAR, 1)] {
+        let mut net = net_of(Trust::default(), &judged());
+        assert!(net.befriend(other, 0));
+        for author in [100, 101, 102].map(Author::open) {
+            let part =
+                |index| Copy { fragment: Some([index, index, 2]), ..Copy::new(&author, index + 1) };
+            net.tell(first, 0, &part(0).message()).unwrap();
+            let ticket = submit(&mut net, &part(1).message());
+            assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Reject)));
+        }
+        assert_eq!(net.members[0].stats().contacts.banned, banned);
+    }
 }

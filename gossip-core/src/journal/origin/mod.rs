@@ -6,6 +6,7 @@ mod requests;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::num::NonZeroU32;
 use core::ops::{Add, Sub};
 use core::time::Duration;
 
@@ -50,6 +51,9 @@ pub(crate) struct Waiting {
     is_told: bool,
     /// Whether it waits for the verdict of the application.
     is_held: bool,
+    /// Who brought the last part of a held message, and whether others brought parts as well.
+    sender: Option<NonZeroU32>,
+    is_pieced: bool,
 }
 
 /// The room that kept messages take.
@@ -247,6 +251,8 @@ impl<K: Copy> Origin<K> {
                 topic,
                 is_told,
                 is_held,
+                sender: None,
+                is_pieced: false,
             };
             self.waiting.insert(place, waiting);
             place

@@ -1,5 +1,7 @@
 //! The messages of an origin that wait for a verdict of the application.
 
+use core::num::NonZeroU32;
+
 use smallvec::SmallVec;
 
 use super::{Origin, Whole};
@@ -14,6 +16,20 @@ impl<K: Copy> Origin<K> {
     /// Returns whether a message waits with all of its fragments.
     pub(crate) fn is_whole(&self, base: u64) -> bool {
         self.place_of_whole(base).is_some()
+    }
+
+    /// Notes who has brought a part of a message, by a secret hash of its name.
+    pub(crate) fn note_sender(&mut self, base: u64, sender: u32) {
+        let sender = NonZeroU32::MIN | sender;
+        if let Ok(place) = self.place(base) {
+            let waiting = &mut self.waiting[place];
+            waiting.is_pieced |= waiting.sender.replace(sender).is_some_and(|last| last != sender);
+        }
+    }
+
+    /// Returns whether several members have brought the parts of a message.
+    pub(crate) fn is_pieced(&self, base: u64) -> bool {
+        self.place(base).is_ok_and(|place| self.waiting[place].is_pieced)
     }
 
     /// Returns a message that is whole, and waits for the verdict of the application.

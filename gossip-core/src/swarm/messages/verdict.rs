@@ -1,7 +1,5 @@
 //! The verdicts of the application on messages. There are no scores: only the application knows what is bad.
 
-use core::hash::BuildHasher;
-
 use crate::swarm::Swarm;
 use crate::swarm::event::{Event, Message, Ticket};
 use crate::swarm::subtree::Name;
@@ -33,6 +31,8 @@ impl<A: Address> Swarm<A> {
         {
             return false;
         }
+        let is_pieced =
+            self.journal.window.get(&origin).is_some_and(|origin| origin.is_pieced(base));
         let parts = self
             .journal
             .window
@@ -45,7 +45,10 @@ impl<A: Address> Swarm<A> {
             Verdict::Ignore => self.state.stats.screening.ignored += 1,
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
-                self.strike(from);
+                // An honest contact may have completed the false fragments of another one.
+                if !is_pieced {
+                    self.strike(from);
+                }
             }
         }
         self.journal.release(&mut self.state, origin, base);
@@ -61,6 +64,9 @@ impl<A: Address> Swarm<A> {
 
     /// Asks the application for its verdict on a message, if that is whole now.
     pub(super) fn submit(&mut self, from: Name, origin: Name, base: u64) {
+        if let Some(origin) = self.journal.window.get_mut(&origin) {
+            origin.note_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);
+        }
         if let Some((ticket, message)) = self.pending(from, origin, base) {
             self.state.emit(Event::Pending { ticket, message });
         }
@@ -68,7 +74,7 @@ impl<A: Address> Swarm<A> {
 
     fn pending(&self, from: Name, origin: Name, base: u64) -> Option<(Ticket, Message)> {
         let whole = self.journal.window.get(&origin)?.pending(self.state.now, base)?;
-        let digest = self.secret.hash_one(&whole.payload);
+        let digest = self.secret.hash(&whole.payload);
         Some((Ticket { origin, base, from, digest }, self.state.message(origin, whole)?))
     }
 }
