@@ -3,7 +3,6 @@
 
 #![allow(dead_code, reason = "each target uses a part of it")]
 
-#[path = "../../../gossip-core/tests/fuzz/mod.rs"]
 mod core_targets;
 pub(crate) mod frames;
 pub(crate) mod snapshot;
