@@ -48,7 +48,9 @@ fn outcome(sim: &mut SwarmSim, time: Duration) -> (usize, usize, usize) {
 fn events_of(sim: &mut SwarmSim, member: usize) -> Receiver<Event<u32>> {
     let (sender, receiver) = channel();
     sim.on_event(move |at, event| {
-        (at == member).then(|| sender.send(event.clone())).map_or((), drop)
+        if at == member {
+            _ = sender.send(event.clone());
+        }
     });
     receiver
 }
@@ -336,7 +338,7 @@ fn random_faults(seed: u64) -> SwarmSim {
                     is_behind_nat: below(2) == 0,
                     is_hostile: below(4) == 0,
                     lag: SECOND / 10 * below(3) as u32,
-                })
+                });
             }
             2 => sim.set_network(network.loss(below(4) as f64 / 10.0)),
             3 => {
@@ -345,7 +347,7 @@ fn random_faults(seed: u64) -> SwarmSim {
             }
             4 | 5 => sim.heal(),
             6 if sim.members().any(|(member, _)| member == last) => {
-                sim.command(last, |swarm, now| swarm.leave(now))
+                sim.command(last, |swarm, now| swarm.leave(now));
             }
             _ => _ = sim.publish(below(SEEDS), &payload([0, 50, 50, 3_000, 30_000][below(5)])),
         }
