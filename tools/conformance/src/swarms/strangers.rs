@@ -27,7 +27,7 @@ pub fn strangers_are_warned_of_once(start: Start) {
     assert_eq!(warning(&mut keyless.events()), Warning::NoSeed { seeds });
     assert!(done(seed.until(|core| core.stats().rejected.cluster >= 2)));
     assert_eq!(events.try_next(), None::<Update>);
-    log.has_once(Level::WARN, "another cluster");
+    log.has_once(Level::WARN, "another swarm");
 }
 
 /// Members that sign and seal change their key while they run.
