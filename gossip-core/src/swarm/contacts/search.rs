@@ -128,7 +128,7 @@ impl<A: Address> Swarm<A> {
         let now = self.state.now;
         self.search.attempts.retain(|attempt| attempt.is_open() || attempt.due + REST > now);
         // The room of a join is given back. That for a few stays, since some members never have all that they want.
-        if self.search.attempts.capacity() > REFERRALS {
+        if self.search.restless > 0 || self.search.attempts.capacity() > REFERRALS {
             self.search.attempts.shrink_to_fit();
         }
         self.search.punches = 0;
