@@ -103,6 +103,17 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         }
     }
 
+    /// Gives up without a gap what is missing before a message that is older than this member. Ages lack the time on the
+    /// wire, so messages that seemed younger may have waited for that.
+    pub(super) fn waive(&mut self, host: &mut impl Host<K>, id: K, old: u64) {
+        self.window.change(&id, |origin| {
+            while let Some(lost) = origin.seen.give_up(old) {
+                origin.lose(lost.span);
+            }
+        });
+        self.release(host, id, 0);
+    }
+
     /// Tells the application which messages are lost with some numbers, for each topic on which they may be.
     fn lose(&mut self, host: &mut impl Host<K>, id: K, lost: Lost) {
         let Lost { span, number: first, count } = lost;

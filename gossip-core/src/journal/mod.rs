@@ -161,9 +161,10 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         let is_owed = is_young && self.topics.binary_search(&kept.topic).is_ok();
         let (sequence, floor) = (kept.sequence, kept.sequence - kept.recent - 1);
         let may_release = self.window.keep(&id, kept, is_owed);
-        let origin = self.window.get_mut(&id).expect("it was met");
-        // Nothing before an old message is owed either.
-        while !is_young && origin.seen.give_up(sequence).is_some() {}
+        if !is_young {
+            self.waive(host, id, sequence);
+        }
+        let origin = self.window.get(&id).expect("it was met");
         let gone = if origin.gone < sequence { origin.gone } else { floor };
         let (dropped, forgotten) = self.window.make_room(now, &id, host.limits().window_bytes);
         host.stats().evicted += dropped;

@@ -27,6 +27,13 @@ fn messages_from_before_the_start_are_not_reported() {
 }
 
 #[test]
+fn old_message_frees_an_earlier_one_that_seemed_young() {
+    let mut bench = Bench::new(3);
+    let copies = [bench.copy(2), Copy { age: 5_000, ..bench.copy(3) }, bench.copy(4)];
+    assert_eq!(bench.reports(copies), [told(2), told(4)]);
+}
+
+#[test]
 fn age_counts_for_a_window_only() {
     let mut bench = Bench::new(3);
     bench.pass(bench.world.config.broadcast.window);

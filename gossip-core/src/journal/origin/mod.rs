@@ -337,8 +337,11 @@ impl<K: Copy> Origin<K> {
     ) {
         let mut place = self.waiting.partition_point(|waiting| waiting.base < from);
         while let Some(&waiting) = self.waiting.get(place) {
-            let is_next =
-                !self.waiting[0].is_held && self.is_past(waiting.predecessor, waiting.topic);
+            let is_next = if is_chain {
+                place == 0 && waiting.predecessor <= self.seen.floor()
+            } else {
+                self.is_past(waiting.predecessor, waiting.topic)
+            };
             let is_ready = waiting.missing == 0 && !waiting.is_held;
             if !waiting.is_told && is_ready && (is_next || waiting.order == Order::None) {
                 deliver(self.put_together(now, waiting));
