@@ -102,7 +102,7 @@ impl<A: Address> Search<A> {
             attempt.peer.address == peer.address && (is_walk || attempt.errand != Errand::Walk)
         };
         match self.attempts.iter().position(is_answered) {
-            Some(place) if is_contact && self.attempts[place].peer == *peer => {
+            Some(place) if (is_contact || is_walk) && self.attempts[place].peer == *peer => {
                 self.attempts.swap_remove(place);
             }
             Some(place) => self.attempts[place].tries = u8::MAX,
@@ -245,6 +245,8 @@ impl<A: Address> Swarm<A> {
         };
         self.send_to(peer.clone(), Draft::Ping(errand));
         let due = self.state.now + 2 * self.upkeep.patience;
+        // A walk at rest needs room for one.
+        self.search.attempts.reserve_exact(usize::from(self.search.attempts.is_empty()));
         self.search.attempts.push(Attempt { peer, referrer, errand, tries: 1, due });
     }
 
