@@ -2,7 +2,7 @@
 //!
 //! Silence is counted in rounds, not in time. So a member that was suspended blames nobody.
 
-use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use smallvec::SmallVec;
@@ -42,12 +42,12 @@ const IDLE_OUTBOX: usize = 8;
 
 /// The last few addresses of some kind, each for a time.
 #[derive(Clone, Debug)]
-struct Recent<A, const MAX: usize>(VecDeque<(A, Instant)>);
+struct Recent<A, const MAX: usize>(Vec<(A, Instant)>);
 
 impl<A: Address, const MAX: usize> Recent<A, MAX> {
     fn push(&mut self, address: A, until: Instant) {
         self.0.truncate(MAX - 1);
-        self.0.push_front((address, until));
+        self.0.insert(0, (address, until));
     }
 
     fn count(&self, address: &A) -> usize {
@@ -77,9 +77,9 @@ impl<A: Address> Upkeep<A> {
             next_round: now + rng.within(config.ping_interval),
             next_reconnect: now + rng.within(config.reconnect_interval),
             patience: config.ping_interval / 4,
-            lost: Recent(VecDeque::new()),
-            strikes: Recent(VecDeque::new()),
-            banned: Recent(VecDeque::new()),
+            lost: Recent(Vec::new()),
+            strikes: Recent(Vec::new()),
+            banned: Recent(Vec::new()),
         }
     }
 
