@@ -86,19 +86,31 @@ impl<'a, A: Address> View<'a, A> {
     /// Returns the slots of the visible records with a short id, usually one, in an order that all
     /// nodes share.
     pub(crate) fn slots_of(self, short: ShortId) -> SmallVec<[u32; 2]> {
-        let mut slots: SmallVec<[u32; 2]> =
-            records!(self, records => records.slots_by_short(short).collect());
-        match self {
-            View::Members(table) => {
-                if slots.is_empty() {
-                    // For a node that missed the end of the member.
-                    slots.extend(table.records.find(short, |slot| slot.short == short));
-                }
-                slots.sort_by_key(|&slot| table.records.slot(slot).member.id);
-            }
-            View::Keys(store) => slots.sort_by_key(|&slot| store.records.slot(slot).share()),
+        let mut slots = SmallVec::<[u32; 2]>::new();
+        // A call of `sort` would take kilobytes of a firmware's code and stack.
+        let insert = |slot| {
+            slots.insert(slots.partition_point(|&other| !self.precedes(slot, other)), slot);
+        };
+        records!(self, records => records.slots_by_short(short).for_each(insert));
+        if let View::Members(table) = self
+            && slots.is_empty()
+        {
+            // For a node that missed the end of the member.
+            slots.extend(table.records.find(short, |slot| slot.short == short));
         }
         slots
+    }
+
+    /// Returns whether the record in one slot comes before that in another with the same short id.
+    fn precedes(self, one: u32, other: u32) -> bool {
+        match self {
+            View::Members(Table { records, .. }) => {
+                records.slot(one).member.id < records.slot(other).member.id
+            }
+            View::Keys(Store { records, .. }) => {
+                records.slot(one).share() < records.slot(other).share()
+            }
+        }
     }
 
     /// Returns short id and version of the visible records from short id `first` on, in this order.

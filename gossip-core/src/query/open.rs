@@ -157,9 +157,9 @@ impl Open {
 
     /// Returns the report of the end.
     pub(super) fn finish(self) -> QueryEvent {
-        let Self { id, answered, declined, pending, gone, .. } = self;
-        let mut silent: Vec<NodeId> = pending.into_iter().chain(gone).collect();
-        silent.sort_unstable();
+        let Self { id, answered, declined, mut pending, gone, .. } = self;
+        pending.extend(gone);
+        let silent = pending.into_iter().collect();
         QueryEvent::Finished { id: QueryId(id), answered, declined, silent }
     }
 }
