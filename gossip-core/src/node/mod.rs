@@ -237,6 +237,8 @@ impl<A: Address> Node<A> {
     ///
     /// A field of `config` is out of its bounds; `local` holds an address or metadata that is too
     /// long; no node can have that address; or the node does not admit itself.
+    // Its frame holds the node several times over, and must not stay on the stack of a firmware's main loop.
+    #[inline(never)]
     pub fn new(
         now: Instant,
         mut local: Local<A>,
