@@ -6,8 +6,9 @@ use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use embedded_alloc::LlffHeap;
 use radio::MEMBERS;
 
-/// Bytes of the heap for all stations and the frames in the air.
-const HEAP_BYTES: usize = 512 << 10;
+/// Bytes of the heap for all stations and the frames in the air. It is ample, so that a station beyond its limit is
+/// reported with its figures.
+const HEAP_BYTES: usize = 2 << 20;
 
 /// Granularity of the heap.
 const GRAIN: usize = 8;

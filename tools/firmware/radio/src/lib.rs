@@ -107,10 +107,9 @@ impl Radio {
             // In production, 32 random bytes that all stations share.
             let local = local.key_ring(SealKey::new(Suite::default(), [7; 32]));
             let seed = [station as u8; 32];
-            let mut node = Node::new(Instant::ORIGIN, local, config(), seed).expect("in bounds");
-            node.join(Instant::ORIGIN, [0]);
+            nodes.push(Node::new(Instant::ORIGIN, local, config(), seed).expect("in bounds"));
+            nodes[usize::from(station)].join(Instant::ORIGIN, [0]);
             switch(None);
-            nodes.push(node);
         }
         Self {
             now: Instant::ORIGIN,
@@ -261,9 +260,9 @@ pub fn life(
     let trace = radio.trace.finish();
     say(millis(&radio), format_args!("trace {trace:016x}"));
     let members = radio.nodes[0].members().count() as u32;
-    for (station, node) in (0..).zip(radio.nodes.drain(..)) {
+    for station in (0..stations).rev() {
         switch(Some(station));
-        drop(node);
+        radio.nodes.truncate(station.into());
         switch(None);
     }
     Outcome { members, trace }
