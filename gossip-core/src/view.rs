@@ -177,3 +177,28 @@ pub(crate) fn write_want(
     }
     fitting > 0 && !items.is_empty()
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeMap;
+
+    use super::*;
+    use crate::Config;
+    use crate::testing::{World, id};
+
+    #[test]
+    fn members_with_one_short_id_have_one_order_on_all_nodes() {
+        let alone = || World::new(Config::lan(), 0);
+        let (world, mut seen) = (alone(), BTreeMap::new());
+        let short = |index| world.table.short(&id(index));
+        let (low, high) =
+            (1..).find_map(|index| Some((seen.insert(short(index), index)?, index))).unwrap();
+        for arrivals in [[low, high], [high, low]] {
+            let mut world = alone();
+            arrivals.into_iter().for_each(|index| world.learn(index, 0));
+            let slots = View::Members(&world.table).slots_of(short(low));
+            let ids = slots.iter().map(|&slot| world.table.records.slot(slot).member.id);
+            assert_eq!(Vec::from_iter(ids), [id(low), id(high)]);
+        }
+    }
+}
