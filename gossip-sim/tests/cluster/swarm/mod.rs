@@ -1,11 +1,11 @@
 //! Swarms. The simulator checks at each event that messages come once and in order, or as a gap.
 
+mod verdicts;
+
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use gossip_core::swarm::{
-    Config, ContactEvent, Event, Local, Parting, PublishError, Stats, Verdict,
-};
+use gossip_core::swarm::{Config, Event, Local, PublishError, Stats, Verdict};
 use gossip_core::{Admission, Identity, NodeId, Order, SealKey, Suite};
 use gossip_sim::Network;
 use gossip_sim::raw::Random;
@@ -28,10 +28,6 @@ fn swarm_of(
     sim.run_for(10 * SECOND);
     assert_eq!(sim.blind_spots(), 0);
     sim
-}
-
-fn judged() -> Config {
-    Config::default().with(|config| config.judge = true)
 }
 
 fn total(sim: &SwarmSim, counter: impl Fn(&Stats) -> u64) -> u64 {
@@ -192,26 +188,6 @@ fn publisher_keeps_its_pace() {
 }
 
 #[test]
-fn rejected_messages_end_at_the_first_hop_and_their_sender_is_banned() {
-    let mut sim = swarm(20, judged());
-    sim.judge_with(|_, message| {
-        assert!(message.payload != b"spam" || message.hops == 1);
-        if message.payload == b"spam" { Verdict::Reject } else { Verdict::Accept }
-    });
-    let neighbor = sim.command(9, |swarm, _| *swarm.contacts().next().unwrap().address());
-    let events = events_of(&mut sim, neighbor as usize);
-    (0..3).for_each(|_| _ = sim.publish(9, b"spam").unwrap());
-    sim.run_for(25 * SECOND);
-    let banned = Event::Contact(ContactEvent::Down { address: 9, why: Parting::Banned });
-    let back = Event::Contact(ContactEvent::Up { address: 9 });
-    assert!(events.try_iter().any(|event| event == banned));
-    sim.publish(4, &payload(20_000)).unwrap();
-    assert!(outcome(&mut sim, 570 * SECOND).0 >= 18);
-    assert!(events.try_iter().all(|event| event != back));
-    assert!(sim.run_until(60 * SECOND, |sim| sim.blind_spots() == 0).is_some());
-}
-
-#[test]
 fn key_of_a_sealed_swarm_changes_while_it_runs() {
     let [old, new] = [1, 2].map(|byte| SealKey::new(Suite::XChaCha20Poly1305, [byte; 32]));
     let local = |member| Local::new(NodeId::from_u128(member as u128)).key_ring(old.clone());
@@ -274,20 +250,6 @@ fn newcomer_does_not_wait_for_a_message_that_is_just_expiring() {
     sim.run_for(15 * SECOND - SECOND / 1_000);
     sim.publish(1, b"tock").unwrap();
     assert_eq!(outcome(&mut sim, SECOND), (2 + 3, 0, 0));
-}
-
-#[test]
-fn ignored_message_does_not_hide_the_one_before() {
-    let mut sim = swarm(3, judged());
-    sim.judge_with(
-        |_, message| if message.sequence == 1 { Verdict::Accept } else { Verdict::Ignore },
-    );
-    sim.split(|member| member == 2);
-    (0..2).for_each(|_| _ = sim.publish(0, b"hello").unwrap());
-    sim.run_for(SECOND);
-    sim.crash(0);
-    sim.heal();
-    assert_eq!(outcome(&mut sim, 2 * SECOND).0, 2);
 }
 
 #[test]
