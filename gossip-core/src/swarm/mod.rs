@@ -234,13 +234,11 @@ impl<A: Address> Swarm<A> {
     /// member has stopped.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let end = match self.phase {
-            Phase::Running => None,
-            Phase::Leaving(end) => Some(end),
-            Phase::Stopped => return None,
-        };
+        if self.is_stopped() {
+            return None;
+        }
         time::earliest([
-            end,
+            self.stops_at(),
             Some(self.upkeep.next_round),
             self.search.next_timeout(),
             self.publisher.next_timeout,
@@ -263,11 +261,15 @@ impl<A: Address> Swarm<A> {
     fn go_on(&mut self) {
         self.send_waiting();
         self.go_on_publishing();
-        let Phase::Leaving(end) = self.phase else { return };
-        match self.dispensable_at().map_or(end, |at| at.min(end)) {
-            end if end <= self.state.now => self.stop(),
-            end => self.phase = Phase::Leaving(end),
+        if self.stops_at().is_some_and(|end| end <= self.state.now) {
+            self.stop();
         }
+    }
+
+    /// Returns when this member stops, if it is leaving and nothing else happens.
+    fn stops_at(&self) -> Option<Instant> {
+        let Phase::Leaving(limit) = self.phase else { return None };
+        time::earliest([Some(limit), self.dispensable_at()])
     }
 
     fn stop(&mut self) {

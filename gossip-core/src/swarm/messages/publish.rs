@@ -5,7 +5,7 @@ use core::fmt::{self, Display};
 use core::time::Duration;
 
 use crate::broadcast::message::MAX_FRAGMENTS;
-use crate::journal::kept::Kept;
+use crate::journal::kept::{Duty, Kept};
 use crate::journal::numbering::{Heading, Large, Numbering, Piece};
 use crate::swarm::event::Event;
 use crate::swarm::subtree::{Name, Subtree};
@@ -61,8 +61,11 @@ impl core::error::Error for PublishError {}
 pub(crate) struct Publisher {
     numbering: Numbering,
     large: Option<Box<Large>>,
-    /// The highest number that a contact has acknowledged or asked for.
+    /// The highest number that a contact has acknowledged or asked for, and when one last did so for any.
     taken: u64,
+    taken_at: Instant,
+    /// The number of kept own messages that no contact has taken. Their duty is open.
+    untaken: usize,
     /// When all that was published would have left at the pace.
     paid_at: Instant,
     pub(crate) next_timeout: Option<Instant>,
@@ -152,7 +155,8 @@ impl<A: Address> Swarm<A> {
     /// Sends a message or a fragment to all members, this one included.
     fn send_out(&mut self, piece: Piece<'_>) {
         let (now, own) = (self.state.now, self.name);
-        let Publisher { numbering, paid_at, .. } = &mut self.publisher;
+        let Publisher { numbering, paid_at, untaken, .. } = &mut self.publisher;
+        *untaken += 1;
         let is_busy = numbering.last > 0 && now < *paid_at + BURST;
         let toll =
             Duration::from_secs((piece.payload.len() + TOLL) as u64) / self.state.config.pace();
@@ -183,30 +187,40 @@ impl<A: Address> Swarm<A> {
             && let Some(first) = own.kept.front()
             && (own.bytes > max || first.received + window <= self.state.now)
         {
+            self.publisher.untaken -= usize::from(first.duty == Duty::Open);
             self.journal.drop(&mut self.state, self.name, first.sequence);
         }
     }
 
     /// Notes that a contact has taken a message, which may be one of this member.
     pub(super) fn on_taken(&mut self, origin: Name, sequence: u64) {
-        if origin == self.name {
-            self.publisher.taken = self.publisher.taken.max(sequence);
+        if origin != self.name {
+            return;
+        }
+        let Publisher { taken, taken_at, untaken, .. } = &mut self.publisher;
+        (*taken, *taken_at) = (sequence.max(*taken), self.state.now);
+        let kept = self.journal.window.get_mut(&origin).and_then(|own| own.get_mut(sequence));
+        if let Some(kept) = kept.filter(|kept| kept.duty == Duty::Open) {
+            kept.duty = Duty::Done;
+            *untaken -= 1;
         }
     }
 
-    /// Returns whether contacts have taken over all that this member has published, as far as it can tell.
+    /// Returns whether contacts have taken over the last message that this member has published, and all earlier ones
+    /// that it still keeps.
     #[must_use]
     pub fn is_heard(&self) -> bool {
-        let Publisher { large, taken, numbering, .. } = &self.publisher;
-        large.is_none() && *taken == numbering.last
+        let Publisher { large, taken, untaken, numbering, .. } = &self.publisher;
+        large.is_none() && *taken == numbering.last && *untaken == 0
     }
 
-    /// Returns when the swarm no longer needs this member for its messages: after its checks, and the requests that
-    /// follow these.
+    /// Returns when the swarm no longer needs this member for its messages, unless it asks again: after the checks of
+    /// the last one that was taken, and the requests that follow these.
     pub(crate) fn dispensable_at(&self) -> Option<Instant> {
         if self.journal.window.own().is_none_or(|own| own.kept.is_empty()) {
             return Some(self.state.now);
         }
-        (self.is_heard() && self.delegations.own == 0).then(|| self.state.now + 4 * self.settling())
+        let is_done = self.is_heard() && self.delegations.own == 0;
+        is_done.then(|| self.publisher.taken_at + 4 * self.settling())
     }
 }

@@ -242,6 +242,36 @@ fn leaving_outlasts_a_short_cut() {
 }
 
 #[test]
+fn leaving_lasts_while_contacts_catch_up() {
+    for cut in [2_000, 2_300, 2_600, 2_900] {
+        let mut sim = swarm(2, Config::default());
+        sim.split(|member| member == 1);
+        let mut published = 0;
+        for _ in 0..cut {
+            published += usize::from(sim.publish(1, b"news").is_ok());
+            sim.run_for(SECOND / 1_000);
+        }
+        sim.heal();
+        sim.command(1, |swarm, now| swarm.leave(now));
+        assert_eq!(outcome(&mut sim, 4 * SECOND), (published, 0, 0));
+        assert!(sim.command(1, |swarm, _| swarm.is_stopped() && swarm.is_heard()));
+    }
+}
+
+#[test]
+fn last_message_does_not_vouch_for_earlier_ones() {
+    let mut sim = swarm(2, Config::default());
+    sim.crash(0);
+    sim.publish(1, b"lost").unwrap();
+    sim.run_for(5 * SECOND);
+    sim.start(Machine::default());
+    sim.run_for(SECOND);
+    sim.publish(1, b"heard").unwrap();
+    sim.run_for(SECOND / 200);
+    assert!(!sim.command(1, |swarm, _| swarm.is_heard()));
+}
+
+#[test]
 fn newcomer_does_not_wait_for_a_message_that_is_just_expiring() {
     let mut sim = swarm(3, Config::default());
     sim.publish(1, b"tick").unwrap();
