@@ -27,6 +27,9 @@ const LOYAL_TRIES: u8 = 3;
 /// Number of requests in vain after which nothing brings the next one forward.
 const EAGER_TRIES: u8 = 8;
 
+/// Number of requests within `hold` at least, so that a member that is back asks while others keep what it lacks.
+const TRIES_PER_HOLD: u32 = 16;
+
 /// Number of requests for an origin of which only a name has come.
 const HEARSAY_TRIES: u8 = 6;
 
@@ -211,7 +214,8 @@ impl<A: Address> Swarm<A> {
         let (hold, max) = (limits.hold.min(limits.window), limits.window_bytes);
         while let Some((name, mut want)) = self.repair.wants.pop(now) {
             self.journal.give_up_old(&mut self.state, name, hold);
-            let mut due = now + patience * (1 << want.tries.saturating_sub(1).min(6));
+            let backoff = patience * (1 << want.tries.saturating_sub(1).min(6));
+            let mut due = now + backoff.min(hold / TRIES_PER_HOLD).max(patience);
             match self.journal.window.get(&name) {
                 Some(origin) => {
                     let Some((_, noticed)) = origin.seen.holes().next() else { continue };

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use gossip_core::swarm::{Config, Event, Local, PublishError, Stats, Verdict};
 use gossip_core::{Admission, Identity, NodeId, Order, SealKey, Suite};
-use gossip_sim::Network;
 use gossip_sim::raw::Random;
 use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
+use gossip_sim::{Latency, Network};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -269,6 +269,27 @@ fn last_message_does_not_vouch_for_earlier_ones() {
     sim.publish(1, b"heard").unwrap();
     sim.run_for(SECOND / 200);
     assert!(!sim.command(1, |swarm, _| swarm.is_heard()));
+}
+
+#[test]
+fn member_far_away_asks_again_while_others_keep_what_it_lacks() {
+    let mut sim = swarm(8, Config::default());
+    let latency = Latency::Uniform { min: SECOND * 6 / 100, max: SECOND / 10 };
+    sim.set_network(Network { latency, ..Network::lan() });
+    sim.run_for(40 * SECOND);
+    let learned = |sim: &mut SwarmSim| sim.command(4, |swarm, _| swarm.stats().broadcast.learned);
+    sim.split(|member| member == 4);
+    (0..3).for_each(|_| _ = sim.publish(1, b"missed").unwrap());
+    sim.run_for(3 * SECOND);
+    // It is back for long enough to get the last message, and to learn of the others.
+    sim.heal();
+    while learned(&mut sim) == 0 {
+        sim.run_for(SECOND / 1_000);
+    }
+    sim.split(|member| member == 4);
+    sim.run_for(22 * SECOND);
+    sim.heal();
+    assert_eq!(outcome(&mut sim, 5 * SECOND), (3 * 7, 0, 0));
 }
 
 #[test]
