@@ -151,3 +151,20 @@ fn verdicts_in_any_order_keep_the_order_of_messages() {
     let gap = Event::Gap { origin: NodeId::from_u128(1), life, first: 4, last: 4 };
     assert_eq!((judge(&mut net, 4, Verdict::Accept), net.events(0)), (None, vec![gap]));
 }
+
+#[test]
+fn queue_of_events_holds_all_that_one_verdict_releases() {
+    let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
+    let mut tickets = Vec::new();
+    for _ in 0..40_000 {
+        net.now = net.now + Duration::from_micros(250);
+        net.members[1].1.publish(net.now, b"", Order::Fifo).unwrap();
+        net.talk();
+        let [Event::Pending { ticket, .. }] = net.events(0)[..] else { panic!() };
+        tickets.push(ticket);
+    }
+    for ticket in tickets.into_iter().rev() {
+        assert!(net.members[0].1.judge(net.now, ticket, Verdict::Accept));
+    }
+    assert_eq!(net.events(0).len(), 40_000);
+}

@@ -12,8 +12,8 @@ use gossip_core::{KeyRing, NodeId};
 use crate::Error;
 use crate::prepare::random_id;
 
-/// Default of [`Builder::backlog`].
-const BACKLOG: usize = 16_384;
+/// Default of [`Builder::backlog`]: as many messages as the core's queue holds, because they may come at once.
+const BACKLOG: usize = 80_000;
 
 /// The options of a member with a socket of its own, collected by a [`Builder`].
 #[derive(Debug)]
@@ -142,7 +142,7 @@ impl<S: 'static> Builder<S> {
     }
 
     /// Sets the number of updates by which a reader of [`events`](super::Swarm::events) may lag: at least one, and
-    /// 16,384 by default. Their payloads take at most 16 MiB, unless a single one is larger.
+    /// 80,000 by default. Their payloads take at most 16 MiB, unless a single one is larger.
     pub fn backlog(mut self, updates: usize) -> Self {
         self.settings.backlog = updates.max(1);
         self
