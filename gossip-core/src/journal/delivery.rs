@@ -39,6 +39,15 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         }
     }
 
+    /// Gives up the lowest hole of an origin if a number would make one too many.
+    pub(crate) fn make_room_for(&mut self, host: &mut impl Host<K>, id: K, sequence: u64) {
+        let seen = self.window.get(&id).map(|origin| &origin.seen);
+        let full = seen.filter(|seen| !seen.has_room_for(sequence));
+        if let Some((lowest, _)) = full.and_then(|seen| seen.holes().next()) {
+            self.give_up(host, id, lowest.last);
+        }
+    }
+
     /// Gives up the holes of an origin if too many messages have passed them.
     pub(super) fn shorten_line(&mut self, host: &mut impl Host<K>) {
         let Some(origin) = self.window.overlong(host.limits().window_bytes) else { return };

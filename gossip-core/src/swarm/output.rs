@@ -64,6 +64,11 @@ pub(crate) enum Draft<A> {
     Ask {
         origin: Name,
     },
+    /// A request for what is missing from a number on.
+    Sweep {
+        origin: Name,
+        from: u64,
+    },
     Help(Help),
 }
 
@@ -176,6 +181,10 @@ impl<A: Address> Swarm<A> {
             }
             Draft::Ask { origin } => {
                 self.write_ask(writer, origin);
+                true
+            }
+            Draft::Sweep { origin, from } => {
+                self.write_sweep(writer, origin, from);
                 true
             }
             Draft::Help(help) => writer.put(wire::HELP, &help),

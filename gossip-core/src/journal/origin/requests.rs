@@ -26,16 +26,27 @@ impl<K> Origin<K> {
     /// Above all that arrived it asks for the first messages and for the last ones. The first may have
     /// left all windows. If so, the last ones turn the names into a hole that this node can give up.
     pub(crate) fn asks(&self, settled: Instant) -> SmallVec<[Ask; MAX_ASKS]> {
+        self.asks_from(0, MAX_ASKS, settled)
+    }
+
+    /// Returns at most `max` such requests for what is missing from a number on.
+    pub(crate) fn asks_from(
+        &self,
+        from: u64,
+        max: usize,
+        settled: Instant,
+    ) -> SmallVec<[Ask; MAX_ASKS]> {
         let mut asks = SmallVec::new();
         let mut left = MAX_ASKED;
         let mut ask = |span: Span, most: u64| {
             let count = span.len().min(most).min(left);
-            if count > 0 && asks.len() < MAX_ASKS {
+            if count > 0 && asks.len() < max {
                 left -= count;
                 asks.push(Ask { origin: self.name, first: span.first, count: count as u16 });
             }
         };
-        for (mut span, noticed) in self.seen.holes() {
+        for (mut span, noticed) in self.seen.holes().filter(|(span, _)| span.last >= from) {
+            span.first = span.first.max(from);
             // If all is said to be gone, a liar may have said it.
             if self.gone < span.last {
                 span.first = span.first.max(self.gone + 1);

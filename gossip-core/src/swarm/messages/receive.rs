@@ -77,6 +77,10 @@ impl<A: Address> Swarm<A> {
     fn take(&mut self, from: Name, parcel: &Parcel<'_>) -> bool {
         let Parcel { level, copy, signature, .. } = *parcel;
         let pushed = (copy.part != Part::Pulled).then_some(level);
+        if self.state.config.judge {
+            // Most holes are messages that applications have dropped, and must not keep others out.
+            self.journal.make_room_for(&mut self.state, copy.origin, copy.sequence);
+        }
         match self.journal.note(&mut self.state, copy.origin, &copy) {
             Arrival::Refused => false,
             Arrival::Repeated => {
@@ -102,7 +106,7 @@ impl<A: Address> Swarm<A> {
             self.discard(origin);
             return false;
         }
-        let level = pushed.unwrap_or_else(|| self.repair.on_answer(origin));
+        let level = pushed.unwrap_or_else(|| self.repair.on_answer(origin, sequence));
         kept.duty = if pushed.is_some() { Duty::HeldCopies(level) } else { Duty::HeldNames(level) };
         let duty = (!self.state.config.judge).then(|| kept.duty.lift());
         let entry = self.journal.keep(&mut self.state, origin, kept);

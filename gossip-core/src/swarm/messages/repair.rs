@@ -57,6 +57,8 @@ struct Want {
     tries: u8,
     /// The message that was named, if none of the origin has come. Nobody vouches for it, so it stays out of the journal.
     hearsay: Option<u64>,
+    /// The number at which the [sweep](Swarm::sweep) goes on.
+    swept: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -82,9 +84,10 @@ impl Repair {
     }
 
     /// Notes that a message has come that was asked for. Returns the level from which on subtrees are to hear of it.
-    pub(super) fn on_answer(&mut self, origin: Name) -> u8 {
+    pub(super) fn on_answer(&mut self, origin: Name, sequence: u64) -> u8 {
         let Some(want) = self.wants.get_mut(&origin) else { return LEVELS };
-        want.tries = 0;
+        // An answer may end before its request does.
+        (want.tries, want.swept) = (0, sequence);
         want.level
     }
 
@@ -183,7 +186,7 @@ impl<A: Address> Swarm<A> {
                 ..*want
             };
         } else if have.age <= self.max_age() && self.repair.has_room_for(from) {
-            let want = Want { source: from, level, tries: 0, hearsay: Some(have.high) };
+            let want = Want { source: from, level, tries: 0, hearsay: Some(have.high), swept: 0 };
             self.repair.wants.set(name, now, want);
         } else {
             self.state.stats.broadcast.unknown_origin += 1;
@@ -196,15 +199,12 @@ impl<A: Address> Swarm<A> {
             self.repair.wants.remove(&origin);
             return;
         }
-        let (due, level, tries) = match self.repair.wants.entry(&origin) {
-            // More news of the origin do not make this member ask more often in vain, or always the same contact.
-            Some((at, want)) if want.tries >= EAGER_TRIES => {
-                (at, level.min(want.level), want.tries)
-            }
-            Some((at, want)) => (due.min(at), level.min(want.level), want.tries),
-            None => (due, level, 0),
-        };
-        self.repair.wants.set(origin, due, Want { source, level, tries, hearsay: None });
+        let fresh = Want { source, level, tries: 0, hearsay: None, swept: 0 };
+        let (at, &want) = self.repair.wants.entry(&origin).unwrap_or((due, &fresh));
+        // More news of the origin do not make this member ask more often in vain, or always the same contact.
+        let due = if want.tries >= EAGER_TRIES { at } else { due.min(at) };
+        let want = Want { source, level: level.min(want.level), hearsay: None, ..want };
+        self.repair.wants.set(origin, due, want);
     }
 
     /// Asks for what is missing, and gives up what has been missing for too long.
@@ -243,6 +243,39 @@ impl<A: Address> Swarm<A> {
         }
         if let Some(to) = source.or_else(|| self.table.draw(&mut self.rng, 0)) {
             self.send(to, Draft::Ask { origin: name });
+            if let Some(from) = self.sweep(name, want) {
+                self.send(to, Draft::Sweep { origin: name, from });
+            }
+        }
+    }
+
+    /// Returns the number at which a second request begins, if one is needed. A request covers the lowest holes, and
+    /// where applications drop messages, those are there for good. So a second one takes all others in turn.
+    fn sweep(&self, name: Name, want: &mut Want) -> Option<u64> {
+        let origin = self.journal.window.get(&name).filter(|_| self.state.config.judge)?;
+        let end = |asks: &[Ask]| asks.last().map(|last| last.first + u64::from(last.count));
+        let behind_lowest = end(&origin.asks(self.settled()))?;
+        let from = core::mem::take(&mut want.swept).max(behind_lowest);
+        let next = end(&origin.asks_from(from, self.sweep_width(), self.settled()))?;
+        if !origin.asks_from(next, 1, self.settled()).is_empty() {
+            want.swept = next;
+        }
+        Some(from)
+    }
+
+    /// Returns the number of holes in a request of the sweep: a datagram has room for them.
+    fn sweep_width(&self) -> usize {
+        self.state.config.datagram_budget.min(1_200) * 3 / 4 / Ask::SIZE
+    }
+
+    /// Returns the time since which a missing message may still be on its way.
+    fn settled(&self) -> Instant {
+        self.state.now.saturating_sub(self.patience())
+    }
+
+    pub(crate) fn write_sweep(&self, writer: &mut Writer<'_>, name: Name, from: u64) {
+        if let Some(origin) = self.journal.window.get(&name) {
+            write_asks(writer, &origin.asks_from(from, self.sweep_width(), self.settled()));
         }
     }
 
@@ -264,10 +297,9 @@ impl<A: Address> Swarm<A> {
                 Ask { origin: name, first: span.last - BACKLOG + 1, count: BACKLOG as u16 },
                 1,
             ),
-            (Some(origin), None) => origin.asks(now.saturating_sub(self.patience())),
+            (Some(origin), None) => origin.asks(self.settled()),
         };
-        let items: SmallVec<[_; 16]> = asks.into_iter().map(Ask::to_bytes).collect();
-        write_items(writer, ASK, &items);
+        write_asks(writer, &asks);
     }
 
     /// Answers a request with at most `max` copies. Returns their number.
@@ -285,4 +317,9 @@ impl<A: Address> Swarm<A> {
         }
         sequences.len()
     }
+}
+
+fn write_asks(writer: &mut Writer<'_>, asks: &[Ask]) {
+    let items: SmallVec<[_; 16]> = asks.iter().copied().map(Ask::to_bytes).collect();
+    write_items(writer, ASK, &items);
 }

@@ -1,6 +1,10 @@
 //! Swarms whose applications judge the messages.
 
+use std::sync::mpsc::Receiver;
+
 use gossip_core::swarm::{Config, ContactEvent, Event, Parting, Verdict};
+use gossip_core::{Order, Swarm};
+use gossip_sim::swarm::SwarmSim;
 
 use super::{SECOND, events_of, outcome, payload, swarm};
 
@@ -40,4 +44,49 @@ fn ignored_message_does_not_hide_the_one_before() {
     sim.crash(0);
     sim.heal();
     assert_eq!(outcome(&mut sim, 2 * SECOND).0, 2);
+}
+
+/// Returns a swarm that ignores each `nth` message, one member that is no contact of member 0, and its events.
+fn choosy(nth: u64) -> (SwarmSim, usize, Receiver<Event<u32>>) {
+    let mut sim = swarm(40, judged());
+    sim.judge_with(move |_, message| match message.sequence % nth {
+        0 => Verdict::Ignore,
+        _ => Verdict::Accept,
+    });
+    let knows_origin = |swarm: &Swarm<u32>| swarm.contacts().any(|other| *other.address() == 0);
+    let (far, _) = sim.members().skip(1).find(|(_, swarm)| !knows_origin(swarm)).unwrap();
+    let events = events_of(&mut sim, far);
+    (sim, far, events)
+}
+
+/// Lets member 0 publish some messages without order, in ten steps each second.
+fn stream(sim: &mut SwarmSim, messages: usize, per_step: usize) {
+    for _ in 0..messages / per_step {
+        sim.command(0, |swarm, now| {
+            (0..per_step).for_each(|_| _ = swarm.publish(now, b"news", Order::None).unwrap());
+        });
+        sim.run_for(SECOND / 10);
+    }
+}
+
+fn messages(events: &Receiver<Event<u32>>) -> usize {
+    events.try_iter().filter(|event| matches!(event, Event::Message(_))).count()
+}
+
+#[test]
+fn holes_of_ignored_messages_keep_no_copy_out() {
+    let (mut sim, _, events) = choosy(2);
+    stream(&mut sim, 2_400, 50);
+    assert_eq!(messages(&events), 1_200);
+}
+
+#[test]
+fn lost_messages_are_found_among_the_holes_of_ignored_ones() {
+    let (mut sim, far, events) = choosy(4);
+    stream(&mut sim, 600, 20);
+    sim.split(move |member| member == far);
+    stream(&mut sim, 400, 20);
+    sim.heal();
+    stream(&mut sim, 200, 5);
+    assert_eq!(messages(&events), 900);
 }
