@@ -39,6 +39,17 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         }
     }
 
+    /// Gives up the holes of an origin before messages that have had their time: nobody answers with older ones.
+    pub(crate) fn give_up_expired(&mut self, host: &mut impl Host<K>, id: K) {
+        let Some(origin) = self.window.get(&id) else { return };
+        let is_expired =
+            |kept: &&Kept| Duration::from_millis(kept.age(host.now()).into()) >= self.window.time;
+        let behind = origin.seen.holes().map_while(|(hole, _)| origin.get(hole.last + 1));
+        if let Some(last) = behind.take_while(is_expired).last() {
+            self.give_up(host, id, last.sequence);
+        }
+    }
+
     /// Gives up the lowest hole of an origin if a number would make one too many.
     pub(crate) fn make_room_for(&mut self, host: &mut impl Host<K>, id: K, sequence: u64) {
         let seen = self.window.get(&id).map(|origin| &origin.seen);

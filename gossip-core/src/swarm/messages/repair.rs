@@ -214,6 +214,10 @@ impl<A: Address> Swarm<A> {
         let (hold, max) = (limits.hold.min(limits.window), limits.window_bytes);
         while let Some((name, mut want)) = self.repair.wants.pop(now) {
             self.journal.give_up_old(&mut self.state, name, hold);
+            // A contact may lie about ages, so others have had their turn first.
+            if want.tries >= EAGER_TRIES {
+                self.journal.give_up_expired(&mut self.state, name);
+            }
             let backoff = patience * (1 << want.tries.saturating_sub(1).min(6));
             let mut due = now + backoff.min(hold / TRIES_PER_HOLD).max(patience);
             match self.journal.window.get(&name) {

@@ -293,6 +293,20 @@ fn member_far_away_asks_again_while_others_keep_what_it_lacks() {
 }
 
 #[test]
+fn messages_do_not_wait_for_one_that_nobody_keeps() {
+    let mut sim = swarm(3, Config::default());
+    sim.publish(1, b"heard").unwrap();
+    sim.run_for(SECOND);
+    sim.split(|member| member == 2);
+    for (payload, pause) in [("expires", 10), ("almost expires", 15), ("fresh", 11)] {
+        sim.publish(1, payload.as_bytes()).unwrap();
+        sim.run_for(pause * SECOND);
+    }
+    sim.heal();
+    assert_eq!(outcome(&mut sim, 6 * SECOND), (2 + 3 + 2, 1, 0));
+}
+
+#[test]
 fn newcomer_does_not_wait_for_a_message_that_is_just_expiring() {
     let mut sim = swarm(3, Config::default());
     sim.publish(1, b"tick").unwrap();
