@@ -12,11 +12,8 @@ use crate::member::message::Record;
 use crate::repair::Difference;
 use crate::replica::PerSet;
 use crate::seal::Form;
+use crate::wire::AMPLIFICATION;
 use crate::{Incarnation, NodeId};
-
-/// A node sends at most this many times the bytes that it received to an address that is not
-/// verified, so that a forged source address cannot use it as an amplifier.
-const AMPLIFICATION: usize = 3;
 
 /// Number of records and prefixes with which a node answers one datagram or frame.
 const MAX_ITEMS: usize = 4_096;

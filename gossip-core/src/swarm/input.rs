@@ -6,11 +6,8 @@ use super::subtree::Name;
 use super::wire::{Message, Peer};
 use crate::broadcast::message::Ask;
 use crate::seal::Unsealed;
-use crate::wire::{Unread, frames};
+use crate::wire::{AMPLIFICATION, Unread, frames};
 use crate::{Address, Instant, Reject};
-
-/// Factor by which the answer to a stranger may exceed its question: its address may be forged.
-const AMPLIFICATION: usize = 3;
 
 /// Number of copies and names that one datagram can ask for.
 const MAX_ANSWERS: usize = 64;

@@ -44,5 +44,9 @@ pub(crate) const ROOM_MASK: u8 = 0xf0;
 /// Kind of a message that only adds length, so that a request is at least a third of its reply.
 pub(crate) const PADDING: u8 = 0;
 
+/// A member sends at most this many times the bytes that it received to an address that is not
+/// verified, so that a forged source address cannot use it as an amplifier.
+pub(crate) const AMPLIFICATION: usize = 3;
+
 /// Round of a record that is not a rumour: a reply, or repair.
 pub(crate) const NOT_A_RUMOR: u8 = u8::MAX;
