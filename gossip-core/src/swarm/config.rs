@@ -66,11 +66,13 @@ pub struct Config {
     /// Time between two attempts to reach a lost contact; `ping_interval` to 1 h. These attempts heal splits. Default:
     /// 10 s.
     pub reconnect_interval: Duration,
-    /// Longest time that leaving may take; 0 to 1 h. Default: 5 s.
+    /// Longest time that leaving may take; 0 to 1 h. A large payload must be able to leave within it, at the pace of
+    /// `bytes_per_second`. Default: 5 s.
     pub leave_timeout: Duration,
     /// Pace at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
     /// Nobody knows the slowest member of a swarm, so choose what that one can take. A quarter of
-    /// `broadcast.window_bytes` counts at most, so that there is time for repair. Default: 1 MiB.
+    /// `broadcast.window_bytes` counts at most, so that there is time for repair. A payload must leave within half of
+    /// `broadcast.window`, so a slow pace lowers its limit. Default: 1 MiB.
     pub bytes_per_second: u32,
     /// Whether the messages of others wait for a [verdict](super::Swarm::judge) of the application before they travel
     /// on. Default: `false`.

@@ -108,7 +108,7 @@ pub enum Parting {
     Silent,
     /// It said goodbye, or another member answers at its address.
     Left,
-    /// One of the two has enough other contacts.
+    /// One of the two has enough other contacts, or the contact has banned this member.
     Spare,
     /// It brought three messages that were rejected or forged, and is refused for ten minutes.
     Banned,
@@ -157,7 +157,7 @@ impl Display for Parting {
         f.write_str(match self {
             Self::Silent => "it does not answer",
             Self::Left => "it has left or restarted",
-            Self::Spare => "there are enough others",
+            Self::Spare => "one of us has enough others, or refuses the other",
             Self::Banned => "it brought bad messages",
         })
     }

@@ -58,10 +58,16 @@ impl Display for Update {
             Self::Event(event) => Display::fmt(event, f),
             Self::Warning(Warning::NoSeed { seeds }) => {
                 let seeds = Vec::from_iter(seeds.iter().map(|(address, _)| address));
-                write!(f, "no seed of {seeds:?} has answered yet; check addresses, name and keys")
+                write!(
+                    f,
+                    "no seed of {seeds:?} answers; if they run, compare addresses, name, keys and signing"
+                )
             }
             Self::Warning(Warning::OtherCluster { from }) => {
-                write!(f, "datagrams of another swarm arrive from {from}")
+                write!(
+                    f,
+                    "datagrams of another swarm arrive from {from}: the names differ, or only one signs"
+                )
             }
             Self::Warning(warning) => Display::fmt(warning, f),
             Self::Lagged { lost } => write!(f, "{lost} events lost"),

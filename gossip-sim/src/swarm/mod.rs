@@ -104,8 +104,12 @@ impl SwarmSim {
     }
 
     /// Ends a member without a word.
+    ///
+    /// # Panics
+    ///
+    /// Panics if no member with this number has started.
     pub fn crash(&mut self, member: usize) {
-        self.members[member] = None;
+        *self.members.get_mut(member).expect("the member has started") = None;
     }
 
     /// Cuts the members for which `side` holds off from the others, until [`heal`](Self::heal).

@@ -88,6 +88,10 @@ pub enum Scenario {
     /// A key is removed while replicas come and go, and must not return.
     Zombie(zombie::Zombie),
     /// Messages in a swarm, whose members do not know each other.
+    ///
+    /// The three seeds are healthy, and stay. `reached` is the share of the deliveries to live, honest members that were
+    /// made. `copies` and `datagrams` are per message and member, and each fragment is a copy. `formed_s` and `healed_s`
+    /// run until each member has a contact in each subtree, and `heap_per_member` is taken before the first message.
     Swarm(swarm::Swarm),
 }
 
