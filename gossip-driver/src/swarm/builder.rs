@@ -12,9 +12,6 @@ use gossip_core::{KeyRing, NodeId};
 use crate::Error;
 use crate::prepare::random_id;
 
-/// Default of [`Builder::backlog`]: as many messages as the core's queue holds, because they may come at once.
-const BACKLOG: usize = 80_000;
-
 /// The options of a member with a socket of its own, collected by a [`Builder`].
 #[derive(Debug)]
 pub struct Options {
@@ -91,10 +88,9 @@ impl<S: 'static> Builder<S> {
     }
 
     pub(super) fn started_by(start: impl FnOnce(Settings) -> S + Send + Sync + 'static) -> Self {
-        Self {
-            settings: Settings { backlog: BACKLOG, ..Settings::default() },
-            start: Box::new(start),
-        }
+        // As many messages as the core's queue holds, because they may come at once.
+        let backlog = Config::default().queues.max_events / 2;
+        Self { settings: Settings { backlog, ..Settings::default() }, start: Box::new(start) }
     }
 
     /// Sets the name of the swarm, empty by default. Members of different swarms ignore each other.
