@@ -15,6 +15,7 @@ pub mod simulated;
 pub mod sockets;
 pub mod swarm;
 mod table;
+pub mod topic;
 
 use std::fmt::Debug;
 use std::net::SocketAddr;

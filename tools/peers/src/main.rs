@@ -8,6 +8,7 @@ use gossip_peers::keys::{self, Keys};
 use gossip_peers::simulated::{self, Simulated};
 use gossip_peers::sockets::{self, Cluster, Sockets};
 use gossip_peers::swarm::{self, Swarm};
+use gossip_peers::topic::{self, Topic};
 use gossip_peers::{Error, packets};
 
 /// Measures the gossip engine beside foca, chitchat and iroh-gossip in one run.
@@ -30,6 +31,8 @@ enum Command {
     Keys(Keys),
     /// Messages to all members in one simulated network, beside foca and iroh-gossip.
     Broadcast(Broadcast),
+    /// A topic on loopback at full speed, beside plain UDP and iroh-gossip.
+    Topic(Topic),
     /// Swarms in one simulated network, beside iroh-gossip: messages, crashes and a split.
     Swarm(Swarm),
     /// One cluster, in the process that measures it.
@@ -56,6 +59,7 @@ fn run(command: Command) -> Result<(), Error> {
         Command::Packet => packets::measure(),
         Command::Keys(keys) => keys::measure(keys),
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
+        Command::Topic(topic) => topic::measure(topic),
         Command::Swarm(swarm) => swarm::measure(swarm),
         Command::Cluster(cluster) => cluster.run(),
     }

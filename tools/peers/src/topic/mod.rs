@@ -1,0 +1,157 @@
+//! One publisher and its subscribers on loopback, at full speed: this engine, plain UDP and iroh-gossip, in turns.
+
+mod gossip;
+mod iroh;
+mod plain;
+mod run;
+
+use clap::{Args, value_parser};
+use serde_json::{Map, Value, json};
+
+use self::run::{Run, Task, run};
+use crate::Error;
+use crate::table::{self, Spread};
+
+/// Options of a measurement of a topic.
+#[derive(Clone, Debug, Args)]
+pub struct Topic {
+    /// Number of subscribers, 1 to 100.
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    #[arg(value_parser = value_parser!(u8).range(1..=100))]
+    subscribers: u8,
+    /// Number of messages in a round, 1000 to 1000000.
+    #[arg(long, value_name = "N", default_value_t = 20_000)]
+    #[arg(value_parser = value_parser!(u32).range(1_000..=1_000_000))]
+    messages: u32,
+    /// Bytes of a message, 4 to 1024. Repeat it for several sizes.
+    #[arg(long = "payload", value_name = "BYTES", default_values_t = [64, 1_024])]
+    #[arg(value_parser = value_parser!(u16).range(4..=1_024))]
+    payloads: Vec<u16>,
+    /// Number of rounds of each system and size, 1 to 1000.
+    #[arg(long, value_name = "N", default_value_t = 5)]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
+    rounds: u32,
+    /// Print the figures as one JSON object only.
+    #[arg(long)]
+    json: bool,
+}
+
+/// A system: its name, and one round of it.
+struct System(&'static str, fn(Task) -> Result<Run, Error>);
+
+const SYSTEMS: [System; 3] = [
+    System("gossip", |task| run(task, gossip::start)),
+    System("plain UDP", |task| run(task, plain::start)),
+    System("iroh-gossip", |task| run(task, iroh::start)),
+];
+
+/// The places of this engine and of the yardstick among the systems.
+const OURS: usize = 0;
+const PLAIN: usize = 1;
+
+/// The rounds of all systems with one size of messages.
+struct Rounds {
+    payload: usize,
+    runs: [Vec<Run>; SYSTEMS.len()],
+}
+
+impl Rounds {
+    fn measure(task: Task, count: u32) -> Result<Self, Error> {
+        let mut runs = SYSTEMS.map(|_| Vec::new());
+        for round in 0..count as usize {
+            // No system always comes first.
+            for index in (0..SYSTEMS.len()).map(|turn| (round + turn) % SYSTEMS.len()) {
+                let System(name, run) = SYSTEMS[index];
+                runs[index].push(run(task).map_err(|error| format!("{name}: {error}"))?);
+            }
+        }
+        Ok(Self { payload: task.payload, runs })
+    }
+
+    fn messages_per_second(&self, system: usize) -> Spread {
+        Spread::new(self.runs[system].iter().map(|run| run.messages_per_second).collect())
+    }
+
+    fn cpu_us(&self, system: usize) -> Spread {
+        Spread::new(self.runs[system].iter().map(|run| run.cpu_us).collect())
+    }
+
+    /// Returns the CPU of a system relative to that of plain UDP in the same round.
+    fn cpu_ratio(&self, system: usize) -> Spread {
+        let pairs = self.runs[system].iter().zip(&self.runs[PLAIN]);
+        Spread::new(pairs.map(|(run, plain)| run.cpu_us / plain.cpu_us).collect())
+    }
+
+    fn object(&self) -> Value {
+        let of_system = |(index, System(name, _)): (usize, &System)| {
+            let figures = json!({
+                "messages_per_second": self.messages_per_second(index).median,
+                "cpu_us": self.cpu_us(index).median,
+                "cpu_ratio": self.cpu_ratio(index).median,
+            });
+            ((*name).to_owned(), figures)
+        };
+        let systems: Map<_, _> = SYSTEMS.iter().enumerate().map(of_system).collect();
+        json!({ "payload": self.payload, "systems": systems })
+    }
+
+    fn rows(&self) -> [Vec<String>; 3] {
+        let row = |title: String, figure: fn(&Self, usize) -> Spread, decimals| {
+            let cells = (0..SYSTEMS.len()).map(|system| figure(self, system).show(decimals));
+            [title].into_iter().chain(cells).collect()
+        };
+        [
+            row(format!("{} bytes: messages / s", self.payload), Self::messages_per_second, 0),
+            row("  CPU per delivery, us".to_owned(), Self::cpu_us, 2),
+            row("  to that of plain UDP".to_owned(), Self::cpu_ratio, 2),
+        ]
+    }
+}
+
+/// Measures all systems with each size of messages, and prints the results.
+///
+/// # Errors
+///
+/// Fails if the system refuses the sockets, or if a subscriber misses a message.
+pub fn measure(options: Topic) -> Result<(), Error> {
+    let Topic { subscribers, messages, payloads, rounds, json } = options;
+    let measure = |payload: u16| {
+        let task = Task { subscribers: subscribers.into(), messages, payload: payload.into() };
+        Rounds::measure(task, rounds)
+    };
+    let sizes: Vec<Rounds> = payloads.into_iter().map(measure).collect::<Result<_, _>>()?;
+    if json {
+        // At the top stand this engine's figures for the size with which it does worst.
+        let ours = |figure: fn(&Rounds, usize) -> Spread| {
+            Spread::new(sizes.iter().map(|size| figure(size, OURS).median).collect())
+        };
+        let object = json!({
+            "subscribers": subscribers, "messages": messages, "rounds": rounds,
+            "cpu_ratio": ours(Rounds::cpu_ratio).max,
+            "messages_per_second": ours(Rounds::messages_per_second).min,
+            "sizes": sizes.iter().map(Rounds::object).collect::<Vec<_>>(),
+        });
+        println!("{object}");
+        return Ok(());
+    }
+    println!("1 publisher and {subscribers} subscribers on loopback, all on one worker thread;");
+    println!("median (min to max) of {rounds} rounds of {messages} messages");
+    let header: Vec<_> = [""].into_iter().chain(SYSTEMS.map(|System(name, _)| name)).collect();
+    let mut table = table::new(&header);
+    table.add_rows(sizes.iter().flat_map(Rounds::rows));
+    println!("{}", table::right(table));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_systems_deliver_all_messages() {
+        let rounds =
+            Rounds::measure(Task { subscribers: 7, messages: 500, payload: 64 }, 1).unwrap();
+        assert_eq!(rounds.cpu_ratio(PLAIN).median, 1.0);
+        assert!((0..SYSTEMS.len()).all(|system| rounds.messages_per_second(system).median > 0.0));
+    }
+}
