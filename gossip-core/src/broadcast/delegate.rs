@@ -245,7 +245,7 @@ impl Delegations {
     fn send<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
         let part = sent.range.map_or(Part::Leaf, Part::Range);
         let Forward { origin, short, sequence, .. } = sent.forward;
-        cx.send(to, Draft::Copy { origin, sequence, part });
+        cx.send(to, Draft::Copies { origin, first: sequence, count: 1, part });
         let id = CopyId { to, origin: short, sequence: sequence as u32 };
         if let Some(before) = self.sent.remove(&id) {
             self.on_end(&to, &before.forward);

@@ -5,20 +5,27 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 use super::Broadcast;
-use super::message::{ASK, Ask, COPY, HAVE, Have, Part, RECEIVED, Range, Receipt, write_items};
+use super::message::{
+    ASK, Ask, COPY, HAVE, Have, Part, RECEIVED, Range, Receipt, Receipts, write_items,
+};
 use crate::context::Context;
 use crate::wire::{CHECK, ENVELOPE, HEADER, Writer};
 use crate::{Address, NodeId};
 
+/// Number of receipts from which on a draft takes no further ones.
+const MAX_RECEIPTS: usize = 128;
+
 /// A message of broadcasts, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Draft {
-    Copy {
+    /// The copies of `count` messages in a row, from `first` on.
+    Copies {
         origin: NodeId,
-        sequence: u64,
+        first: u64,
+        count: u8,
         part: Part,
     },
-    Received(SmallVec<[Receipt; 2]>),
+    Received(Receipts),
     /// The names of the doubted messages.
     Doubted,
     /// How far this node has published.
@@ -42,6 +49,23 @@ pub(crate) enum Draft {
 }
 
 impl Draft {
+    /// Takes over a later draft for the same member if both can share datagrams. Returns whether it did.
+    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
+        match (self, later) {
+            (
+                Self::Copies { origin, first, count, part },
+                Self::Copies { origin: of, first: next, count: more, part: duty },
+            ) if (*origin, *first + u64::from(*count), *part) == (*of, *next, *duty) => {
+                count.checked_add(*more).map(|sum| *count = sum).is_some()
+            }
+            (Self::Received(receipts), Self::Received(more)) if receipts.len() < MAX_RECEIPTS => {
+                receipts.extend(more.iter().copied());
+                true
+            }
+            _ => false,
+        }
+    }
+
     /// Returns whether the receiver answers this at once.
     pub(crate) fn is_answered(&self) -> bool {
         match self {
@@ -52,7 +76,7 @@ impl Draft {
 
     /// Returns whether this is a copy that its receiver acknowledges.
     pub(crate) fn is_pushed_copy(&self) -> bool {
-        matches!(self, Self::Copy { part, .. } if *part != Part::Pulled)
+        matches!(self, Self::Copies { part, .. } if *part != Part::Pulled)
     }
 
     /// Returns the bytes to set aside for this message of those that may go to an unverified address,
@@ -76,15 +100,18 @@ impl Broadcast {
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            Draft::Copy { origin, sequence, part } => {
-                self.write_copy(cx, origin, *sequence, *part, writer);
-                false
+            Draft::Copies { origin, first, count, part } => {
+                while *count > 0 && self.write_copy(cx, origin, *first, *part, writer) {
+                    (*first, *count) = (*first + 1, *count - 1);
+                }
+                *count > 0
             }
             Draft::Received(receipts) => {
-                let items: SmallVec<[_; 2]> =
+                let items: SmallVec<[_; 16]> =
                     receipts.iter().map(|receipt| receipt.to_bytes()).collect();
-                write_items(writer, RECEIVED, &items);
-                false
+                let written = write_items(writer, RECEIVED, &items);
+                receipts.drain(..written);
+                !receipts.is_empty()
             }
             Draft::Doubted => {
                 let items: Vec<_> = self.doubted(cx).into_iter().map(Have::to_bytes).collect();
@@ -114,19 +141,17 @@ impl Broadcast {
                 false
             }
             Draft::Answer { origin, sequences } => {
-                while let Some(&sequence) = sequences.last() {
-                    let is_first = writer.is_empty();
-                    if !self.write_copy(cx, origin, sequence, Part::Pulled, writer) && !is_first {
-                        return true;
-                    }
+                while let Some(&sequence) = sequences.last()
+                    && self.write_copy(cx, origin, sequence, Part::Pulled, writer)
+                {
                     sequences.pop();
                 }
-                false
+                !sequences.is_empty()
             }
         }
     }
 
-    /// Writes a copy. Returns `false` if it does not fit.
+    /// Writes a copy. Returns `false` if it has to wait for the next datagram. One that fits into none is left out.
     fn write_copy<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
@@ -137,7 +162,7 @@ impl Broadcast {
     ) -> bool {
         let Some(origin) = self.journal.window.get(id) else { return true };
         let Some(kept) = origin.get(sequence) else { return true };
-        writer.put(COPY, &kept.signed_copy(origin.name, cx.now, part))
+        writer.put(COPY, &kept.signed_copy(origin.name, cx.now, part)) || writer.is_empty()
     }
 
     /// Writes how far this node has published, and how much of it members may still hold.

@@ -394,11 +394,16 @@ fn write_origin(bytes: &mut [u8], origin: OriginName) {
     bytes[4..8].copy_from_slice(&origin.life.to_le_bytes());
 }
 
-/// Appends a message of items of `N` bytes each: as many of the first ones as fit.
-pub(crate) fn write_items<const N: usize>(writer: &mut Writer<'_>, kind: u8, items: &[[u8; N]]) {
+/// Appends a message of items of `N` bytes each: as many of the first ones as fit. Returns their number.
+pub(crate) fn write_items<const N: usize>(
+    writer: &mut Writer<'_>,
+    kind: u8,
+    items: &[[u8; N]],
+) -> usize {
     let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
     let fitting = &items[..items.len().min(room)];
     if !fitting.is_empty() {
         writer.put(kind, &fitting.as_flattened());
     }
+    fitting.len()
 }

@@ -175,6 +175,20 @@ pub(crate) struct Outgoing<A> {
     pub(crate) draft: Draft,
 }
 
+impl<A: PartialEq> Outgoing<A> {
+    /// Takes over a later datagram if both can leave together. Returns whether it did.
+    pub(super) fn absorb(&mut self, later: &Self) -> bool {
+        let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
+        else {
+            return false;
+        };
+        // What an unverified address may get is counted for each of its datagrams.
+        self.max_len.min(later.max_len) == usize::MAX
+            && (self.member, &self.to, self.answered) == (later.member, &later.to, later.answered)
+            && draft.absorb(more)
+    }
+}
+
 /// The purpose of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RequestKind {

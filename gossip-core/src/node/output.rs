@@ -11,6 +11,10 @@ use crate::seal::{Carrier, Form};
 use crate::wire::{Sent, Writer};
 use crate::{Address, Event, Instant, NodeId, queue, time};
 
+/// Number of queued datagrams among which a copy or receipt looks for one that it can join: those for a few
+/// messages.
+const LOOKBACK: usize = 16;
+
 /// A datagram to send.
 #[derive(Debug, PartialEq, Eq)]
 #[must_use = "a datagram that is not sent is lost"]
@@ -173,13 +177,18 @@ impl<A: Address> Node<A> {
         let is_free = answered.is_some() || draft.is_ordered();
         let allowed = if is_free { Some(draft) } else { self.within_allowance(&to, member, draft) };
         let Some(draft) = allowed else { return false };
+        let out = Outgoing { to, member, max_len, answered, draft };
+        let mut recent = self.broadcasts.iter_mut().rev().take(LOOKBACK);
+        if !self.stopped && recent.any(|queued| queued.absorb(&out)) {
+            return true;
+        }
         let max = self.state.config.queues.max_transmits;
-        let has_room = !self.stopped && self.lane(&draft).len() < max;
+        let has_room = !self.stopped && self.lane(&out.draft).len() < max;
         if has_room {
             if self.outbox.is_empty() && self.broadcasts.is_empty() {
                 self.last_drained = self.state.now;
             }
-            self.lane(&draft).push_back(Outgoing { to, member, max_len, answered, draft });
+            self.lane(&out.draft).push_back(out);
         } else {
             self.state.stats.traffic.transmits_dropped += 1;
         }

@@ -23,6 +23,7 @@ use crate::{JoinError, JoinEvent, LocalEvent, MessageEvent, Reject, Status};
 mod application;
 #[cfg(feature = "signed")]
 mod attacks;
+mod bundles;
 #[cfg(feature = "signed")]
 mod cluster;
 mod fairness;

@@ -13,7 +13,7 @@ type Sent = (NodeId, Part);
 /// Returns the copies among messages. They are of one message.
 fn copies(sent: Vec<(NodeId, Draft)>) -> Vec<Sent> {
     let copy = |(to, draft)| match draft {
-        Draft::Copy { part, .. } => Some((to, part)),
+        Draft::Copies { part, .. } => Some((to, part)),
         _ => None,
     };
     sent.into_iter().filter_map(copy).collect()
@@ -137,7 +137,7 @@ fn silent_member_is_shunned_for_a_while() {
     bench.world.now = bench.broadcast.next_timeout(&bench.world).unwrap();
     bench.broadcast.on_timeout(&mut bench.world);
     for (to, draft) in bench.sent() {
-        let Draft::Copy { sequence, .. } = draft else { continue };
+        let Draft::Copies { first: sequence, .. } = draft else { continue };
         assert_ne!(to, silent);
         acknowledge(&mut bench, to, sequence);
     }
