@@ -136,11 +136,8 @@ impl Broadcast {
 
     /// Returns the own messages that some members may lack.
     fn pending(&self) -> vec_deque::Iter<'_, Kept> {
-        let kept = self.journal.window.own().map(|own| {
-            let first = own.kept.partition_point(|kept| kept.sequence <= self.publisher.confirmed);
-            own.kept.range(first..)
-        });
-        kept.unwrap_or_default()
+        let (own, first) = (self.journal.window.own(), self.publisher.confirmed + 1);
+        own.map(|own| own.kept.range(own.below(first)..)).unwrap_or_default()
     }
 
     /// Sends a message or a fragment to all members, this node included.

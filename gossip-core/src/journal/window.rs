@@ -337,6 +337,20 @@ mod tests {
         assert_eq!((window.load, window.len()), (Load::default(), 0));
     }
 
+    proptest::proptest! {
+        #[test]
+        fn place_of_a_number_counts_those_below(
+            numbers in proptest::collection::btree_set(1..60u64, 0..50),
+        ) {
+            let mut window = window();
+            meet(&mut window, 1);
+            numbers.iter().rev().for_each(|sequence| keep(&mut window, 1, *sequence));
+            for sequence in (0..62).chain([u64::MAX]) {
+                assert_eq!(window.origins[0].below(sequence), numbers.range(..sequence).count());
+            }
+        }
+    }
+
     #[test]
     fn dropped_messages_leave_no_room_behind() {
         let mut window = window();

@@ -35,7 +35,7 @@ impl<K: Copy> Origin<K> {
     /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
     /// message says that the one before it on the topic came earlier.
     pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
-        let from = self.kept.partition_point(|kept| kept.sequence <= lost.last);
+        let from = self.below(lost.last.saturating_add(1));
         let next = self.kept.range(from..).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
@@ -43,7 +43,7 @@ impl<K: Copy> Origin<K> {
     /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
     /// around them say.
     pub(crate) fn may_continue(&self, lost: Span) -> bool {
-        let from = self.kept.partition_point(|kept| kept.sequence < lost.first);
+        let from = self.below(lost.first);
         let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
         let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
         let dropped = self.dropped.filter(|(base, fragment)| base + fragment.distance < lost.first);

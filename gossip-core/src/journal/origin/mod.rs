@@ -195,8 +195,27 @@ impl<K: Copy> Origin<K> {
         self.disputed.0 > self.seen.floor() && self.disputed.1 == Some(member)
     }
 
+    /// Returns the number of kept messages below a sequence number.
+    ///
+    /// The numbers of both ends bound it, and leave only as many places to search as there are holes. A search through
+    /// a full window would miss the cache at each step.
+    pub(crate) fn below(&self, sequence: u64) -> usize {
+        let (Some(first), Some(last)) = (self.kept.front(), self.kept.back()) else { return 0 };
+        let at_most = |count: u64| count.min(self.kept.len() as u64) as usize;
+        let mut low = self.kept.len() - at_most((last.sequence + 1).saturating_sub(sequence));
+        let mut high = at_most(sequence.saturating_sub(first.sequence));
+        while low < high {
+            let middle = low.midpoint(high);
+            let is_below = self.kept[middle].sequence < sequence;
+            (low, high) = if is_below { (middle + 1, high) } else { (low, middle) };
+        }
+        low
+    }
+
     fn index(&self, sequence: u64) -> Result<usize, usize> {
-        self.kept.binary_search_by_key(&sequence, |kept| kept.sequence)
+        let index = self.below(sequence);
+        let is_kept = self.kept.get(index).is_some_and(|kept| kept.sequence == sequence);
+        if is_kept { Ok(index) } else { Err(index) }
     }
 
     /// Returns the place of a message among those that wait.
@@ -268,14 +287,13 @@ impl<K: Copy> Origin<K> {
     /// Returns whether the payload of a fragment, none of which waits, can never be whole.
     fn has_lost_part_of(&self, kept: &Kept) -> bool {
         let base = kept.base();
-        let from = self.kept.partition_point(|kept| kept.sequence < base);
         // A first fragment that is not the first comes from a liar.
         let is_false = |fragment: Fragment| fragment.index == 0 && fragment.distance > 0;
         kept.fragment.is_some_and(|fragment| {
             base <= self.lost
                 || self.dropped.is_some_and(|(dropped, _)| dropped == base)
                 || is_false(fragment)
-                || self.kept.range(from..).any(|other| other.base() == base)
+                || self.kept.range(self.below(base)..).any(|other| other.base() == base)
         })
     }
 
@@ -386,9 +404,9 @@ impl<K: Copy> Origin<K> {
     /// Returns the kept parts of a message.
     fn parts(&self, waiting: Waiting) -> impl DoubleEndedIterator<Item = &Kept> {
         let Waiting { base, last, .. } = waiting;
-        let from = self.kept.partition_point(|kept| kept.sequence < base);
-        let to = self.kept.partition_point(|kept| kept.sequence <= last);
-        self.kept.range(from..to).filter(move |kept| kept.base() == base)
+        self.kept
+            .range(self.below(base)..self.below(last + 1))
+            .filter(move |kept| kept.base() == base)
     }
 
     fn put_together(&self, now: Instant, waiting: Waiting) -> Whole {

@@ -20,7 +20,7 @@ const MAX_ASKED: u64 = 128;
 /// names say that they exist.
 const MAX_ASKED_ABOVE: u64 = 32;
 
-impl<K> Origin<K> {
+impl<K: Copy> Origin<K> {
     /// Returns the requests for what is missing, the lowest first. Holes that are younger than `settled` wait.
     ///
     /// Above all that arrived it asks for the first messages and for the last ones. The first may have
@@ -72,7 +72,7 @@ impl<K> Origin<K> {
         window: Duration,
     ) -> impl Iterator<Item = &Kept> {
         let end = ask.first.saturating_add(ask.count.into());
-        let first = self.kept.partition_point(|kept| kept.sequence < ask.first);
+        let first = self.below(ask.first);
         let asked = self.kept.range(first..).take_while(move |kept| kept.sequence < end);
         let is_young = move |kept: &Kept| Duration::from_millis(kept.age(now).into()) < window;
         asked.filter(move |kept| is_young(kept) && !kept.is_held())
