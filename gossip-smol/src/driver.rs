@@ -30,9 +30,9 @@ pub(crate) async fn drive<E: Driven>(
     let engine = guard.engine();
     let mut driver = Driver {
         engine: Arc::clone(engine),
+        datagrams: Datagrams::new(engine, &udp),
         udp,
         alarm,
-        datagrams: Datagrams::new(engine),
         last_received: Instant::now(),
         tasks: Tasks::default(),
     };
@@ -102,14 +102,13 @@ impl<E: Driven> Driver<E> {
         let alone = self.last_received.elapsed() > BURST;
         let limit = if alone && !deadline_passed { 1 } else { Engine::BATCH };
         let udp = self.udp.get_ref();
-        self.datagrams.receive(limit, |buf| udp.recv_from(buf), |bytes, to| udp.send_to(bytes, to));
+        self.datagrams.receive(limit, udp, |buf| udp.recv_from(buf));
         self.last_received = Instant::now();
     }
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
-        let udp = self.udp.get_ref();
-        let has_more = self.datagrams.send(|bytes, to| udp.send_to(bytes, to));
+        let has_more = self.datagrams.send(&self.udp);
         let Some(node) = self.engine.as_node() else { return has_more };
         let mut frame = Vec::new();
         while let Some(request) = node.poll_request(&mut frame) {

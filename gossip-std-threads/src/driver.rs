@@ -60,9 +60,9 @@ impl<E: Driven> Driver<E> {
         };
         Ok(Self {
             waker: Waker::from(Arc::new(Awake(mio::Waker::new(poll.registry(), WAKE)?))),
+            datagrams: Datagrams::new(&engine, &udp),
             udp,
             is_readable: false,
-            datagrams: Datagrams::new(&engine),
             streams,
             poll,
             guard,
@@ -132,18 +132,14 @@ impl<E: Driven> Driver<E> {
     fn receive(&mut self) {
         if self.is_readable && self.datagrams.is_reading() {
             let Self { udp, datagrams, .. } = self;
-            self.is_readable = datagrams.receive(
-                Engine::BATCH,
-                |buf| udp.recv_from(buf),
-                |bytes, to| udp.send_to(bytes, to),
-            );
+            self.is_readable = datagrams.receive(Engine::BATCH, &*udp, |buf| udp.recv_from(buf));
         }
     }
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
         let Self { udp, datagrams, streams, .. } = self;
-        let has_more = datagrams.send(|bytes, to| udp.send_to(bytes, to));
+        let has_more = datagrams.send(&*udp);
         if let Some(streams) = streams {
             streams.make_requests();
         }

@@ -1,12 +1,11 @@
 //! The task that drives a node: its datagrams, its timer, and the tasks of its requests.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 
 use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
-use socket2::SockRef;
+use tokio::io::Interest;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::sleep_until;
@@ -35,8 +34,8 @@ pub(crate) async fn drive<E: Driven>(
     let engine = guard.engine();
     let mut driver = Driver {
         engine: Arc::clone(engine),
+        datagrams: Datagrams::new(engine, &udp),
         udp,
-        datagrams: Datagrams::new(engine),
         tasks: JoinSet::new(),
     };
     if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
@@ -72,9 +71,7 @@ impl<E: Driven> Driver<E> {
             // The order matters: an ack that has arrived comes before its deadline.
             tokio::select! {
                 biased;
-                _ = self.udp.readable(), if self.datagrams.is_reading() => {
-                    self.receive();
-                }
+                _ = self.udp.readable(), if self.datagrams.is_reading() => self.receive(),
                 () = &mut woken => woken = engine.link().woken(),
                 () = &mut timer => {}
                 // Other tasks have their turn.
@@ -91,14 +88,13 @@ impl<E: Driven> Driver<E> {
         }
     }
 
-    /// Reads up to a batch of datagrams. Returns whether there may be more.
-    fn receive(&mut self) -> bool {
+    /// Reads up to a batch of datagrams, and tells tokio if the socket is empty then.
+    fn receive(&mut self) {
         let Self { udp, datagrams, .. } = self;
-        datagrams.receive(
-            Engine::BATCH,
-            |buf| udp.try_recv_from(buf),
-            |bytes, to| send(udp, bytes, to),
-        )
+        let _ = udp.try_io(Interest::READABLE, || {
+            let has_more = datagrams.receive(Engine::BATCH, &*udp, |buf| udp.try_recv_from(buf));
+            if has_more { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
+        });
     }
 
     /// Lets datagrams arrive that are on their way. A paused clock goes on as soon as all tasks wait, whatever has
@@ -112,8 +108,7 @@ impl<E: Driven> Driver<E> {
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
-        let Self { udp, datagrams, .. } = self;
-        let has_more = datagrams.send(|bytes, to| send(udp, bytes, to));
+        let has_more = self.datagrams.send(&self.udp);
         let Some(node) = self.engine.as_node() else { return has_more };
         let mut frame = Vec::new();
         while let Some(request) = node.poll_request(&mut frame) {
@@ -122,9 +117,4 @@ impl<E: Driven> Driver<E> {
         }
         has_more
     }
-}
-
-/// Sends a datagram, whatever tokio knows of the socket: it learns of room only once half of the buffer is free.
-fn send(udp: &UdpSocket, bytes: &[u8], to: SocketAddr) -> io::Result<usize> {
-    SockRef::from(udp).send_to(bytes, &to.into())
 }

@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use socket2::{SockRef, Socket};
+
+use super::batch::Batch;
+use super::offload::{Arrival, Offload};
 use crate::{Backoff, Driven, Engine};
 
 /// Pause after which a datagram is tried again that the socket had no room for.
@@ -14,17 +18,24 @@ const FULL: Duration = Duration::from_millis(1);
 /// Time after which a node that ends waits no longer for room.
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// The way of datagrams between a node and its socket, for an adapter.
+/// Time for which the driver reads on while answers wait, so that they can share datagrams and system calls. It is short
+/// beside the time after which their receivers ask again.
+const GATHERING: Duration = Duration::from_millis(1);
+
+/// The way of datagrams between a node and its socket, for an adapter. On Linux many share one system call.
 ///
 /// The socket must not block, and is never waited for. Datagrams for machines that are off can fill it for
-/// seconds: then one datagram is kept, reading goes on, and sending is tried again after each pause. And
+/// seconds: then a batch is kept, reading goes on, and sending is tried again after each pause. And
 /// neither a flood that arrives nor an application that sends without end keeps the driver from its deadlines.
 #[derive(Debug)]
 pub struct Datagrams<E = Engine> {
     engine: Arc<E>,
+    offload: Offload,
     received: Vec<u8>,
-    sent: Vec<u8>,
-    /// The datagram in `sent` that the socket had no room for.
+    batch: Batch,
+    /// The size of the next batch. It is small after the socket was full: nothing overtakes a batch, not even a ping.
+    limit: usize,
+    /// The wait of the first datagram in the batch, if the socket had no room for it.
     held: Option<Held>,
     /// Pauses after errors of reading.
     reading: Backoff,
@@ -32,76 +43,111 @@ pub struct Datagrams<E = Engine> {
 
 #[derive(Clone, Copy, Debug)]
 struct Held {
-    len: usize,
-    to: SocketAddr,
     since: Instant,
     next: Instant,
 }
 
 impl<E: Driven> Datagrams<E> {
-    /// Creates the buffers of a node.
+    /// Creates the buffers for a socket. From now on nothing else may read it: the system may join datagrams.
     #[must_use]
-    pub fn new(engine: &Arc<E>) -> Self {
+    pub fn new<'s>(engine: &Arc<E>, socket: impl Into<SockRef<'s>>) -> Self {
         Self {
             engine: Arc::clone(engine),
+            offload: Offload::enable(&socket.into()),
             received: vec![0; Engine::MAX_DATAGRAM],
-            sent: vec![0; engine.datagram_budget()],
+            batch: Batch::new(engine.datagram_budget()),
+            limit: Engine::BATCH,
             held: None,
             reading: Backoff::new(),
         }
     }
 
-    /// Sends up to a [batch](Engine::BATCH) of datagrams. Returns whether there are more, so that the driver
+    /// Sends up to a [batch](Engine::BATCH) of datagrams. Returns whether there may be more, so that the driver
     /// must call it again without waiting for anything.
-    pub fn send(&mut self, send_to: impl Fn(&[u8], SocketAddr) -> io::Result<usize>) -> bool {
-        if self.held.is_some_and(|held| held.next > self.engine.link().instant()) {
-            return false;
-        }
-        for _ in 0..Engine::BATCH {
-            let held = self.held.take();
-            let next = held.map(|held| (held.len, held.to));
-            let next = next.or_else(|| self.engine.poll_datagram(&mut self.sent));
-            let Some((len, to)) = next else { return false };
-            match send_to(&self.sent[..len], to) {
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    let now = self.engine.link().instant();
-                    if held.is_none() {
-                        self.engine.link().sockets.full.fetch_add(1, Ordering::Relaxed);
-                    }
-                    let since = held.map_or(now, |held| held.since);
-                    self.held = Some(Held { len, to, since, next: now + FULL });
-                    return false;
-                }
-                Err(error) => self.engine.link().socket_error("send", &error),
-            }
-        }
-        true
+    pub fn send<'s>(&mut self, socket: impl Into<SockRef<'s>>) -> bool {
+        self.send_by(sender(self.offload, &socket.into()))
     }
 
-    /// Reads up to `limit` datagrams, and sends after each what the node has to say. Returns whether the socket
-    /// may have more.
-    pub fn receive(
+    /// Reads until it has `limit` datagrams, and sends what the node has to say. Returns whether the socket may have
+    /// more.
+    ///
+    /// `recv_from` reads one datagram, for systems that have no call for several. On the others the runtime does not
+    /// see that the socket is empty, and has to be told.
+    pub fn receive<'s>(
         &mut self,
         limit: usize,
+        socket: impl Into<SockRef<'s>>,
         recv_from: impl Fn(&mut [u8]) -> io::Result<(usize, SocketAddr)>,
-        send_to: impl Fn(&[u8], SocketAddr) -> io::Result<usize>,
     ) -> bool {
-        for _ in 0..limit {
-            match recv_from(&mut self.received) {
-                Ok((len, from)) => {
-                    self.reading.worked();
-                    self.engine.handle_datagram(from, &mut self.received[..len]);
-                    self.send(&send_to);
+        let (offload, socket) = (self.offload, socket.into());
+        let read = |buf: &mut [u8]| {
+            let single = |(len, from)| Arrival { from, len, size: len };
+            offload.receive(&socket, buf).unwrap_or_else(|| recv_from(buf).map(single))
+        };
+        self.receive_by(limit, read, || sender(offload, &socket))
+    }
+
+    fn send_by(&mut self, mut send: impl FnMut(&Batch) -> io::Result<usize>) -> bool {
+        let link = self.engine.link();
+        if self.held.is_some_and(|held| held.next > link.instant()) {
+            return false;
+        }
+        let poll = |buf: &mut [u8]| self.engine.poll_datagram(buf);
+        let has_more = self.held.is_some() || self.batch.fill(self.limit, poll);
+        while self.batch.len() > 0 {
+            let held = self.held.take();
+            match send(&self.batch) {
+                Ok(count) => self.batch.advance(count),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    let now = link.instant();
+                    link.sockets.full.fetch_add(held.is_none().into(), Ordering::Relaxed);
+                    let since = held.map_or(now, |held| held.since);
+                    (self.held, self.limit) = (Some(Held { since, next: now + FULL }), 1);
+                    return false;
                 }
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
                 Err(error) => {
-                    self.receive_failed(&error);
-                    return true;
+                    link.socket_error("send", &error);
+                    self.batch.advance(1);
                 }
             }
         }
-        true
+        self.limit = Engine::BATCH.min(2 * self.limit);
+        has_more
+    }
+
+    fn receive_by<S: FnMut(&Batch) -> io::Result<usize>>(
+        &mut self,
+        limit: usize,
+        mut read: impl FnMut(&mut [u8]) -> io::Result<Arrival>,
+        sender: impl Fn() -> S,
+    ) -> bool {
+        let (mut count, mut due) = (0, self.engine.link().instant() + GATHERING);
+        let has_more = loop {
+            let Arrival { from, len, size } = match read(&mut self.received) {
+                Ok(arrival) => arrival,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break false,
+                Err(error) => {
+                    self.receive_failed(&error);
+                    break true;
+                }
+            };
+            self.reading.worked();
+            // An empty datagram counts, too.
+            for start in (0..len.max(1)).step_by(size.max(1)) {
+                self.engine.handle_datagram(from, &mut self.received[start..len.min(start + size)]);
+                count += 1;
+                let now = self.engine.link().instant();
+                if now >= due {
+                    self.send_by(sender());
+                    due = now + GATHERING;
+                }
+            }
+            if count >= limit {
+                break true;
+            }
+        };
+        self.send_by(sender());
+        has_more
     }
 
     /// Notes an error of reading, after which the socket rests for a while.
@@ -130,79 +176,24 @@ impl<E: Driven> Datagrams<E> {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::cell::{Cell, RefCell};
-
-    use super::*;
-    use crate::{Builder, Prepared};
-
-    const SEEDS: [&str; 3] = ["127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1"];
-
-    /// Starts a node that has a datagram for each seed.
-    fn joining() -> (Prepared, Datagrams) {
-        let options = Builder::new("127.0.0.1:0", |options| options).start();
-        let prepared = options.prepare().wait().unwrap();
-        drop(prepared.handle.join(SEEDS));
-        let datagrams = Datagrams::new(prepared.guard.engine());
-        (prepared, datagrams)
-    }
-
-    fn full(_: &[u8], _: SocketAddr) -> io::Result<usize> {
-        Err(ErrorKind::WouldBlock.into())
-    }
-
-    #[test]
-    fn full_socket_is_read_and_loses_nothing() {
-        let (node, mut datagrams) = joining();
-        assert!(!datagrams.send(full));
-        let arrived = Cell::new(0);
-        let receive = |_: &mut [u8]| {
-            arrived.set(arrived.get() + 1);
-            if arrived.get() == 10 {
-                Err(ErrorKind::WouldBlock.into())
-            } else {
-                Ok((1, SEEDS[0].parse().unwrap()))
+/// Returns a function that sends the first datagrams of a batch, and returns their number. Its error is that of the
+/// first one.
+///
+/// A system may refuse together what it takes singly: a train on a path with a smaller MTU, or through IPsec. So after
+/// any such error the datagrams of this batch leave one by one.
+fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result<usize> {
+    let mut is_refused = false;
+    move |batch| {
+        if batch.len() > 1 && !is_refused {
+            match offload.send(socket, batch) {
+                Err(error) if error.kind() != ErrorKind::WouldBlock => is_refused = true,
+                outcome => return outcome,
             }
-        };
-        assert!(!datagrams.receive(Engine::BATCH, receive, full));
-        assert_eq!(arrived.get(), 10);
-        assert!(datagrams.deadline().is_some() && datagrams.is_waiting());
-        let metrics = node.handle.metrics();
-        let full = metrics.iter().find(|metric| metric.name == "gossip_sockets_full").unwrap();
-        assert_eq!(full.samples[0].value, 1.0, "a datagram that waits counts once");
-
-        node.guard.engine().clock().advance(FULL);
-        let sent = RefCell::new(Vec::new());
-        let has_more = datagrams.send(|bytes, to| {
-            sent.borrow_mut().push(to.to_string());
-            Ok(bytes.len())
-        });
-        let mut sent = sent.into_inner();
-        sent.sort_unstable();
-        assert_eq!((has_more, datagrams.deadline()), (false, None));
-        assert_eq!(sent, SEEDS);
-    }
-
-    #[test]
-    fn node_that_ends_waits_for_room_for_a_moment() {
-        let (node, mut datagrams) = joining();
-        datagrams.send(full);
-        node.guard.engine().clock().advance(PATIENCE);
-        datagrams.send(full);
-        assert!(!datagrams.is_waiting());
-    }
-
-    #[test]
-    fn sender_without_end_lets_the_driver_go_on() {
-        let (node, mut datagrams) = joining();
-        let sent = Cell::new(0);
-        let publish = |bytes: &[u8], _| {
-            sent.set(sent.get() + 1);
-            drop(node.handle.join(SEEDS));
-            Ok(bytes.len())
-        };
-        assert!(datagrams.send(publish));
-        assert_eq!(sent.get(), Engine::BATCH);
+        }
+        let Some(first) = batch.trains(1).next() else { return Ok(0) };
+        socket.send_to(first.bytes, &first.to.into()).map(|_| 1)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,7 +1,9 @@
 //! The sockets of a node.
 
 pub(crate) mod backoff;
+mod batch;
 pub(crate) mod datagrams;
+mod offload;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};

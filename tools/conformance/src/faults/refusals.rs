@@ -19,29 +19,40 @@ pub(super) struct Refusal {
 }
 
 impl Refusal {
-    /// Refuses to send datagrams of this size.
+    /// Refuses to send single datagrams of this size.
     pub(super) fn of_sends(error: i32, min: u64, max: u64) -> Self {
-        let conditions =
-            vec![when(LENGTH, SeccompCmpOp::Ge, min), when(LENGTH, SeccompCmpOp::Le, max)];
+        let sizes = [when(LENGTH, SeccompCmpOp::Ge, min), when(LENGTH, SeccompCmpOp::Le, max)];
+        let conditions = [sizes.as_slice(), &[has_address()]].concat();
         Self { call: libc::SYS_sendto, error, conditions }
     }
 
-    /// Refuses to receive datagrams.
-    pub(super) fn of_receives(error: i32) -> Self {
-        Self { call: libc::SYS_recvfrom, error, conditions: Vec::new() }
+    /// Refuses to send several datagrams at once.
+    pub(super) fn of_batches(error: i32) -> Self {
+        Self { call: libc::SYS_sendmmsg, error, conditions: Vec::new() }
+    }
+
+    /// Refuses to receive datagrams, alone or in trains.
+    pub(super) fn of_receives(error: i32) -> [Self; 2] {
+        [
+            Self { call: libc::SYS_recvfrom, error, conditions: vec![has_address()] },
+            Self { call: libc::SYS_recvmsg, error, conditions: Vec::new() },
+        ]
     }
 
     fn program(self) -> BpfProgram {
-        // The same calls, without an address, read and write streams.
-        let mut conditions = self.conditions;
-        conditions.push(when(ADDRESS, SeccompCmpOp::Ne, 0));
-        let rule = SeccompRule::new(conditions).expect("there are conditions");
+        // Without conditions there is no rule, and the call is always refused.
+        let rule = SeccompRule::new(self.conditions).ok();
         let refuse = SeccompAction::Errno(self.error.cast_unsigned());
         let arch = std::env::consts::ARCH.try_into().expect("the machine is a known one");
-        let rules = [(self.call, vec![rule])].into_iter().collect();
+        let rules = [(self.call, Vec::from_iter(rule))].into_iter().collect();
         let filter = SeccompFilter::new(rules, SeccompAction::Allow, refuse, arch);
         filter.and_then(TryInto::try_into).expect("the filter is small")
     }
+}
+
+/// The same calls, without an address, read and write streams.
+fn has_address() -> SeccompCondition {
+    when(ADDRESS, SeccompCmpOp::Ne, 0)
 }
 
 fn when(argument: u8, is: SeccompCmpOp, value: u64) -> SeccompCondition {

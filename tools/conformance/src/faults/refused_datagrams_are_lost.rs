@@ -9,7 +9,7 @@ pub(super) fn run(adapter: Adapter) {
     let well = adapter.node(1).start().unwrap();
     let too_long = Refusal::of_sends(libc::EMSGSIZE, 1_000, 65_535);
     let no_room = Refusal::of_sends(libc::ENOBUFS, 900, 999);
-    with([too_long, no_room], || {
+    with([too_long, no_room, Refusal::of_batches(libc::EIO)], || {
         let hampered = adapter.node(2).start().unwrap();
         joins(&hampered, &well);
         let mut events = well.events();

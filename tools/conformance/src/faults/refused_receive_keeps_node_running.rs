@@ -10,7 +10,7 @@ use crate::wait::{done, sees, until};
 pub(super) fn run(adapter: Adapter) {
     // No node probes, so none suspects the silent one.
     let well = adapter.node(1).config(still()).start().unwrap();
-    with([Refusal::of_receives(libc::ECONNREFUSED)], || {
+    with(Refusal::of_receives(libc::ECONNREFUSED), || {
         // The node hears no answer, but others hear it.
         let mut config = still();
         config.join.timeout = Duration::from_secs(1);

@@ -1,0 +1,139 @@
+//! Datagrams that leave together.
+
+use std::net::SocketAddr;
+
+use crate::Engine;
+
+/// Bytes of a train at most: it passes the system as one IP packet. Linux takes 64 datagrams in one, which is a whole
+/// batch.
+const MAX_TRAIN: usize = 65_000;
+
+/// The datagrams that wait for the socket, in their order.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    bytes: Vec<u8>,
+    /// Bytes that the next datagram may need.
+    budget: usize,
+    datagrams: Vec<Place>,
+    /// The number of those that have left.
+    sent: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Place {
+    to: SocketAddr,
+    start: usize,
+    len: usize,
+}
+
+/// Datagrams for one address, one behind the other. All have the same size, but the last may be shorter. A system can
+/// carry them as one packet, and cut that as late as possible.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Train<'b> {
+    pub(super) to: SocketAddr,
+    pub(super) bytes: &'b [u8],
+    pub(super) size: usize,
+    pub(super) count: usize,
+}
+
+impl Batch {
+    pub(super) fn new(budget: usize) -> Self {
+        Self { bytes: vec![0; MAX_TRAIN + budget], budget, datagrams: Vec::new(), sent: 0 }
+    }
+
+    /// Replaces the content by up to `limit` datagrams, which `poll` writes. Returns whether it may have more.
+    pub(super) fn fill(
+        &mut self,
+        limit: usize,
+        mut poll: impl FnMut(&mut [u8]) -> Option<(usize, SocketAddr)>,
+    ) -> bool {
+        self.datagrams.clear();
+        self.sent = 0;
+        let mut start = 0;
+        while self.datagrams.len() < limit.min(Engine::BATCH) && start <= MAX_TRAIN {
+            let Some((len, to)) = poll(&mut self.bytes[start..][..self.budget]) else {
+                return false;
+            };
+            self.datagrams.push(Place { to, start, len });
+            start += len;
+        }
+        true
+    }
+
+    /// Returns the number of datagrams that wait.
+    pub(super) fn len(&self) -> usize {
+        self.datagrams.len() - self.sent
+    }
+
+    /// Notes that the first datagrams wait no longer.
+    pub(super) fn advance(&mut self, count: usize) {
+        self.sent += count;
+    }
+
+    /// Iterates over the datagrams that wait, in trains of at most `longest`.
+    pub(super) fn trains(&self, longest: usize) -> impl Iterator<Item = Train<'_>> {
+        let mut rest = &self.datagrams[self.sent..];
+        std::iter::from_fn(move || {
+            let Place { to, start, len: size } = *rest.first()?;
+            let follows = |pair: &&[Place]| {
+                let (before, next) = (pair[0], pair[1]);
+                let fits = next.len <= size && next.start + next.len - start <= MAX_TRAIN;
+                next.to == to && before.len == size && fits
+            };
+            let count = 1 + rest.windows(2).take(longest - 1).take_while(follows).count();
+            let last = rest[count - 1];
+            rest = &rest[count..];
+            Some(Train { to, bytes: &self.bytes[start..last.start + last.len], size, count })
+        })
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Returns a batch of datagrams with these receivers and sizes. Each consists of its number.
+    pub(in crate::sockets) fn batch(datagrams: &[(SocketAddr, usize)]) -> Batch {
+        let (mut batch, mut datagrams) = (Batch::new(Engine::MAX_DATAGRAM), (0..).zip(datagrams));
+        batch.fill(Engine::BATCH, |buf| {
+            let (number, &(to, len)) = datagrams.next()?;
+            buf[..len].fill(number);
+            Some((len, to))
+        });
+        batch
+    }
+
+    fn port(port: u16) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], port))
+    }
+
+    #[test]
+    fn train_ends_with_its_receiver_or_its_size() {
+        let datagrams = [(1, 9), (1, 9), (1, 5), (1, 5), (1, 9), (2, 9), (2, 9)];
+        let batch = batch(&datagrams.map(|(to, len)| (port(to), len)));
+        assert_eq!(batch.trains(64).map(|train| train.count).collect::<Vec<_>>(), [3, 1, 1, 2]);
+        assert_eq!(batch.trains(1).count(), datagrams.len());
+    }
+
+    proptest! {
+        #[test]
+        fn trains_are_cut_into_the_datagrams(
+            datagrams in prop::collection::vec((1..3u16, prop::sample::select(vec![7, 1_200, 30_000])), 1..80),
+            sent in 0..2usize,
+        ) {
+            let datagrams: Vec<_> = datagrams.into_iter().map(|(to, len)| (port(to), len)).collect();
+            let mut batch = batch(&datagrams);
+            let taken = (0..).zip(&datagrams[..batch.len()]).skip(sent);
+            let expected: Vec<_> = taken.map(|(number, &(to, len))| (to, vec![number; len])).collect();
+            batch.advance(sent);
+            let mut cut = Vec::new();
+            for Train { to, bytes, size, count } in batch.trains(Engine::BATCH) {
+                prop_assert!(bytes.len() <= MAX_TRAIN && bytes.len().div_ceil(size) == count);
+                cut.extend(bytes.chunks(size).map(|datagram| (to, datagram.to_vec())));
+            }
+            prop_assert_eq!(cut, expected);
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! A system that takes one call for each datagram.
+
+use std::io;
+
+use socket2::Socket;
+
+use super::Arrival;
+use crate::sockets::batch::Batch;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Offload(());
+
+impl Offload {
+    pub(crate) fn enable(_: &Socket) -> Self {
+        Self(())
+    }
+
+    pub(crate) fn send(self, _: &Socket, _: &Batch) -> io::Result<usize> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub(crate) fn receive(self, _: &Socket, _: &mut [u8]) -> Option<io::Result<Arrival>> {
+        None
+    }
+}

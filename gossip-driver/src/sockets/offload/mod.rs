@@ -1,0 +1,22 @@
+//! The work that a system takes off the driver: many datagrams for one system call.
+
+#[cfg(not(target_os = "linux"))]
+mod absent;
+#[cfg(target_os = "linux")]
+mod linux;
+
+use std::net::SocketAddr;
+
+#[cfg(not(target_os = "linux"))]
+pub(super) use absent::Offload;
+#[cfg(target_os = "linux")]
+pub(super) use linux::Offload;
+
+/// What one call has read: a datagram, or a [train](super::batch::Train).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Arrival {
+    pub(super) from: SocketAddr,
+    pub(super) len: usize,
+    /// Bytes of each datagram but the last.
+    pub(super) size: usize,
+}
