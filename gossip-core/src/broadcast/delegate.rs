@@ -14,6 +14,7 @@ use core::time::Duration;
 use hashbrown::HashMap;
 
 use super::draft::Draft;
+use super::flight::Flight;
 use super::message::{Part, Range};
 use super::ring::{self, PARTS, Ring};
 use crate::context::Context;
@@ -88,7 +89,7 @@ pub(super) struct Forward {
     pub(super) sequence: u64,
     pub(super) turn: usize,
     pub(super) is_fragment: bool,
-    /// Bytes that count against the bound of own copies.
+    /// Bytes that count in the flight: none unless this node published it, in one datagram.
     pub(super) own_bytes: usize,
 }
 
@@ -113,8 +114,7 @@ pub(super) struct Delegations {
     /// Those that wait for the first answer of a member.
     parked: VecDeque<(Forward, Range)>,
     silent: HashMap<NodeId, Silence, Key>,
-    /// Bytes of own copies without an acknowledgement.
-    own_bytes: usize,
+    pub(super) flight: Flight,
     /// Messages with a copy that was not acknowledged at once, or that did not leave.
     pub(super) doubts: Vec<Doubt>,
 }
@@ -128,7 +128,7 @@ impl Delegations {
             waiting: VecDeque::new(),
             parked: VecDeque::new(),
             silent: HashMap::with_hasher(secret),
-            own_bytes: 0,
+            flight: Flight::EMPTY,
             doubts: Vec::new(),
         }
     }
@@ -139,11 +139,6 @@ impl Delegations {
 
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.sent.postpone(pause, |sent| sent.at = sent.at + pause);
-    }
-
-    /// Returns the bytes of own copies that are not acknowledged.
-    pub(super) fn own_bytes(&self) -> usize {
-        self.own_bytes
     }
 
     /// Returns the time to wait for an acknowledgement.
@@ -250,7 +245,7 @@ impl Delegations {
         if let Some(before) = self.sent.remove(&id) {
             self.on_end(&to, &before.forward);
         }
-        self.own_bytes += sent.forward.own_bytes;
+        self.flight.on_sent(sent.forward.own_bytes);
         self.fragments += usize::from(sent.forward.is_fragment);
         let wait = Self::patience(cx) * (1 << (sent.tries + 1).saturating_sub(PROMPT_TRIES));
         self.sent.set(id, cx.now + wait, sent);
@@ -266,7 +261,7 @@ impl Delegations {
                 self.to_unverified.remove(to);
             }
         }
-        self.own_bytes -= forward.own_bytes;
+        self.flight.on_end(forward.own_bytes);
         self.fragments -= usize::from(forward.is_fragment);
     }
 
@@ -282,7 +277,11 @@ impl Delegations {
         self.on_end(&from, &sent.forward);
         self.silent.remove(&from);
         if sent.tries == 0 {
-            cx.paths.on_answer(cx.now.saturating_duration_since(sent.at));
+            let round_trip = cx.now.saturating_duration_since(sent.at);
+            cx.paths.on_answer(round_trip);
+            if sent.forward.own_bytes > 0 {
+                self.flight.on_receipt(cx.now, sent.forward.own_bytes, round_trip);
+            }
         }
     }
 
@@ -295,6 +294,7 @@ impl Delegations {
                 let patience = Self::patience(cx);
                 cx.paths.on_silence();
                 cx.paths.back_off(cx.now, patience);
+                self.flight.on_loss();
                 // Later fragments tell of the ones before them.
                 let part = sent.range.filter(|_| !sent.forward.is_fragment);
                 self.doubts.push(Doubt { origin: sent.forward.origin, part });

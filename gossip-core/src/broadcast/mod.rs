@@ -17,6 +17,7 @@ mod age;
 mod delegate;
 pub(crate) mod draft;
 pub(crate) mod event;
+mod flight;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod payload;

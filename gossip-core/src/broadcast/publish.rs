@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use super::delegate::parts;
 use super::draft::Draft;
 use super::event::TopicEvent;
+use super::flight::BUFFERED;
 use super::message::{OriginName, Range};
 use super::payload::{Stream, fragment_size, is_mixed, max_payload, pace};
 use super::stability::Call;
@@ -23,13 +24,6 @@ use crate::journal::numbering::{Heading, Large, Numbering, Piece};
 use crate::journal::seen::Seen;
 use crate::proof::Statement;
 use crate::{Address, CommandError, Event, Instant, NodeId, time};
-
-/// Bytes of own copies without an acknowledgement, beyond which this node publishes no more: about as much
-/// as the buffer of one socket takes.
-const MAX_UNACKNOWLEDGED: usize = 256 << 10;
-
-/// Bytes that a datagram takes in the buffer of a socket besides its payload.
-const BUFFERED: usize = 1_024;
 
 /// Number of own messages that not all members have. A name on the wire counts at most 65,535.
 const MAX_UNCONFIRMED: usize = 60_000;
@@ -129,7 +123,7 @@ impl Broadcast {
     fn has_room<A>(&self, cx: &Context<'_, A>, count: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
         let most = if count > 1 { window / 4 * 3 } else { window };
-        self.delegations.own_bytes() < MAX_UNACKNOWLEDGED
+        self.delegations.flight.has_room(cx.now)
             && self.pending().len() + count <= MAX_UNCONFIRMED
             && self.publisher.unconfirmed < most
     }
@@ -314,7 +308,7 @@ impl Broadcast {
 
     /// Tells the application once that it may publish again. A node that leaves asks for no more.
     pub(super) fn report_room<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let is_free = self.delegations.own_bytes() < MAX_UNACKNOWLEDGED / 2;
+        let is_free = self.delegations.flight.has_much_room(cx.now);
         let has_room = is_free && self.has_room(cx, 2) && self.publisher.stream.large.is_none();
         if self.publisher.is_busy && has_room && !self.publisher.is_leaving {
             self.publisher.is_busy = false;

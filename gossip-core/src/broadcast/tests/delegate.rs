@@ -86,7 +86,7 @@ fn silent_member_loses_its_part_to_another() {
     assert_eq!(next(&mut bench), []);
     let stats = bench.world.stats.broadcast;
     assert_eq!((stats.handed_over, stats.abandoned), (6, 1));
-    assert_eq!(bench.broadcast.delegations.own_bytes(), 0);
+    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn acknowledgement_ends_the_delegation() {
         acknowledge(&mut bench, member, 1);
         acknowledge(&mut bench, id(31), 1);
     }
-    assert_eq!(bench.broadcast.delegations.own_bytes(), 0);
+    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
     assert_eq!(next(&mut bench), []);
     assert_eq!(bench.world.stats.broadcast.handed_over, 0);
 }
@@ -162,7 +162,7 @@ fn only_member_of_a_part_gets_seven_copies() {
     assert_eq!(publish(&mut bench, b"x"), [(id(1), Part::Leaf)]);
     bench.world.accuse(1, Level::Dead, 9);
     assert_eq!(next(&mut bench), []);
-    assert_eq!(bench.broadcast.delegations.own_bytes(), 0);
+    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
     assert!(!bench.world.reported().contains(&ready));
     bench.pass(Duration::from_secs(20));
     assert_eq!(bench.world.reported(), [ready]);
-    assert_eq!(bench.broadcast.delegations.own_bytes(), 0);
+    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
     assert!(publish(&mut bench));
 }
 
