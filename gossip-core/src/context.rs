@@ -7,6 +7,7 @@ use crate::detector::rules::Rules;
 use crate::event_queue::EventQueue;
 use crate::member::Table;
 use crate::node::effect::Effect;
+use crate::node::event::Report;
 use crate::node::outbox::Draft;
 use crate::paths::Paths;
 use crate::replica::Set;
@@ -27,7 +28,7 @@ pub(crate) struct State<A> {
     pub(crate) paths: Paths,
     pub(crate) stats: Stats,
     pub(crate) effects: VecDeque<Effect<A>>,
-    pub(crate) events: EventQueue<Event<A>>,
+    pub(crate) events: EventQueue<Report<A>>,
 }
 
 impl<A> State<A> {
@@ -79,7 +80,7 @@ pub(crate) struct Context<'a, A> {
     pub(crate) paths: &'a mut Paths,
     pub(crate) stats: &'a mut Stats,
     effects: &'a mut VecDeque<Effect<A>>,
-    events: &'a mut EventQueue<Event<A>>,
+    events: &'a mut EventQueue<Report<A>>,
 }
 
 impl<'a, A> Context<'a, A> {
@@ -121,7 +122,12 @@ impl<'a, A> Context<'a, A> {
 
     /// Reports an event to the application. Returns whether the queue had room.
     pub(crate) fn emit(&mut self, event: Event<A>) -> bool {
-        let kept = self.events.push(event);
+        self.report(Report::Event(event))
+    }
+
+    /// Does as [`emit`](Self::emit), for any report.
+    pub(crate) fn report(&mut self, report: Report<A>) -> bool {
+        let kept = self.events.push(report);
         self.stats.events_lost += u64::from(!kept);
         kept
     }

@@ -85,6 +85,12 @@ impl<E: Queued> EventQueue<E> {
         self.events.shrink_to_fit();
     }
 
+    /// Returns the oldest event, and leaves it in the queue.
+    #[cfg(target_has_atomic = "ptr")]
+    pub(crate) fn peek(&self) -> Option<&E> {
+        self.events.front()
+    }
+
     pub(crate) fn pop(&mut self) -> Option<E> {
         let Some(event) = queue::pop(&mut self.events) else {
             let lost = [&mut self.others, &mut self.payloads]

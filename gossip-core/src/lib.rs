@@ -164,6 +164,8 @@ pub use time::Instant;
 /// The parts of an [`Event`], and what they name.
 pub mod events {
     pub use crate::broadcast::event::TopicEvent;
+    #[cfg(target_has_atomic = "ptr")]
+    pub use crate::broadcast::event::TopicMessage;
     pub use crate::claim::event::LocalEvent;
     pub use crate::detector::event::DetectorEvent;
     pub use crate::detector::{FailedProbe, Verdict};

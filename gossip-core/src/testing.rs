@@ -99,6 +99,6 @@ impl World {
 
     /// Takes the events that the machine under test has reported.
     pub(crate) fn reported(&mut self) -> Vec<Event<u32>> {
-        core::iter::from_fn(|| self.events.pop()).collect()
+        core::iter::from_fn(|| self.events.pop()).map(Event::from).collect()
     }
 }

@@ -44,6 +44,24 @@ pub enum TopicEvent {
     Ready,
 }
 
+/// A [`TopicEvent::Published`] whose payload is not copied: the result of
+/// [`Node::poll_message`](crate::Node::poll_message).
+#[cfg(target_has_atomic = "ptr")]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TopicMessage {
+    /// The topic.
+    pub topic: Topic,
+    /// The member that published the message. Nothing authenticates it.
+    pub origin: NodeId,
+    /// The sequence number.
+    pub sequence: u64,
+    /// The number of hops from the origin to this node, 0 for own messages.
+    pub hops: u8,
+    /// The payload. If it came in one datagram, these are the bytes that the node keeps for other members.
+    pub payload: alloc::sync::Arc<[u8]>,
+}
+
 /// Writes one line, with at most 64 bytes of a payload.
 impl Display for TopicEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -47,6 +47,24 @@ impl<A: Address> Node<A> {
         self.broadcast.journal.unsubscribe(topic);
     }
 
+    /// Takes the next event if it is a message on a topic, without copying its payload. Returns `None` if another event
+    /// is next, or none.
+    ///
+    /// For the highest rates of messages, call it before each [`poll_event`](Self::poll_event). That one returns all
+    /// messages that this one has not taken.
+    #[cfg(target_has_atomic = "ptr")]
+    #[must_use = "a message is returned once"]
+    pub fn poll_message(&mut self) -> Option<crate::TopicMessage> {
+        use crate::node::event::Report;
+
+        let events = &mut self.state.events;
+        let Report::Message(..) = events.peek()? else { return None };
+        let Report::Message(origin, whole) = events.pop()? else { return None };
+        let (topic, sequence, hops) = (whole.topic, whole.number, whole.hops);
+        let payload = whole.payload.into_shared();
+        Some(crate::TopicMessage { topic, origin, sequence, hops, payload })
+    }
+
     pub(crate) fn on_broadcast_message(
         &mut self,
         message: Message<'_>,

@@ -48,6 +48,7 @@ use crate::journal::origin::{Origin, Whole};
 use crate::journal::{Arrival, Host, Journal};
 use crate::member::Table;
 use crate::node::effect::Effect;
+use crate::node::event::Report;
 use crate::{Address, BroadcastConfig, Config, Event, Instant, NodeId, time};
 
 /// The outcome of a copy that arrived.
@@ -255,17 +256,11 @@ impl<A> Host<NodeId> for Context<'_, A> {
     }
 
     fn deliver(&mut self, origin: NodeId, whole: Whole) {
-        let Whole { topic, number: sequence, age, hops, payload } = whole;
-        if topic == Topic::QUERIES {
-            self.push(Effect::Question { from: origin, age, question: payload });
+        if whole.topic == Topic::QUERIES {
+            let question = whole.payload.into_vec();
+            self.push(Effect::Question { from: origin, age: whole.age, question });
         } else {
-            self.emit(Event::Topic(TopicEvent::Published {
-                topic,
-                origin,
-                sequence,
-                hops,
-                payload,
-            }));
+            self.report(Report::Message(origin, whole));
         }
     }
 

@@ -36,7 +36,7 @@ enum Report {
     Gap(u64, u64),
 }
 
-use Report::{Gap, Told};
+use self::Report::{Gap, Told};
 
 impl Bench {
     fn new(peers: u32) -> Self {

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 
 use serde::Serialize;
 
+use super::payload::Shared;
 use super::seen::Mark;
 use crate::Instant;
 use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
@@ -51,7 +52,7 @@ pub(crate) struct Kept {
     pub(crate) fragment: Option<Fragment>,
     pub(crate) hops: u8,
     pub(crate) duty: Duty,
-    pub(crate) payload: Box<[u8]>,
+    pub(crate) payload: Shared,
     /// The signature of the origin, in a signed cluster.
     pub(crate) signature: Option<Box<Signature>>,
 }

@@ -8,6 +8,7 @@ mod delivery;
 pub(crate) mod kept;
 pub(crate) mod numbering;
 pub(crate) mod origin;
+pub(crate) mod payload;
 pub(crate) mod seen;
 pub(crate) mod window;
 

@@ -3,8 +3,9 @@
 use core::fmt::{self, Debug, Display};
 
 use crate::event_queue::Queued;
+use crate::journal::origin::Whole;
 use crate::{
-    DetectorEvent, JoinEvent, KeyEvent, LocalEvent, MemberEvent, MessageEvent, QueryEvent,
+    DetectorEvent, JoinEvent, KeyEvent, LocalEvent, MemberEvent, MessageEvent, NodeId, QueryEvent,
     SealEvent, TopicEvent,
 };
 
@@ -61,19 +62,40 @@ impl<A: Debug> Display for Event<A> {
     }
 }
 
-impl<A> Queued for Event<A> {
+/// An event in the queue of a node. A message on a topic takes its final form when the application asks for one.
+#[derive(Clone, Debug)]
+pub(crate) enum Report<A> {
+    Event(Event<A>),
+    Message(NodeId, Whole),
+}
+
+impl<A> From<Report<A>> for Event<A> {
+    fn from(report: Report<A>) -> Self {
+        match report {
+            Report::Event(event) => event,
+            Report::Message(origin, Whole { topic, number: sequence, hops, payload, .. }) => {
+                let payload = payload.into_vec();
+                Self::Topic(TopicEvent::Published { topic, origin, sequence, hops, payload })
+            }
+        }
+    }
+}
+
+impl<A> Queued for Report<A> {
     fn lagged(lost: u64) -> Self {
-        Self::Lagged { lost }
+        Self::Event(Event::Lagged { lost })
     }
 
     fn payload_len(&self) -> Option<usize> {
         match self {
-            Self::Message(MessageEvent::Received { payload, .. })
-            | Self::Topic(TopicEvent::Published { payload, .. })
-            | Self::Query(
-                QueryEvent::Asked { payload, .. } | QueryEvent::Answered { payload, .. },
+            Self::Message(_, whole) => Some(whole.payload.len()),
+            Self::Event(
+                Event::Message(MessageEvent::Received { payload, .. })
+                | Event::Query(
+                    QueryEvent::Asked { payload, .. } | QueryEvent::Answered { payload, .. },
+                ),
             ) => Some(payload.len()),
-            _ => None,
+            Self::Event(_) => None,
         }
     }
 }
@@ -83,8 +105,24 @@ mod tests {
     use alloc::vec::Vec;
 
     use super::*;
-    use crate::NodeId;
     use crate::event_queue::EventQueue;
+
+    /// The queue of a node, as its application sees it.
+    struct Queue(EventQueue<Report<u16>>);
+
+    impl Queue {
+        fn new(capacity: usize, max_bytes: usize) -> Self {
+            Self(EventQueue::new(capacity, max_bytes))
+        }
+
+        fn push(&mut self, event: Event<u16>) -> bool {
+            self.0.push(Report::Event(event))
+        }
+
+        fn pop(&mut self) -> Option<Event<u16>> {
+            self.0.pop().map(Event::from)
+        }
+    }
 
     fn forgotten(id: u128) -> Event<u16> {
         Event::Member(MemberEvent::Forgotten { id: NodeId::from_u128(id) })
@@ -92,7 +130,7 @@ mod tests {
 
     #[test]
     fn full_queue_reports_loss_after_kept_events() {
-        let mut queue = EventQueue::new(2, 10);
+        let mut queue = Queue::new(2, 10);
         for id in 0..5 {
             queue.push(forgotten(id));
         }
@@ -103,7 +141,7 @@ mod tests {
 
     #[test]
     fn queue_bounds_bytes_of_payloads() {
-        let mut queue = EventQueue::<Event<u16>>::new(100, 10);
+        let mut queue = Queue::new(100, 10);
         let from = NodeId::from_u128(0);
         let message = || Event::Message(MessageEvent::Received { from, payload: [7; 6].into() });
         assert_eq!([queue.push(message()), queue.push(message())], [true, false]);
@@ -113,7 +151,7 @@ mod tests {
 
     #[test]
     fn payloads_displace_no_other_event() {
-        let mut queue = EventQueue::<Event<u16>>::new(4, 10);
+        let mut queue = Queue::new(4, 10);
         let from = NodeId::from_u128(0);
         let message = || Event::Message(MessageEvent::Received { from, payload: [7].into() });
         let kept: Vec<_> = (0..9).map(|_| queue.push(message())).collect();

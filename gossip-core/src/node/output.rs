@@ -57,7 +57,7 @@ impl<A: Address> Node<A> {
     /// Returns the next event, oldest first.
     #[must_use = "an event is returned once"]
     pub fn poll_event(&mut self) -> Option<Event<A>> {
-        self.state.events.pop()
+        self.state.events.pop().map(Event::from)
     }
 
     /// Returns a frame without messages. A node of this cluster answers it as it answers any request,

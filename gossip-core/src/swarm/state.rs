@@ -39,7 +39,7 @@ impl<A> State<A> {
     pub(super) fn message(&self, origin: Name, whole: Whole) -> Option<Message> {
         let &Author { id: origin, life, .. } = self.authors.get(&origin)?;
         let Whole { number: sequence, hops, payload, .. } = whole;
-        Some(Message { origin, life, sequence, hops, payload })
+        Some(Message { origin, life, sequence, hops, payload: payload.into_vec() })
     }
 }
 

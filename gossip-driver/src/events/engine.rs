@@ -2,19 +2,25 @@
 
 use std::sync::Arc;
 
-use gossip_core::{Instant, NodeId, TopicEvent};
+use gossip_core::{Instant, NodeId, Topic, TopicEvent, TopicMessage};
 
 use crate::engine::State;
 use crate::trace::Entry;
-use crate::{DetectorEvent, Event, JoinEvent, LocalEvent, MemberEvent, Update};
+use crate::{
+    DetectorEvent, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate, Update,
+};
 
 impl State {
     /// Publishes the events of the node, and the warnings.
     pub(crate) fn drain_events(&mut self, now: Instant) {
-        while let Some(event) = self.node.poll_event() {
+        while let Some(event) = self.next_event() {
             self.note_event(&event, now);
             match event {
-                Event::Topic(event) => self.deliver(event),
+                Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
+                    self.log.push(Entry::Missing { topic, origin, first, last });
+                    self.deliver(topic, TopicUpdate::Gap { origin, first, last });
+                }
+                Event::Topic(_) => {}
                 Event::Query(event) => {
                     self.has_delivered = true;
                     self.deliver_query(event, now);
@@ -50,13 +56,18 @@ impl State {
         self.has_published = true;
     }
 
-    /// Passes an event of a topic to its subscribers.
-    fn deliver(&mut self, event: TopicEvent) {
-        self.has_delivered = true;
-        if let TopicEvent::Gap { topic, origin, first, last } = event {
-            self.log.push(Entry::Missing { topic, origin, first, last });
+    /// Returns the next event that is no message on a topic. Those before it go to their subscribers.
+    fn next_event(&mut self) -> Option<Event> {
+        while let Some(message) = self.node.poll_message() {
+            let TopicMessage { topic, origin, sequence, hops, payload, .. } = message;
+            self.deliver(topic, TopicUpdate::Message(Message { origin, sequence, hops, payload }));
         }
-        let lagging = self.topic_subscribers.deliver(event);
+        self.node.poll_event()
+    }
+
+    fn deliver(&mut self, topic: Topic, update: TopicUpdate) {
+        self.has_delivered = true;
+        let lagging = self.topic_subscribers.deliver(topic, &update);
         if lagging > 0 {
             self.log.push(Entry::SubscribersLag(lagging));
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use gossip_core::{NodeId, Topic, TopicEvent};
+use gossip_core::{NodeId, Topic};
 
 /// Bytes that an update takes besides its payload.
 const OVERHEAD: usize = 128;
@@ -116,19 +116,8 @@ impl TopicSubscribers {
         self.of(key.0).next().is_none()
     }
 
-    /// Passes an event on to the subscribers of its topic. Returns how many of them begin to miss
-    /// updates.
-    pub(crate) fn deliver(&mut self, event: TopicEvent) -> usize {
-        let (topic, update) = match event {
-            TopicEvent::Published { topic, origin, sequence, hops, payload } => {
-                let payload = payload.into();
-                (topic, TopicUpdate::Message(Message { origin, sequence, hops, payload }))
-            }
-            TopicEvent::Gap { topic, origin, first, last } => {
-                (topic, TopicUpdate::Gap { origin, first, last })
-            }
-            _ => return 0,
-        };
+    /// Passes an update on to the subscribers of a topic. Returns how many of them begin to miss updates.
+    pub(crate) fn deliver(&mut self, topic: Topic, update: &TopicUpdate) -> usize {
         self.of(topic).map(|queue| usize::from(queue.push(update.clone()))).sum()
     }
 
@@ -215,9 +204,13 @@ mod tests {
         NodeId::from_u128(number)
     }
 
-    fn published(topic: &str, origin: u128, sequence: u64, len: usize) -> TopicEvent {
-        let (topic, payload) = (Topic::new(topic), vec![7; len]);
-        TopicEvent::Published { topic, origin: id(origin), sequence, hops: 1, payload }
+    impl TopicSubscribers {
+        /// Delivers a message. Returns how many subscribers begin to miss updates.
+        fn publish(&mut self, origin: u128, sequence: u64, len: usize) -> usize {
+            let message =
+                Message { origin: id(origin), sequence, hops: 1, payload: vec![7; len].into() };
+            self.deliver(Topic::new(DEPLOY), &TopicUpdate::Message(message))
+        }
     }
 
     fn gap(origin: u128, first: u64, last: u64) -> TopicUpdate {
@@ -243,7 +236,7 @@ mod tests {
         let mut subscribers = TopicSubscribers::default();
         let keys = ["deploy", "deploy", "cache"]
             .map(|topic| subscribers.subscribe(Topic::new(topic), 1_000));
-        subscribers.deliver(published(DEPLOY, 1, 1, 100));
+        subscribers.publish(1, 1, 100);
         let updates = keys.map(|key| subscribers.pop(key));
         let [Some(TopicUpdate::Message(one)), Some(TopicUpdate::Message(other)), None] = updates
         else {
@@ -259,17 +252,16 @@ mod tests {
         let slow = subscribers.subscribe(Topic::new(DEPLOY), 2 * (OVERHEAD + 10));
         let quick = subscribers.subscribe(Topic::new(DEPLOY), 1 << 20);
         let lagging: Vec<_> = [(1, 1), (1, 2), (1, 3), (2, 9), (1, 5)]
-            .map(|(origin, sequence)| subscribers.deliver(published(DEPLOY, origin, sequence, 10)))
+            .map(|(origin, sequence)| subscribers.publish(origin, sequence, 10))
             .into();
         assert_eq!(lagging, [0, 0, 1, 0, 0], "the beginning is told");
-        let lost = TopicEvent::Gap { topic: Topic::new(DEPLOY), origin: id(2), first: 4, last: 6 };
-        subscribers.deliver(lost);
+        subscribers.deliver(Topic::new(DEPLOY), &gap(2, 4, 6));
         assert!(matches!(subscribers.pop(slow), Some(TopicUpdate::Message(_))));
-        subscribers.deliver(published(DEPLOY, 1, 6, 10));
+        subscribers.publish(1, 6, 10);
         assert!(matches!(subscribers.pop(slow), Some(TopicUpdate::Message(_))));
-        subscribers.deliver(published(DEPLOY, 1, 7, 0));
+        subscribers.publish(1, 7, 0);
         // There is no room beside two gaps and a message.
-        subscribers.deliver(published(DEPLOY, 1, 8, 0));
+        subscribers.publish(1, 8, 0);
         let updates = drain(&mut subscribers, slow);
         assert_eq!(updates, ["1: no 3 to 6", "2: no 4 to 9", "1: no 7 to 8"]);
         assert_eq!(drain(&mut subscribers, quick).len(), 9, "each has a queue of its own");
@@ -281,10 +273,10 @@ mod tests {
         let mut subscribers = TopicSubscribers::default();
         let key = subscribers.subscribe(Topic::new(DEPLOY), 0);
         for sequence in 1..=3 {
-            subscribers.deliver(published(DEPLOY, 1, sequence, 1 << 20));
+            subscribers.publish(1, sequence, 1 << 20);
         }
         assert_eq!(drain(&mut subscribers, key), ["1: 1", "1: no 2 to 3"]);
-        subscribers.deliver(published(DEPLOY, 1, 4, 1 << 20));
+        subscribers.publish(1, 4, 1 << 20);
         assert_eq!(drain(&mut subscribers, key), ["1: 4"]);
     }
 
@@ -295,13 +287,13 @@ mod tests {
             [DEPLOY, "cache"].map(|topic| subscribers.subscribe(Topic::new(topic), OVERHEAD));
         subscribers.lost();
         subscribers.lost();
-        subscribers.deliver(published(DEPLOY, 1, 1, 0));
+        subscribers.publish(1, 1, 0);
         subscribers.lost();
         let updates = keys.map(|key| drain(&mut subscribers, key));
         assert_eq!(updates[0], ["lagged", "1: no 1 to 1"]);
         assert_eq!(updates[1], ["lagged"]);
         for key in keys {
-            subscribers.deliver(published(DEPLOY, 1, 2, 0));
+            subscribers.publish(1, 2, 0);
             subscribers.lost();
             subscribers.lost();
             let lagged =
@@ -316,9 +308,9 @@ mod tests {
         let key = subscribers.subscribe(Topic::new(DEPLOY), 0);
         let excess = 10;
         for origin in 0..=(MAX_ORIGINS + excess) as u128 {
-            subscribers.deliver(published(DEPLOY, origin, 1, 0));
+            subscribers.publish(origin, 1, 0);
         }
-        subscribers.deliver(published(DEPLOY, 1, 2, 0));
+        subscribers.publish(1, 2, 0);
         let updates: Vec<_> = std::iter::from_fn(|| subscribers.pop(key)).collect();
         assert_eq!(updates.len(), 1 + MAX_ORIGINS + 1);
         assert_eq!(updates[1], gap(1, 1, 2));
@@ -331,6 +323,6 @@ mod tests {
         let keys =
             [DEPLOY, DEPLOY, "cache"].map(|topic| subscribers.subscribe(Topic::new(topic), 1));
         assert_eq!(keys.map(|key| subscribers.unsubscribe(key)), [false, true, true]);
-        assert_eq!(subscribers.deliver(published(DEPLOY, 1, 1, 0)), 0);
+        assert_eq!(subscribers.publish(1, 1, 0), 0);
     }
 }

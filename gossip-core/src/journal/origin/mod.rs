@@ -11,6 +11,7 @@ use core::ops::{Add, Sub};
 use core::time::Duration;
 
 use super::kept::Kept;
+use super::payload::Payload;
 use super::seen::{Seen, Span};
 use crate::broadcast::message::{Fragment, Have, OriginName, Surplus};
 use crate::broadcast::topic::{Order, Topic};
@@ -31,7 +32,7 @@ pub(crate) struct Whole {
     /// Milliseconds since it was published.
     pub(crate) age: u32,
     pub(crate) hops: u8,
-    pub(crate) payload: Vec<u8>,
+    pub(crate) payload: Payload,
 }
 
 /// A message for the application of which a part is missing, or one before it on its topic.
@@ -410,12 +411,17 @@ impl<K: Copy> Origin<K> {
     }
 
     fn put_together(&self, now: Instant, waiting: Waiting) -> Whole {
-        let len = self.parts(waiting).map(|kept| kept.payload.len()).sum();
-        let (mut payload, mut hops, mut age) = (Vec::with_capacity(len), 0, 0);
-        for kept in self.parts(waiting) {
-            payload.extend_from_slice(&kept.payload);
-            (hops, age) = (kept.hops, kept.age(now));
-        }
+        let last = self.parts(waiting).next_back();
+        let (hops, age) = last.map_or((0, 0), |kept| (kept.hops, kept.age(now)));
+        let payload = match last {
+            Some(kept) if kept.sequence == waiting.base => Payload::Shared(kept.payload.clone()),
+            _ => {
+                let len = self.parts(waiting).map(|kept| kept.payload.len()).sum();
+                let mut joined = Vec::with_capacity(len);
+                self.parts(waiting).for_each(|kept| joined.extend_from_slice(&kept.payload));
+                Payload::Joined(joined)
+            }
+        };
         Whole { topic: waiting.topic, number: self.number(waiting), age, hops, payload }
     }
 

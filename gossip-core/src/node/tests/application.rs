@@ -1,10 +1,11 @@
 //! The view and the commands of the application.
 
 use alloc::string::ToString;
+use alloc::sync::Arc;
 
 use super::*;
 use crate::member::Meta;
-use crate::{CommandError, Delivery, MemberEvent, Scope};
+use crate::{CommandError, Delivery, MemberEvent, Order, Scope, Topic, TopicEvent};
 
 /// Lets a node hear a claim of a member from this member.
 fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
@@ -41,6 +42,27 @@ fn live_members_leave_out_departed_ones() {
     let since = node.state.now.saturating_duration_since(left);
     assert!(since > Duration::from_millis(1), "{since:?}");
     assert_eq!(node.absence(&id(1)), Some(since));
+}
+
+#[test]
+fn messages_share_their_payloads_and_keep_their_place_among_events() {
+    let (mut node, topic) = (node(0, Config::lan()), Topic::new("news"));
+    node.subscribe(topic);
+    let publish = |node: &mut Node<u32>, payload: &[u8]| {
+        node.publish(at(1), topic, payload, Order::Fifo).unwrap();
+    };
+    publish(&mut node, b"first");
+    hear(&mut node, 1, &claim(1, 0));
+    publish(&mut node, b"second");
+    let first = node.poll_message().unwrap();
+    assert_eq!((first.origin, first.sequence, &*first.payload), (id(0), 1, &b"first"[..]));
+    assert_eq!(Arc::strong_count(&first.payload), 2, "the window has the other one");
+    assert_eq!(node.poll_message(), None);
+    let rest = events(&mut node);
+    let [Event::Member(_), Event::Topic(TopicEvent::Published { payload, .. })] = &rest[..] else {
+        panic!("{rest:?}")
+    };
+    assert_eq!(payload, b"second");
 }
 
 #[test]
