@@ -17,7 +17,7 @@ pub(crate) trait Queue<E = Engine> {
     type Item;
 
     /// Returns the notifier that is called after each new item, and at the end.
-    fn changed(engine: &E) -> &Notifier;
+    fn changed<'a>(&'a self, engine: &'a E) -> &'a Notifier;
 
     /// Takes the next item: `None` if it has not come yet, `Some(None)` if no more will come.
     fn next(&self, engine: &Arc<E>) -> Option<Option<Self::Item>>;
@@ -47,7 +47,7 @@ impl<Q: Queue<E>, E> Reader<Q, E> {
 
     /// Waits for the next item, or for the end.
     pub(crate) fn next(&self) -> Until<impl FnMut() -> Option<Option<Q::Item>> + Unpin> {
-        until(Q::changed(&self.engine), || self.queue.next(&self.engine))
+        until(self.queue.changed(&self.engine), || self.queue.next(&self.engine))
     }
 
     pub(crate) fn try_next(&self) -> Option<Q::Item> {
@@ -57,7 +57,7 @@ impl<Q: Queue<E>, E> Reader<Q, E> {
     #[cfg(feature = "stream")]
     pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Q::Item>> {
         let Self { engine, queue, listener } = self;
-        poll_until(Q::changed(engine), listener, || queue.next(engine), cx)
+        poll_until(queue.changed(engine), listener, || queue.next(engine), cx)
     }
 }
 

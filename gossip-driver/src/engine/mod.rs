@@ -46,7 +46,7 @@ pub struct Engine {
     pub(crate) changed: Notifier,
     /// Notified after each published event.
     pub(crate) published: Notifier,
-    /// Notified after each message to the subscribers of a topic, and each event of a query.
+    /// Notified after each event of a query. The subscribers of topics have a notifier each.
     pub(crate) delivered: Notifier,
     /// Notified when the driver has stopped, so that those who wait for nothing else sleep until then.
     ended: Notifier,
@@ -165,6 +165,7 @@ impl Engine {
         let has_stopped = state.driver == DriverState::Stopped;
         let has_published = std::mem::take(&mut state.has_published);
         let has_delivered = std::mem::take(&mut state.has_delivered);
+        let subscribers = state.topic_subscribers.take_due();
         drop(state);
         self.changed.notify();
         if has_stopped {
@@ -179,9 +180,7 @@ impl Engine {
         if !served.is_empty() {
             self.link.wake_driver();
         }
-        for publisher in served {
-            publisher.notify();
-        }
+        subscribers.iter().chain(&served).for_each(Notifier::notify);
         if has_log {
             self.write_log();
         }
@@ -290,6 +289,7 @@ impl Engine {
         self.with(|state, _| {
             state.driver = DriverState::Stopped;
             state.joins.stop();
+            state.topic_subscribers.end();
         });
         #[cfg(feature = "metrics")]
         self.export_metrics();

@@ -62,7 +62,7 @@ pub(crate) struct State {
     pub(crate) warnings: Vec<Warning>,
     /// The log lines to write once the state is unlocked.
     pub(crate) log: Log,
-    /// Whether subscribers to events have something new to read, and those of topics and queries.
+    /// Whether subscribers to events have something new to read, and the readers of queries.
     pub(crate) has_published: bool,
     pub(crate) has_delivered: bool,
     pub(crate) addresses: MemberAddresses,

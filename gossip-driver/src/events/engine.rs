@@ -66,7 +66,6 @@ impl State {
     }
 
     fn deliver(&mut self, topic: Topic, update: TopicUpdate) {
-        self.has_delivered = true;
         let lagging = self.topic_subscribers.deliver(topic, &update);
         if lagging > 0 {
             self.log.push(Entry::SubscribersLag(lagging));

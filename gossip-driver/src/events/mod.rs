@@ -48,7 +48,7 @@ struct Subscriber(u64);
 impl Queue for Subscriber {
     type Item = Update;
 
-    fn changed(engine: &Engine) -> &Notifier {
+    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
         &engine.published
     }
 

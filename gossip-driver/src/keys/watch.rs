@@ -40,7 +40,7 @@ struct Watcher(u64);
 impl Queue for Watcher {
     type Item = KeyChange;
 
-    fn changed(engine: &Engine) -> &Notifier {
+    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
         &engine.published
     }
 

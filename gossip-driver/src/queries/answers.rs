@@ -51,7 +51,7 @@ struct Asked(QueryId);
 impl Queue for Asked {
     type Item = Answer;
 
-    fn changed(engine: &Engine) -> &Notifier {
+    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
         &engine.delivered
     }
 

@@ -73,7 +73,7 @@ struct Asked(Topic);
 impl Queue for Asked {
     type Item = Question;
 
-    fn changed(engine: &Engine) -> &Notifier {
+    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
         &engine.delivered
     }
 

@@ -30,7 +30,7 @@ struct Subscriber(u64);
 impl Queue<Member> for Subscriber {
     type Item = Update;
 
-    fn changed(member: &Member) -> &Notifier {
+    fn changed<'a>(&self, member: &'a Member) -> &'a Notifier {
         &member.published
     }
 

@@ -1,9 +1,13 @@
 //! The queues of all subscribers to topics.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use gossip_core::{NodeId, Topic};
+use smallvec::SmallVec;
+
+use crate::wait::notifier::Notifier;
 
 /// Bytes that an update takes besides its payload.
 const OVERHEAD: usize = 128;
@@ -13,6 +17,9 @@ const MAX_ORIGINS: usize = 4_096;
 
 /// The topic of a subscriber, and its number.
 pub(crate) type SubscriberKey = (Topic, u64);
+
+/// The notifiers to call once the state is unlocked.
+type Notifiers = SmallVec<[Notifier; 4]>;
 
 /// The updates of one subscriber. A full queue takes no more before the subscriber has read all of
 /// it. The subscriber then learns which messages of each origin it missed.
@@ -27,12 +34,14 @@ struct Queue {
     missed: BTreeMap<NodeId, (u64, u64)>,
     /// Whether messages of other origins may be missed too.
     may_miss_any: bool,
+    /// Notified when the queue is no longer empty: a subscriber waits at no other time.
+    filled: Notifier,
 }
 
 impl Queue {
-    fn new(capacity: usize) -> Self {
+    fn new(capacity: usize, filled: Notifier) -> Self {
         let (updates, missed) = Default::default();
-        Self { updates, bytes: 0, capacity, missed, may_miss_any: false }
+        Self { updates, bytes: 0, capacity, missed, may_miss_any: false, filled }
     }
 
     /// Returns whether the subscriber misses updates.
@@ -41,7 +50,8 @@ impl Queue {
     }
 
     /// Takes an update. Returns whether the subscriber begins to miss updates.
-    fn push(&mut self, update: TopicUpdate) -> bool {
+    fn push(&mut self, update: TopicUpdate, due: &mut Notifiers) -> bool {
+        due.extend(self.updates.is_empty().then(|| self.filled.clone()));
         let has_room = self.updates.is_empty() || self.bytes + weight(&update) <= self.capacity;
         if has_room && !self.lags() {
             self.append(update);
@@ -99,33 +109,40 @@ fn weight(update: &TopicUpdate) -> usize {
 pub(crate) struct TopicSubscribers {
     queues: BTreeMap<SubscriberKey, Queue>,
     next: u64,
+    due: Notifiers,
 }
 
 impl TopicSubscribers {
-    /// Adds a subscriber.
-    pub(crate) fn subscribe(&mut self, topic: Topic, capacity: usize) -> SubscriberKey {
+    /// Adds a subscriber, which waits for `filled`.
+    pub(crate) fn subscribe(
+        &mut self,
+        topic: Topic,
+        capacity: usize,
+        filled: Notifier,
+    ) -> SubscriberKey {
         let key = (topic, self.next);
         self.next += 1;
-        self.queues.insert(key, Queue::new(capacity));
+        self.queues.insert(key, Queue::new(capacity, filled));
         key
     }
 
     /// Removes a subscriber. Returns whether it was the last of its topic.
     pub(crate) fn unsubscribe(&mut self, key: SubscriberKey) -> bool {
         self.queues.remove(&key);
-        self.of(key.0).next().is_none()
+        self.queues.range(of(key.0)).next().is_none()
     }
 
     /// Passes an update on to the subscribers of a topic. Returns how many of them begin to miss updates.
     pub(crate) fn deliver(&mut self, topic: Topic, update: &TopicUpdate) -> usize {
-        self.of(topic).map(|queue| usize::from(queue.push(update.clone()))).sum()
+        let queues = self.queues.range_mut(of(topic));
+        queues.map(|(_, queue)| usize::from(queue.push(update.clone(), &mut self.due))).sum()
     }
 
     /// Notes that the node has lost events.
     pub(crate) fn lost(&mut self) {
         for queue in self.queues.values_mut() {
             if queue.updates.back() != Some(&TopicUpdate::Lagged) {
-                queue.push(TopicUpdate::Lagged);
+                queue.push(TopicUpdate::Lagged, &mut self.due);
             }
         }
     }
@@ -135,9 +152,20 @@ impl TopicSubscribers {
         self.queues.get_mut(&key)?.pop()
     }
 
-    fn of(&mut self, topic: Topic) -> impl Iterator<Item = &mut Queue> {
-        self.queues.range_mut((topic, 0)..=(topic, u64::MAX)).map(|(_, queue)| queue)
+    /// Notes that no more will come.
+    pub(crate) fn end(&mut self) {
+        self.due.extend(self.queues.values().map(|queue| queue.filled.clone()));
     }
+
+    /// Takes the notifiers of the subscribers that have something new to read.
+    pub(crate) fn take_due(&mut self) -> Notifiers {
+        std::mem::take(&mut self.due)
+    }
+}
+
+/// Returns the keys of all subscribers to a topic.
+fn of(topic: Topic) -> RangeInclusive<SubscriberKey> {
+    (topic, 0)..=(topic, u64::MAX)
 }
 
 /// A message to all members, as a subscriber receives it.
@@ -205,6 +233,10 @@ mod tests {
     }
 
     impl TopicSubscribers {
+        fn add(&mut self, topic: &str, capacity: usize) -> SubscriberKey {
+            self.subscribe(Topic::new(topic), capacity, Notifier::default())
+        }
+
         /// Delivers a message. Returns how many subscribers begin to miss updates.
         fn publish(&mut self, origin: u128, sequence: u64, len: usize) -> usize {
             let message =
@@ -234,8 +266,7 @@ mod tests {
     #[test]
     fn subscribers_of_a_topic_share_payloads() {
         let mut subscribers = TopicSubscribers::default();
-        let keys = ["deploy", "deploy", "cache"]
-            .map(|topic| subscribers.subscribe(Topic::new(topic), 1_000));
+        let keys = ["deploy", "deploy", "cache"].map(|topic| subscribers.add(topic, 1_000));
         subscribers.publish(1, 1, 100);
         let updates = keys.map(|key| subscribers.pop(key));
         let [Some(TopicUpdate::Message(one)), Some(TopicUpdate::Message(other)), None] = updates
@@ -249,8 +280,8 @@ mod tests {
     #[test]
     fn slow_subscriber_gets_gap_per_origin() {
         let mut subscribers = TopicSubscribers::default();
-        let slow = subscribers.subscribe(Topic::new(DEPLOY), 2 * (OVERHEAD + 10));
-        let quick = subscribers.subscribe(Topic::new(DEPLOY), 1 << 20);
+        let slow = subscribers.add(DEPLOY, 2 * (OVERHEAD + 10));
+        let quick = subscribers.add(DEPLOY, 1 << 20);
         let lagging: Vec<_> = [(1, 1), (1, 2), (1, 3), (2, 9), (1, 5)]
             .map(|(origin, sequence)| subscribers.publish(origin, sequence, 10))
             .into();
@@ -271,7 +302,7 @@ mod tests {
     #[test]
     fn message_finds_room_in_empty_queue() {
         let mut subscribers = TopicSubscribers::default();
-        let key = subscribers.subscribe(Topic::new(DEPLOY), 0);
+        let key = subscribers.add(DEPLOY, 0);
         for sequence in 1..=3 {
             subscribers.publish(1, sequence, 1 << 20);
         }
@@ -283,8 +314,7 @@ mod tests {
     #[test]
     fn loss_in_core_is_told_once() {
         let mut subscribers = TopicSubscribers::default();
-        let keys =
-            [DEPLOY, "cache"].map(|topic| subscribers.subscribe(Topic::new(topic), OVERHEAD));
+        let keys = [DEPLOY, "cache"].map(|topic| subscribers.add(topic, OVERHEAD));
         subscribers.lost();
         subscribers.lost();
         subscribers.publish(1, 1, 0);
@@ -305,7 +335,7 @@ mod tests {
     #[test]
     fn missed_origins_are_bounded() {
         let mut subscribers = TopicSubscribers::default();
-        let key = subscribers.subscribe(Topic::new(DEPLOY), 0);
+        let key = subscribers.add(DEPLOY, 0);
         let excess = 10;
         for origin in 0..=(MAX_ORIGINS + excess) as u128 {
             subscribers.publish(origin, 1, 0);
@@ -320,8 +350,7 @@ mod tests {
     #[test]
     fn last_subscriber_of_a_topic_is_known() {
         let mut subscribers = TopicSubscribers::default();
-        let keys =
-            [DEPLOY, DEPLOY, "cache"].map(|topic| subscribers.subscribe(Topic::new(topic), 1));
+        let keys = [DEPLOY, DEPLOY, "cache"].map(|topic| subscribers.add(topic, 1));
         assert_eq!(keys.map(|key| subscribers.unsubscribe(key)), [false, true, true]);
         assert_eq!(subscribers.publish(1, 1, 0), 0);
     }

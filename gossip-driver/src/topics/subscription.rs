@@ -36,8 +36,9 @@ impl<P> Subscription<P> {
     ) -> Self {
         let State { node, topic_subscribers, .. } = &mut *engine.lock();
         node.subscribe(topic);
-        let key = topic_subscribers.subscribe(topic, capacity);
-        Self(Reader::new(engine, Subscriber { key, decode }))
+        let filled = Notifier::default();
+        let key = topic_subscribers.subscribe(topic, capacity, filled.clone());
+        Self(Reader::new(engine, Subscriber { key, filled, decode }))
     }
 }
 
@@ -51,14 +52,15 @@ impl<P> fmt::Debug for Subscription<P> {
 /// A subscriber to a topic, and the decoder of its payloads.
 struct Subscriber<P> {
     key: SubscriberKey,
+    filled: Notifier,
     decode: fn(Arc<[u8]>) -> P,
 }
 
 impl<P> Queue for Subscriber<P> {
     type Item = TopicUpdate<P>;
 
-    fn changed(engine: &Engine) -> &Notifier {
-        &engine.delivered
+    fn changed(&self, _: &Engine) -> &Notifier {
+        &self.filled
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<TopicUpdate<P>>> {

@@ -1,7 +1,8 @@
 //! Messages to all members.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Order, Topic};
@@ -177,13 +178,44 @@ fn many_waiting_messages_lose_no_event() {
     assert_eq!(drain(&nodes, &mut own), expected);
 }
 
+/// A waker that counts.
+#[derive(Default)]
+struct Wakes(AtomicU32);
+
+impl Wake for Wakes {
+    fn wake(self: Arc<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn message_wakes_the_subscribers_of_its_topic_and_the_end_wakes_all() {
+    let nodes = cluster(1, &Config::lan());
+    let topics = ["deploy", "deploy", "cache"].map(|name| gossip(&nodes, 0).topic(name));
+    let mut subscriptions = topics.each_ref().map(TopicHandle::subscribe);
+    let wakes = [(); 3].map(|()| Arc::new(Wakes::default()));
+    let mut reads = subscriptions.each_mut().map(|messages| Box::pin(messages.next()));
+    for (read, wakes) in reads.iter_mut().zip(&wakes) {
+        let waker = Waker::from(Arc::clone(wakes));
+        assert!(read.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+    }
+    let counts = || wakes.each_ref().map(|wakes| wakes.0.load(Ordering::Relaxed));
+    topics[0].try_publish("now").unwrap();
+    assert_eq!(counts(), [1, 1, 0]);
+    drop(nodes);
+    assert_eq!(counts(), [1, 1, 1]);
+}
+
 #[test]
 fn last_subscription_ends_reports_of_node() {
     let nodes = cluster(1, &Config::lan());
     let engine = Arc::clone(nodes[0].1.guard.engine());
     let deploy = gossip(&nodes, 0).topic("deploy");
-    let is_reported =
-        || engine.delivered.is_notified_by(|| assert!(deploy.publish("now").wait().is_ok()));
+    let is_reported = || {
+        let (node, topic) = (&mut engine.lock().node, gossip_core::Topic::new("deploy"));
+        node.publish(engine.now(), topic, b"now", gossip_core::Order::Fifo).unwrap();
+        node.poll_message().is_some()
+    };
     let subscriptions = [deploy.subscribe(), deploy.subscribe()];
     assert!(is_reported());
     let [one, other] = subscriptions;
