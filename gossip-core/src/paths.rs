@@ -69,10 +69,12 @@ impl Paths {
         self.unverified < 1 << 15
     }
 
-    /// Returns how long to wait for an answer, if a round trip was measured.
+    /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
+    /// come together, so they show no variation, however much the next burst differs.
     pub(crate) fn patience(&self) -> Option<Duration> {
         let doublings = self.silences.saturating_sub(1);
-        self.rtt.timeout().map(|timeout| timeout * (1 << doublings))
+        let least = 2 * self.rtt.smooth()?;
+        self.rtt.timeout().map(|timeout| timeout.max(least) * (1 << doublings))
     }
 
     /// Returns whether so much is lost that one answer is not enough to go by.
@@ -119,6 +121,13 @@ mod tests {
         assert_eq!([patience(), patience(), patience()], [usual, 2 * usual, 4 * usual]);
         paths.on_answer(Duration::from_millis(10));
         assert!(paths.patience().unwrap() <= usual);
+    }
+
+    #[test]
+    fn equal_round_trips_leave_room_for_a_longer_one() {
+        let mut paths = Paths::UNKNOWN;
+        (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
+        assert_eq!(paths.patience(), Some(Duration::from_millis(20)));
     }
 
     #[test]
