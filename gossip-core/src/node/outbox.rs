@@ -182,10 +182,13 @@ impl<A: PartialEq> Outgoing<A> {
         else {
             return false;
         };
-        // What an unverified address may get is counted for each of its datagrams.
-        self.max_len.min(later.max_len) == usize::MAX
-            && (self.member, &self.to, self.answered) == (later.member, &later.to, later.answered)
-            && draft.absorb(more)
+        let is_absorbed = (self.member, &self.to, self.answered)
+            == (later.member, &later.to, later.answered)
+            && draft.absorb(more);
+        if is_absorbed {
+            self.max_len = self.max_len.saturating_add(later.max_len);
+        }
+        is_absorbed
     }
 }
 

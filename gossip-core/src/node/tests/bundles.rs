@@ -62,6 +62,19 @@ fn burst_of_small_messages_fills_datagrams() {
 }
 
 #[test]
+fn stranger_gets_its_receipts_together() {
+    let mut nodes = pair([BUDGET; 2]);
+    nodes[1] = node(1, datagrams_only());
+    let own = nodes[0].local().clone();
+    nodes[1].state.table.merge(at(0), own.id, &own.claim, None, Duration::ZERO);
+    nodes[1].advance(nodes[0].state.now);
+    nodes[1].next_deadline = nodes[1].compute_deadline();
+    publish(&mut nodes[0], 20, 1_000);
+    assert_eq!([carry(&mut nodes, 0).len(), carry(&mut nodes, 1).len()], [20, 1]);
+    assert_acknowledged(&mut nodes[0]);
+}
+
+#[test]
 fn single_message_waits_for_no_other() {
     let mut nodes = pair([BUDGET; 2]);
     publish(&mut nodes[0], 1, 64);
