@@ -113,6 +113,7 @@ pub(crate) struct Folded {
 }
 
 impl Hasher for Folded {
+    #[inline]
     fn write_u64(&mut self, word: u64) {
         let product = u128::from(self.state ^ word) * u128::from(self.factor);
         self.state = product as u64 ^ (product >> 64) as u64;
@@ -126,11 +127,12 @@ impl Hasher for Folded {
         self.write_u64(word as u64);
     }
 
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.write_u64(u64::from_le_bytes(word));
+        let (words, rest) = bytes.as_chunks();
+        words.iter().for_each(|word| self.write_u64(u64::from_le_bytes(*word)));
+        if !rest.is_empty() {
+            self.write_u64(rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)));
         }
     }
 
