@@ -82,6 +82,8 @@ impl<E: Driven> Driver<E> {
             match event {
                 Some(Ok(())) => self.receive(deadline_passed),
                 Some(Err(error)) => self.datagrams.receive_failed(&error),
+                // A busy reactor has not looked at the socket for a while.
+                None if deadline_passed => self.receive(true),
                 None => {}
             }
             if deadline_passed {

@@ -130,7 +130,7 @@ impl<E: Driven> Driver<E> {
 
     /// Reads up to a batch of datagrams.
     fn receive(&mut self) {
-        if self.is_readable && self.datagrams.is_reading() {
+        if self.is_readable {
             let Self { udp, datagrams, .. } = self;
             self.is_readable = datagrams.receive(Engine::BATCH, &*udp, |buf| udp.recv_from(buf));
         }

@@ -82,18 +82,19 @@ impl<E: Driven> Driver<E> {
                 if engine.link().is_simulated() {
                     self.settle().await;
                 }
+                // A busy runtime has not looked at the socket for a while.
+                read(&self.udp, &mut self.datagrams);
                 engine.handle_timeout();
             }
             while self.tasks.try_join_next().is_some() {}
         }
     }
 
-    /// Reads up to a batch of datagrams, and tells tokio if the socket is empty then.
+    /// Reads if tokio knows of a datagram, and tells it if the socket is empty then.
     fn receive(&mut self) {
         let Self { udp, datagrams, .. } = self;
         let _ = udp.try_io(Interest::READABLE, || {
-            let has_more = datagrams.receive(Engine::BATCH, &*udp, |buf| udp.try_recv_from(buf));
-            if has_more { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
+            if read(udp, datagrams) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
         });
     }
 
@@ -117,4 +118,9 @@ impl<E: Driven> Driver<E> {
         }
         has_more
     }
+}
+
+/// Reads up to a batch of datagrams. Returns whether there may be more.
+fn read<E: Driven>(udp: &UdpSocket, datagrams: &mut Datagrams<E>) -> bool {
+    datagrams.receive(Engine::BATCH, udp, |buf| udp.try_recv_from(buf))
 }

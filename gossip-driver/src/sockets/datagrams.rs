@@ -69,7 +69,7 @@ impl<E: Driven> Datagrams<E> {
     }
 
     /// Reads until it has `limit` datagrams, and sends what the node has to say. Returns whether the socket may have
-    /// more.
+    /// more. One that [rests](Self::is_reading) is left alone.
     ///
     /// `recv_from` reads one datagram, for systems that have no call for several. On the others the runtime does not
     /// see that the socket is empty, and has to be told.
@@ -79,6 +79,9 @@ impl<E: Driven> Datagrams<E> {
         socket: impl Into<SockRef<'s>>,
         recv_from: impl Fn(&mut [u8]) -> io::Result<(usize, SocketAddr)>,
     ) -> bool {
+        if !self.is_reading() {
+            return true;
+        }
         let (offload, socket) = (self.offload, socket.into());
         let read = |buf: &mut [u8]| {
             let single = |(len, from)| Arrival { from, len, size: len };
