@@ -17,12 +17,12 @@ use super::draft::Draft;
 use super::flight::Flight;
 use super::message::{Part, Range};
 use super::ring::{self, PARTS, Ring};
+use super::strangers::{Strangers, is_known};
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
 use crate::id::ShortId;
 use crate::journal::window::Window;
-use crate::member::Slot;
 use crate::{Address, Instant, NodeId, queue};
 
 /// Number of copies without an acknowledgement, all messages together, and of fragments among them: these
@@ -30,13 +30,8 @@ use crate::{Address, Instant, NodeId, queue};
 const MAX_COPIES: usize = 1 << 14;
 const MAX_FRAGMENTS: usize = 512;
 
-/// Number of fragments that wait for the first answer of a member, and of those that are looked at at once. What
-/// finds no room comes by requests.
-const MAX_PARKED: usize = 1 << 12;
+/// Number of parked copies that cannot leave, after which this node looks at no further ones for now.
 const LOOKED_AT: usize = 16;
-
-/// Number of fragments on their way to a member that this node has not verified: a pause follows more.
-const MAX_TO_UNVERIFIED: u8 = 2;
 
 /// Number of copies for a part until this node gives it up: to one member after the other, or all to the
 /// only member. After the third the node waits twice as long each time.
@@ -93,6 +88,14 @@ pub(super) struct Forward {
     pub(super) own_bytes: usize,
 }
 
+/// A message that has yet to leave for a part of the ring, after so many tries.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Share {
+    forward: Forward,
+    range: Range,
+    tries: u8,
+}
+
 /// A message that some members may lack.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Doubt {
@@ -107,12 +110,9 @@ pub(super) struct Delegations {
     sent: Deadlines<CopyId, Sent>,
     /// The number of fragments among them.
     fragments: usize,
-    /// The number of fragments on their way to members that were not verified when they got the first one.
-    to_unverified: HashMap<NodeId, u8, Key>,
-    /// The fragments that wait for receipts of others, each with the part that it is for.
-    waiting: VecDeque<(Forward, Range)>,
-    /// Those that wait for the first answer of a member.
-    parked: VecDeque<(Forward, Range)>,
+    /// The fragments that wait for receipts of others.
+    waiting: VecDeque<Share>,
+    pub(super) strangers: Strangers,
     silent: HashMap<NodeId, Silence, Key>,
     pub(super) flight: Flight,
     /// Messages with a copy that was not acknowledged at once, or that did not leave.
@@ -124,9 +124,8 @@ impl Delegations {
         Self {
             sent: Deadlines::new(secret),
             fragments: 0,
-            to_unverified: HashMap::with_hasher(secret),
             waiting: VecDeque::new(),
-            parked: VecDeque::new(),
+            strangers: Strangers::new(secret),
             silent: HashMap::with_hasher(secret),
             flight: Flight::EMPTY,
             doubts: Vec::new(),
@@ -164,9 +163,13 @@ impl Delegations {
         let table = cx.table;
         for part in ring::parts(table, range, table.local().short, parts) {
             if forward.is_fragment && !self.has_room() {
-                self.waiting.extend(part.range(table).map(|range| (forward, range)));
+                self.waiting.extend(part.range(table).map(|range| Share {
+                    forward,
+                    range,
+                    tries: 0,
+                }));
             } else {
-                self.begin(cx, forward, part);
+                self.begin(cx, forward, part, 0);
             }
         }
     }
@@ -179,62 +182,90 @@ impl Delegations {
         to: NodeId,
     ) {
         let id = CopyId { to, origin: forward.short, sequence: forward.sequence as u32 };
-        let member = cx.table.short(&to);
         if self.sent.get(&id).is_none() {
-            self.pass_on(cx, forward, Range { first: member, last: member }, 1);
+            self.pass_on(cx, forward, Range::only(cx.table.short(&to)), 1);
         }
     }
 
-    /// Sends the fragments that have waited for receipts, as far as there is room now.
+    /// Sends the copies that have waited for receipts, as far as there is room now.
     pub(super) fn send_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window) {
-        for _ in 0..self.parked.len().min(LOOKED_AT) {
-            self.waiting.extend(queue::pop(&mut self.parked));
+        let mut stuck = 0;
+        for _ in 0..self.strangers.parked() {
+            let parked = self.strangers.parked();
+            let Some(share) = self.strangers.unpark() else { break };
+            self.flight.on_end(share.forward.own_bytes);
+            if share.forward.is_fragment {
+                self.waiting.push_back(share);
+            } else {
+                self.resume(cx, window, share);
+            }
+            stuck += usize::from(share.forward.is_fragment || self.strangers.parked() == parked);
+            if stuck == LOOKED_AT {
+                break;
+            }
         }
         while self.fragments < MAX_FRAGMENTS
-            && let Some((forward, range)) = queue::pop(&mut self.waiting)
+            && let Some(share) = queue::pop(&mut self.waiting)
         {
-            if window.has(&forward.origin, forward.sequence) {
-                self.begin(cx, forward, Ring::of(cx.table, range));
-            }
+            self.resume(cx, window, share);
+        }
+    }
+
+    fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window, share: Share) {
+        let Share { forward, range, tries } = share;
+        if window.has(&forward.origin, forward.sequence) {
+            self.begin(cx, forward, Ring::of(cx.table, range), tries);
         }
     }
 
     /// Sends a message to a member of a part.
-    fn begin<A: Address>(&mut self, cx: &mut Context<'_, A>, forward: Forward, part: Ring) {
-        let table = cx.table;
-        let is_known = |id: &NodeId| table.get(id).is_some_and(Slot::is_verified);
+    fn begin<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        forward: Forward,
+        part: Ring,
+        tries: u8,
+    ) {
+        let (table, place) = (cx.table, place(&forward, tries));
         let responsive = |id: &NodeId| !self.is_shunned(cx.now, id);
         let known = forward
             .is_fragment
-            .then(|| part.nearest(table, forward.turn, |id| responsive(id) && is_known(id)));
+            .then(|| part.nearest(table, place, |id| responsive(id) && is_known(cx, id)));
         let to = known
             .flatten()
-            .or_else(|| part.nearest(table, forward.turn, responsive))
-            .or_else(|| part.nearest(table, forward.turn, |_| true));
+            .or_else(|| part.nearest(table, place, responsive))
+            .or_else(|| part.nearest(table, place, |_| true));
         let Some(to) = to else { return };
         if self.sent.len() >= MAX_COPIES {
-            cx.stats.broadcast.not_passed_on += 1;
-            self.doubts.push(Doubt { origin: forward.origin, part: None });
-            return;
-        }
-        if forward.is_fragment && !is_known(&to) {
-            let on_their_way = self.to_unverified.get(&to).copied().unwrap_or(0);
-            if on_their_way == 0 {
-                cx.greet(to, None);
-            }
-            if on_their_way >= MAX_TO_UNVERIFIED {
-                if self.parked.len() < MAX_PARKED {
-                    self.parked.extend(part.range(table).map(|range| (forward, range)));
-                }
-                return;
-            }
-            self.to_unverified.insert(to, on_their_way + 1);
+            return self.leave_out(cx, forward);
         }
         let range = part.range(table).filter(|_| !part.is_single());
         // An unresponsive member that is alone in its part gets one copy.
         let is_alone = range.is_none() && self.is_shunned(cx.now, &to);
-        let (tries, max_tries) = (0, if is_alone { 1 } else { TRIES });
-        self.send(cx, to, Sent { forward, range, tries, max_tries, at: cx.now });
+        let max_tries = if is_alone { 1 } else { TRIES };
+        self.offer(cx, to, Sent { forward, range, tries, max_tries, at: cx.now });
+    }
+
+    /// Sends a copy, or parks it until its receiver has answered a ping. No small one waits for an unresponsive member:
+    /// it would hold up the publisher.
+    fn offer<A: Address>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
+        let Sent { forward, tries, .. } = sent;
+        let is_hopeless = !forward.is_fragment && self.is_shunned(cx.now, &to);
+        if is_hopeless || self.strangers.admit(cx, to, forward.is_fragment) {
+            return self.send(cx, to, sent);
+        }
+        let range = sent.range.unwrap_or_else(|| Range::only(cx.table.short(&to)));
+        if self.strangers.park(Share { forward, range, tries }) {
+            self.flight.on_sent(forward.own_bytes);
+        } else {
+            self.leave_out(cx, forward);
+        }
+    }
+
+    /// Leaves a part to requests, because too many copies wait.
+    fn leave_out<A>(&mut self, cx: &mut Context<'_, A>, forward: Forward) {
+        cx.stats.broadcast.not_passed_on += 1;
+        self.doubts.push(Doubt { origin: forward.origin, part: None });
     }
 
     fn send<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
@@ -253,14 +284,7 @@ impl Delegations {
 
     /// Notes that a copy is no longer on its way.
     fn on_end(&mut self, to: &NodeId, forward: &Forward) {
-        if forward.is_fragment
-            && let Some(on_their_way) = self.to_unverified.get_mut(to)
-        {
-            *on_their_way -= 1;
-            if *on_their_way == 0 {
-                self.to_unverified.remove(to);
-            }
-        }
+        self.strangers.on_end(to);
         self.flight.on_end(forward.own_bytes);
         self.fragments -= usize::from(forward.is_fragment);
     }
@@ -304,7 +328,7 @@ impl Delegations {
             match self.next(cx, to, &sent).filter(|_| is_here) {
                 Some(to) => {
                     cx.stats.broadcast.handed_over += 1;
-                    self.send(cx, to, sent);
+                    self.offer(cx, to, sent);
                 }
                 None => cx.stats.broadcast.abandoned += 1,
             }
@@ -320,7 +344,7 @@ impl Delegations {
             let is_live = cx.table.get(&silent).is_some_and(|slot| slot.member.status().is_live());
             return is_live.then_some(silent);
         };
-        let place = sent.forward.turn + 3 * usize::from(sent.tries);
+        let place = place(&sent.forward, sent.tries);
         let ring = Ring::of(cx.table, range);
         let fits = |id: &NodeId| *id != silent && !self.is_shunned(cx.now, id);
         ring.nearest(cx.table, place, fits).or_else(|| ring.nearest(cx.table, place, |_| true))
@@ -342,6 +366,11 @@ impl Delegations {
         let silence = self.silent.get(member);
         silence.is_some_and(|silence| silence.count >= SILENCES && silence.until > now)
     }
+}
+
+/// Returns where in its part the member is that gets a message: elsewhere with each try.
+fn place(forward: &Forward, tries: u8) -> usize {
+    forward.turn + 3 * usize::from(tries)
 }
 
 /// Returns the number of parts that a node cuts its range into.

@@ -82,6 +82,11 @@ pub(crate) struct Range {
 }
 
 impl Range {
+    /// Returns the range of one member.
+    pub(crate) fn only(one: ShortId) -> Self {
+        Self { first: one, last: one }
+    }
+
     /// Returns the range of all members but one, which comes after the others.
     pub(crate) fn all_but(one: ShortId) -> Self {
         Self { first: ShortId(one.0.wrapping_add(1)), last: ShortId(one.0.wrapping_sub(1)) }

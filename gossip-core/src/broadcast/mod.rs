@@ -27,6 +27,7 @@ mod repair;
 mod ring;
 mod stability;
 pub(crate) mod stats;
+mod strangers;
 pub(crate) mod topic;
 
 use alloc::boxed::Box;
@@ -195,7 +196,9 @@ impl Broadcast {
         for receipt in receipts {
             self.delegations.on_received(cx, from, receipt.origin, receipt.sequence);
         }
+        self.delegations.strangers.on_heard(cx, from);
         self.delegations.send_waiting(cx, &self.journal.window);
+        self.note_doubts(cx);
         self.send_fragments(cx);
         self.report_room(cx);
     }

@@ -158,3 +158,33 @@ fn large_payloads_arrive_with_each_preset() {
         assert_eq!(sim.check_deliveries(), Ok(3 * 2 * 4), "{name}");
     }
 }
+
+#[test]
+fn burst_waits_for_members_that_have_never_answered_a_ping() {
+    let mut sim = equal_cluster(100, &Config::lan());
+    publish(&mut sim, 1, 200, 64);
+    assert_delivered(&mut sim, 200 * 99);
+    let stats = (0..100).map(|node| sim.node(node).stats().broadcast);
+    assert_eq!(stats.map(|stats| stats.handed_over + stats.repeated).sum::<u64>(), 0);
+}
+
+#[test]
+fn burst_arrives_though_strangers_are_dead_and_pings_get_lost() {
+    let mut sim = equal_cluster(60, &Config::lan());
+    (40..60).for_each(|node| sim.crash(node));
+    sim.set_network(Network::lan().loss(0.1));
+    publish(&mut sim, 1, 300, 64);
+    assert_delivered(&mut sim, 300 * 39);
+}
+
+#[test]
+fn long_round_trip_lets_more_messages_fly() {
+    let latency = Latency::Uniform { min: 49 * MILLI, max: 51 * MILLI };
+    let mut sim = cluster(Network { latency, ..Network::lan() }, vec![Config::wan(); 6]);
+    let began = sim.now();
+    publish(&mut sim, 1, 10_000, 64);
+    // The smallest flight would take 20 s.
+    let took = sim.now().saturating_duration_since(began);
+    assert!(took < 3 * SECOND, "{took:?}");
+    assert_delivered(&mut sim, 10_000 * 5);
+}
