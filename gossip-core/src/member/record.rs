@@ -96,6 +96,12 @@ impl<A, M> Claim<A, M> {
     pub(crate) fn remembers_questions(&self) -> bool {
         self.versions[1] >= 1
     }
+
+    /// Returns whether the member knows which key others hold that announce none, as all do from the minor version 1
+    /// on. Earlier ones would list them as lacking every key.
+    pub(crate) fn understands_silence(&self) -> bool {
+        self.versions[1] >= 1
+    }
 }
 
 impl<A: Clone> Claim<A, Meta> {

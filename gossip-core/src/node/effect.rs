@@ -42,6 +42,8 @@ pub(crate) enum Effect<A> {
     AskAll { id: u32 },
     /// Handle a question that came as a message to all members. Its age is in milliseconds.
     Question { from: NodeId, age: u32, question: Vec<u8> },
+    /// Announce the keys of the seal, since another member has to know them.
+    Announce,
     /// Stop, since another process holds this node's id.
     Stop,
     /// Stop once the queued datagrams have left.
@@ -106,6 +108,7 @@ impl<A: Address> Node<A> {
             Effect::Question { from, age, question } => {
                 self.on_question_to_all(from, age, &question);
             }
+            Effect::Announce => self.announce_keys(),
             Effect::Stop => self.stop(),
             Effect::Leave => {
                 self.drain_effects();

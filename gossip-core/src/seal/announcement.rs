@@ -1,6 +1,10 @@
 //! The announcement by which a member tells all others about its keys.
 //!
 //! It is the value of a key that the member owns, so it spreads, is repaired and ends like any other.
+//!
+//! That would be a key per member in each table, and three times the bytes of a join. So a node is *silent* while it has
+//! no choice: it holds one key, and requires seals. It says nothing that its datagrams do not show. Once it hears of a
+//! member with a choice it announces as well, so in a rotation all do.
 
 use alloc::vec::Vec;
 
@@ -25,6 +29,12 @@ impl<'a> Announcement<'a> {
         self.0.get(1..).is_some_and(|ids| ids.as_chunks().0.contains(&id.0))
     }
 
+    /// Returns whether the member may have to know what others accept: it has several keys, or reads plain datagrams.
+    pub(crate) fn has_choice(self) -> bool {
+        self.0.first() != Some(&(SealMode::Require as u8))
+            || self.0.len() > 1 + size_of::<SealKeyId>()
+    }
+
     /// Returns whether the member seals what it sends.
     pub(crate) fn seals(self) -> bool {
         self.0.first().is_some_and(|&mode| mode >= SealMode::Prefer as u8)
@@ -32,6 +42,12 @@ impl<'a> Announcement<'a> {
 }
 
 impl Seal {
+    /// Returns the key that silent members accept: the one that this node holds alone, or did before a rotation.
+    /// Otherwise they could not have been members.
+    pub(crate) fn key_of_the_silent(&self) -> Option<SealKeyId> {
+        if self.has_choice() { self.rotation.common } else { Some(self.keys.first()?.key.id()) }
+    }
+
     /// Returns what this node announces.
     pub(crate) fn announcement(&self) -> Vec<u8> {
         let ids = self.keys.iter().flat_map(|held| held.key.id().0);

@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 use crate::id::ShortId;
 use crate::member::Slot;
 use crate::node::Node;
+use crate::node::effect::Effect;
 use crate::node::source::Source;
 use crate::rng::Rng;
 use crate::seal::event::SealEvent;
@@ -29,7 +30,7 @@ pub struct SealKeyStatus {
     pub is_primary: bool,
     /// When this node last received something sealed with it.
     pub last_used: Option<Instant>,
-    /// The live members that have not said that they accept it.
+    /// The live members that may lack it. One that announces nothing holds the only key of the cluster.
     pub missing: Vec<NodeId>,
 }
 
@@ -255,9 +256,10 @@ impl<A: Address> Node<A> {
         self.seal.close(bytes, carrier)
     }
 
-    /// Tells all members which keys this node accepts.
+    /// Tells all members which keys this node accepts, unless it is [silent](super::announcement).
     pub(crate) fn announce_keys(&mut self) {
-        if !self.seal.is_off() {
+        self.seal.rotation.announces |= !self.seal.is_off() && self.seal.has_choice();
+        if self.seal.rotation.announces {
             let (now, value) = (self.state.now, self.seal.announcement());
             let result = self.state.store.set(now, Scope::Own, ANNOUNCED, &value, None);
             self.seal.rotation.is_unannounced = result.is_err();
@@ -270,6 +272,20 @@ impl<A: Address> Node<A> {
         self.run_effects();
     }
 
+    /// Ends the silence of this node if a member has announced a choice, or is too old to understand silence.
+    pub(crate) fn on_announcement(&mut self, member: &NodeId) {
+        if self.seal.is_off() || self.seal.rotation.announces {
+            return;
+        }
+        let is_old = |slot: &Slot<A>| !slot.member.claim.understands_silence();
+        if self.announcement(member).is_some_and(Announcement::has_choice)
+            || self.state.table.get(member).is_some_and(is_old)
+        {
+            self.seal.rotation.announces = true;
+            self.state.effects.push_back(Effect::Announce);
+        }
+    }
+
     fn announcement(&self, id: &NodeId) -> Option<Announcement<'_>> {
         announcement(&self.state, id)
     }
@@ -278,19 +294,23 @@ impl<A: Address> Node<A> {
         self.state.table.live().map(|slot| &slot.member)
     }
 
-    /// Returns whether a member has said that it accepts a key of this node, besides this one.
-    fn shares_key(&self, member: &Member<A>, besides: Option<SealKeyId>) -> bool {
-        let announced = self.announcement(&member.id());
-        let mut others = self.seal.keys().iter().map(|held| held.key.id());
-        others.any(|id| Some(id) != besides && announced.is_some_and(|keys| keys.accepts(id)))
+    /// Returns whether a member accepts a key, by its announcement or its silence.
+    fn accepts(&self, member: &Member<A>, key: SealKeyId) -> bool {
+        match self.announcement(&member.id()) {
+            Some(announced) => announced.accepts(key),
+            None => self.seal.key_of_the_silent() == Some(key),
+        }
     }
 
-    /// Returns the live members that have not said that they accept a key.
+    /// Returns whether a member accepts a key of this node, besides this one.
+    fn shares_key(&self, member: &Member<A>, besides: Option<SealKeyId>) -> bool {
+        let mut others = self.seal.keys().iter().map(|held| held.key.id());
+        others.any(|id| Some(id) != besides && self.accepts(member, id))
+    }
+
+    /// Returns the live members that may lack a key.
     fn lacking(&self, key: SealKeyId) -> impl Iterator<Item = &Member<A>> {
-        let lacks = move |member: &&Member<A>| {
-            !self.announcement(&member.id()).is_some_and(|announced| announced.accepts(key))
-        };
-        self.live_peers().filter(lacks)
+        self.live_peers().filter(move |member| !self.accepts(member, key))
     }
 
     /// Adds the keys to pass on that the receiver has not announced, if the datagram is sealed.
@@ -329,6 +349,12 @@ impl<A: Address> Node<A> {
         }
         if self.seal.rotation.is_unannounced {
             self.announce_keys();
+        }
+        let has_announced = |member: &Member<A>| self.announcement(&member.id()).is_some();
+        if self.seal.rotation.common.is_some()
+            && (!self.seal.has_choice() || self.live_peers().all(has_announced))
+        {
+            self.seal.rotation.common = None;
         }
         if !self.seal.is_automatic || self.live_peer_count() == 0 {
             return;

@@ -335,7 +335,8 @@ impl Seal {
             let (short, _) = receiver.member?;
             self.heard.get(&short).copied().filter(is_held)
         };
-        let known = answered.or(announced).or_else(heard);
+        let common = self.rotation.common.filter(|id| receiver.announced.is_none() && is_held(id));
+        let known = answered.or(announced).or_else(heard).or(common);
         if self.mode == SealMode::Require { known.or(Some(primary)) } else { known }
     }
 
@@ -366,6 +367,7 @@ impl Seal {
             // The first key of a running node changes nothing that it sends.
             self.mode = SealMode::Plain;
         }
+        self.rotation.common = self.key_of_the_silent();
         self.removed.retain(|removed| *removed != key.id());
         self.newest = Some(key.id());
         self.keys.push(Held::new(key));

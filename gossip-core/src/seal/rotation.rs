@@ -9,6 +9,10 @@ use crate::Instant;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rotation {
     next: Option<Instant>,
+    /// Whether this node has ended its silence.
+    pub(super) announces: bool,
+    /// The only key before the rotation, until all members have ended their silence.
+    pub(super) common: Option<SealKeyId>,
     /// Whether the store of keys had no room for the last announcement.
     pub(super) is_unannounced: bool,
     /// The key that all members accepted.

@@ -14,6 +14,7 @@ use crate::node::source::{Reply, Source, Via};
 use crate::proof::Signature;
 use crate::replica::Set;
 use crate::rumor::draft::Draft as RumorDraft;
+use crate::seal::ANNOUNCED;
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
@@ -210,6 +211,9 @@ impl<A: Address> Node<A> {
         }
         let is_shown = self.state.store.records.slot(slot).is_shown();
         let (owner, key) = self.state.store.name(slot);
+        if let Some(owner) = owner.filter(|_| *key == *ANNOUNCED) {
+            self.on_announcement(&owner);
+        }
         if is_shown && !is_same {
             self.emit(Event::Key(KeyEvent::Changed { owner, key }));
         } else if was_shown && !is_shown {

@@ -35,5 +35,6 @@ mod same_seed_same_trace;
 mod seal;
 mod send;
 mod signed;
+mod silence;
 mod swarm;
 mod topics;

@@ -14,20 +14,20 @@ fn topic() -> Topic {
     Topic::new("news")
 }
 
-fn seconds(seconds: u64) -> Duration {
+pub(crate) fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn key(byte: u8) -> SealKey {
+pub(crate) fn key(byte: u8) -> SealKey {
     SealKey::new(Suite::default(), [byte; 32])
 }
 
-fn describe(index: usize, ring: &KeyRing) -> Local<u32> {
+pub(crate) fn describe(index: usize, ring: &KeyRing) -> Local<u32> {
     local(index).key_ring(ring.clone())
 }
 
 /// Returns a cluster of nodes with this ring, which know each other. It records trouble.
-fn cluster(nodes: usize, seed: u64, ring: &KeyRing) -> Sim {
+pub(crate) fn cluster(nodes: usize, seed: u64, ring: &KeyRing) -> Sim {
     let mut sim = Sim::new(SimConfig::new(seed));
     for index in 0..nodes {
         sim.add(describe(index, ring), Config::lan());
@@ -48,7 +48,7 @@ fn is_trouble(told: &LoggedEvent) -> bool {
 }
 
 /// Runs a command on all nodes, a tenth of a second apart.
-fn on_all(
+pub(crate) fn on_all(
     sim: &mut Sim,
     command: impl Fn(&mut gossip_core::Node<u32>, gossip_core::Instant) -> Result<(), SealError>,
 ) {
@@ -59,7 +59,7 @@ fn on_all(
 }
 
 /// Lets a node publish, and asserts that all others receive the message.
-fn publish(sim: &mut Sim, from: usize) {
+pub(crate) fn publish(sim: &mut Sim, from: usize) {
     let received = Arc::new(Mutex::new(0));
     let count = Arc::clone(&received);
     for index in sim.present().collect::<Vec<_>>() {

@@ -13,7 +13,9 @@ const WRITE: &str = "GOSSIP_LAB_WRITE_SNAPSHOT";
 
 #[test]
 fn joining() {
-    let table = by_size_and_loss(|nodes, conditions| Scenario::Join(Join { nodes, conditions }));
+    let table = by_size_and_loss(|nodes, conditions| {
+        Scenario::Join(Join { nodes, sealed: false, conditions })
+    });
     compare("join.txt", &table);
 }
 

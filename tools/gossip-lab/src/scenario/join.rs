@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
+use gossip_core::{KeyRing, SealKey, Suite};
 use serde::Serialize;
 
 use super::{Conditions, Error, Outcome, follow, known_share, nodes, within};
-use gossip_sim::Sim;
+use gossip_sim::{Sim, local};
 
 /// All nodes join at once through one.
 #[derive(Clone, Copy, Debug, Args)]
@@ -14,6 +15,9 @@ pub struct Join {
     /// Number of nodes, the seed included.
     #[arg(long, default_value_t = 1_000, value_parser = nodes)]
     pub nodes: usize,
+    /// Give all nodes one secret key.
+    #[arg(long)]
+    pub sealed: bool,
     /// The network.
     #[command(flatten)]
     pub conditions: Conditions,
@@ -34,8 +38,13 @@ struct Figures {
 
 impl Join {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
-        let Self { nodes, conditions } = *self;
-        let mut sim = Sim::cluster(nodes, conditions.sim(seed, nodes), &conditions.config());
+        let Self { nodes, sealed, conditions } = *self;
+        let key = sealed.then(|| SealKey::new(Suite::default(), [7; 32]));
+        let ring = key.map(KeyRing::from).unwrap_or_default();
+        let mut sim = Sim::new(conditions.sim(seed, nodes));
+        for node in 0..nodes {
+            sim.add(local(node).key_ring(ring.clone()), conditions.config());
+        }
         sim.join_all(Duration::ZERO);
         let limit = Duration::from_secs(300);
         let label = "pairs that know each other, %";

@@ -1,0 +1,99 @@
+//! Members with one secret key announce nothing: what that means in a rotation.
+
+use gossip_core::{Config, KeyRing, SealError, SealMode};
+use gossip_sim::Sim;
+
+use crate::seal::{cluster, describe, key, on_all, publish, seconds};
+
+/// Returns how many announcements of others each node has learned. They are the only keys.
+fn announcements(sim: &Sim) -> Vec<u64> {
+    sim.present().map(|index| sim.node(index).stats().keys.learned).collect()
+}
+
+/// Returns how many members lack each key of a node.
+fn missing(sim: &Sim, index: usize) -> Vec<usize> {
+    sim.node(index).seal_keys().iter().map(|status| status.missing.len()).collect()
+}
+
+fn add(sim: &mut Sim, index: usize) {
+    sim.command(index, |node, now| node.add_seal_key(now, key(2))).unwrap();
+}
+
+fn join(sim: &mut Sim, ring: &KeyRing) -> usize {
+    let newcomer = sim.len();
+    sim.add(describe(newcomer, ring), Config::lan());
+    sim.join(newcomer, [0]);
+    sim.run_for(seconds(20));
+    assert!(sim.all_know_all());
+    newcomer
+}
+
+#[test]
+fn members_with_one_key_are_silent_until_one_has_a_choice() {
+    let mut sim = cluster(10, 7, &key(1).into());
+    sim.run_for(seconds(20));
+    assert_eq!((announcements(&sim), missing(&sim, 0)), (vec![0; 10], vec![0]));
+    add(&mut sim, 0);
+    assert_eq!(missing(&sim, 0), [0, 9], "silence stands for the old key alone");
+    sim.run_for(seconds(2));
+    assert_eq!((announcements(&sim), missing(&sim, 0)), (vec![9; 10], vec![0, 9]));
+}
+
+#[test]
+fn key_that_was_added_by_mistake_is_removed_at_once() {
+    let mut sim = cluster(5, 7, &key(1).into());
+    add(&mut sim, 0);
+    assert_eq!(sim.command(0, |node, now| node.remove_seal_key(now, key(2).id(), false)), Ok(()));
+}
+
+#[test]
+fn silent_members_read_a_node_that_is_forced_to_another_key() {
+    let mut sim = cluster(20, 8, &key(1).into());
+    add(&mut sim, 0);
+    sim.command(0, |node, now| node.promote_seal_key(now, key(2).id(), true)).unwrap();
+    publish(&mut sim, 0);
+    assert!(sim.present().all(|index| sim.node(index).stats().rejected.unknown_key == 0));
+}
+
+#[test]
+fn silent_sleeper_holds_up_a_rotation() {
+    let mut sim = cluster(5, 9, &key(1).into());
+    sim.pause(4);
+    (0..4).for_each(|index| add(&mut sim, index));
+    sim.run_for(seconds(1));
+    let refused = sim.command(0, |node, now| node.promote_seal_key(now, key(2).id(), false));
+    assert_eq!(refused, Err(SealError::NotAccepted { members: 1, first: sim.id(4) }));
+}
+
+#[test]
+fn newcomer_announces_during_a_rotation_and_not_after_it() {
+    let (old, new) = (key(1), key(2));
+    let mut sim = cluster(10, 10, &old.clone().into());
+    (0..10).for_each(|index| add(&mut sim, index));
+    sim.run_for(seconds(5));
+    join(&mut sim, &new.clone().into());
+    assert_eq!(missing(&sim, 0), [1, 0], "it has the new key alone");
+    on_all(&mut sim, |node, now| node.promote_seal_key(now, new.id(), false));
+    for index in 0..10 {
+        sim.command(index, |node, now| node.remove_seal_key(now, old.id(), false)).unwrap();
+    }
+    sim.run_for(seconds(5));
+    let before = announcements(&sim)[0];
+    let newcomer = join(&mut sim, &new.into());
+    assert_eq!(announcements(&sim)[0], before);
+    assert_eq!([missing(&sim, 0), missing(&sim, newcomer)], [[0], [0]]);
+    assert_eq!(sim.log(), []);
+}
+
+#[test]
+fn newcomer_with_a_choice_ends_the_silence() {
+    let two_keys = KeyRing::new([key(2), key(1)]).unwrap();
+    for ring in [two_keys, KeyRing::from(key(1)).mode(SealMode::Prefer)] {
+        let mut sim = cluster(10, 11, &key(1).into());
+        let newcomer = join(&mut sim, &ring);
+        assert_eq!(announcements(&sim), [10; 11]);
+        assert_eq!(missing(&sim, newcomer).last(), Some(&0));
+        publish(&mut sim, newcomer);
+        assert_eq!(sim.log(), []);
+    }
+}
