@@ -1,12 +1,13 @@
 //! Measurements of the gossip engine beside others, in one run.
 //!
 //! Foca, another engine of the SWIM family, takes part in real clusters on loopback ([`sockets`]),
-//! clusters in one simulated network ([`simulated`]), and the cost of a packet ([`packets`]). Chitchat
-//! takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages to all members
-//! ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]).
+//! clusters in one simulated network ([`simulated`]), the cost of a packet ([`packets`]) and of idle nodes
+//! ([`instructions`]). Chitchat takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages
+//! to all members ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]) and in a topic at full speed ([`topic`]).
 
 pub mod broadcast;
 mod clusters;
+pub mod instructions;
 pub mod keys;
 mod known;
 pub mod packets;

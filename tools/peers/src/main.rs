@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use gossip_peers::broadcast::{self, Broadcast};
+use gossip_peers::instructions::{self, Idle, Instructions};
 use gossip_peers::keys::{self, Keys};
 use gossip_peers::simulated::{self, Simulated};
 use gossip_peers::sockets::{self, Cluster, Sockets};
@@ -27,6 +28,8 @@ enum Command {
     Sim(Simulated),
     /// The cost of a packet for a node with 100 or 10,000 members.
     Packet,
+    /// The instructions of idle nodes, beside foca. It needs Valgrind.
+    Instructions(Instructions),
     /// Keys on loopback, beside chitchat: how old the values are that others read, and their cost.
     Keys(Keys),
     /// Messages to all members in one simulated network, beside foca and iroh-gossip.
@@ -38,6 +41,9 @@ enum Command {
     /// One cluster, in the process that measures it.
     #[command(hide = true)]
     Cluster(Cluster),
+    /// One idle cluster, in the process whose instructions are counted.
+    #[command(hide = true)]
+    Idle(Idle),
 }
 
 fn main() -> ExitCode {
@@ -57,11 +63,13 @@ fn run(command: Command) -> Result<(), Error> {
         Command::Sockets(sockets) => sockets::measure(sockets),
         Command::Sim(simulated) => simulated::measure(simulated),
         Command::Packet => packets::measure(),
+        Command::Instructions(options) => instructions::measure(options),
         Command::Keys(keys) => keys::measure(keys),
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
         Command::Topic(topic) => topic::measure(topic),
         Command::Swarm(swarm) => swarm::measure(swarm),
         Command::Cluster(cluster) => cluster.run(),
+        Command::Idle(idle) => idle.run(),
     }
 }
 

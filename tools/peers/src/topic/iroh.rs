@@ -126,7 +126,7 @@ impl Node {
                 postcard::to_io(&message, frames).map_err(io::Error::other)?;
             }
             OutEvent::EmitEvent(_, Event::Received(message)) => {
-                drop(self.application.send(message.content))
+                drop(self.application.send(message.content));
             }
             OutEvent::ScheduleTimer(after, timer) => {
                 let inputs = self.inputs.clone();

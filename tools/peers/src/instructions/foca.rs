@@ -1,0 +1,62 @@
+//! A foca node, which is told of all others: a join of a thousand would take minutes.
+
+use std::time::Duration;
+
+use foca::{Member, Notification, PostcardCodec, Runtime, Timer};
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+
+use super::run::{self, Input, Outputs};
+use crate::known::{foca_config, id};
+use crate::{Foca, Id};
+
+pub(super) struct Node {
+    foca: Foca,
+    size: u32,
+}
+
+impl Node {
+    pub(super) fn new(number: u32, size: u32) -> Self {
+        let rng = SmallRng::seed_from_u64(number.into());
+        Self { foca: Foca::new(id(number), foca_config(size), rng, PostcardCodec), size }
+    }
+}
+
+impl run::Node for Node {
+    type Timer = Timer<Id>;
+
+    fn handle(&mut self, now: u64, input: &mut Input<Timer<Id>>, out: &mut Outputs<Timer<Id>>) {
+        let (Self { foca, size }, port) = (self, Port { now, out });
+        let handled = match input {
+            Input::Start => {
+                let own = foca.identity().clone();
+                let others = (0..*size).map(id).filter(|other| *other != own);
+                foca.apply_many(others.map(Member::alive), false, port)
+            }
+            Input::Timer(timer) => foca.handle_timer(timer.clone(), port),
+            Input::Datagram(_, bytes) => foca.handle_data(bytes, port),
+        };
+        handled.expect("the network damages nothing");
+    }
+
+    fn peers(&self) -> usize {
+        self.foca.num_members()
+    }
+}
+
+struct Port<'o> {
+    now: u64,
+    out: &'o mut Outputs<Timer<Id>>,
+}
+
+impl Runtime<Id> for Port<'_> {
+    fn notify(&mut self, _: Notification<'_, Id>) {}
+
+    fn send_to(&mut self, to: Id, data: &[u8]) {
+        self.out.send(to.addr, data);
+    }
+
+    fn submit_after(&mut self, event: Timer<Id>, after: Duration) {
+        self.out.timers.push((self.now + after.as_micros() as u64, event));
+    }
+}
