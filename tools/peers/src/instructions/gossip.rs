@@ -42,6 +42,7 @@ impl run::Node for Node {
         while let Some(transmit) = node.poll_transmit(at, buffer) {
             out.send(transmit.to, transmit.bytes);
         }
+        assert!(node.poll_request(at, &mut Vec::new()).is_none());
         while let Some(event) = node.poll_event() {
             black_box(event);
         }
