@@ -28,6 +28,8 @@ const REMEMBERED: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone, Debug)]
 pub(crate) struct Table<A> {
     pub(crate) records: Records<Slot<A>>,
+    /// The slot of the member that the present input is about. It is looked up again and again, and so without a hash.
+    focus: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
     /// The members that are dead or have left, until the end of their retention, unordered.
@@ -53,6 +55,7 @@ impl<A: Address> Table<A> {
     pub(crate) fn new(own: Member<A>, config: &Config, cluster: Key, secret: Key) -> Self {
         let mut table = Self {
             records: Records::new(config.members.max as usize),
+            focus: LOCAL,
             live: Vec::new(),
             departed: Vec::new(),
             remembered: VecDeque::new(),
@@ -347,7 +350,20 @@ impl<A: Address> Table<A> {
 
     /// Returns the member's slot.
     pub(crate) fn find(&self, id: &NodeId) -> Option<u32> {
+        if self.slot(self.focus).member.id == *id {
+            return Some(self.focus);
+        }
         self.records.find(self.cluster.short(id), |slot| slot.member.id == *id)
+    }
+
+    /// Makes the next look-ups of a member quick.
+    pub(crate) fn focus_on(&mut self, id: &NodeId) {
+        self.focus = self.find(id).unwrap_or(LOCAL);
+    }
+
+    /// Does the same for the sender of a datagram or frame.
+    pub(crate) fn focus_on_sender(&mut self, short: ShortId) {
+        self.focus = self.records.slots_by_short(short).next().unwrap_or(LOCAL);
     }
 
     pub(super) fn insert(&mut self, member: Member<A>) -> u32 {
@@ -357,6 +373,7 @@ impl<A: Address> Table<A> {
 
     pub(super) fn remove(&mut self, slot: u32, live: bool) {
         self.unlist(slot, live);
+        self.focus = LOCAL;
         let hash = self.address_hash(&self.slot(slot).member.claim.address);
         self.addresses.remove(hash, slot);
         let removed = self.records.remove(slot);

@@ -121,6 +121,7 @@ impl<A: Address> Node<A> {
     }
 
     fn ping(&mut self, to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8>) {
+        self.state.table.focus_on(&to);
         if let Some(slot) = self.state.table.get(&to) {
             let target_tag = self.state.table.target_tag(&to, slot.member.incarnation());
             let address = slot.member.claim.address.clone();

@@ -25,6 +25,7 @@ impl<A: Address> Node<A> {
         carrier: Carrier,
     ) -> Result<Opened<'b>, Reject> {
         let opened = self.open_uncounted(bytes, max_len, carrier)?;
+        self.state.table.focus_on_sender(opened.content.sender);
         self.count_known(opened.known);
         Ok(opened)
     }
