@@ -61,12 +61,16 @@ pub(crate) trait Machine<A> {
     /// Returns when there is something to do.
     fn next_timeout(&self, state: &State<A>) -> Option<Instant>;
 
-    /// Does what is due. The node calls it whenever the deadline of any machine has come.
+    /// Does what is due. The node calls it whenever the deadline of any machine has come, but that of a dormant one
+    /// only at its own.
     fn on_timeout(&mut self, state: &mut State<A>);
 
     /// Gives other members more time, since this node has just paused. What the application waits for
     /// ends in time all the same.
     fn postpone(&mut self, state: &State<A>, pause: Duration);
+
+    /// Notes that an input has ended, so that nothing changes before the next.
+    fn settle(&mut self, _: &State<A>) {}
 }
 
 /// A machine's view of the shared state: the table is read-only, and what a machine does to others is an effect.

@@ -300,9 +300,6 @@ impl<A: Address> Machine<A> for Broadcast {
     }
 
     fn on_timeout(&mut self, state: &mut State<A>) {
-        if self.next_timeout(state).is_none_or(|at| at > state.now) {
-            return;
-        }
         let cx = &mut state.cx();
         self.send_receipts(cx);
         self.delegations.on_timeout(cx, &self.journal.window);

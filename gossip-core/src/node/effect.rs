@@ -58,15 +58,19 @@ impl<A: Address> Node<A> {
             let situation = self.situation();
             self.claim.claim_meta(&mut self.state, situation);
         }
-        let is_publishing = !self.broadcast.is_heard();
-        if self.claim.is_publishing().is_some_and(|before| before != is_publishing) {
-            self.claim.set_publishing(&mut self.state, is_publishing);
+        if let Some(was_publishing) = self.claim.is_publishing()
+            && was_publishing == self.broadcast.is_heard()
+        {
+            self.claim.set_publishing(&mut self.state, !was_publishing);
         }
         if self.state.store.renew(self.state.table.local_tag()) {
             self.reconcilers.keys.on_change();
             self.sign_keys();
         }
         self.drain_effects();
+        for machine in machines!(self, mut) {
+            machine.settle(&self.state);
+        }
         self.next_deadline = self.compute_deadline();
     }
 

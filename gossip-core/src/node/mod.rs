@@ -31,6 +31,7 @@ macro_rules! machines {
 }
 
 mod command;
+mod dormant;
 pub(crate) mod effect;
 mod encode;
 pub(crate) mod event;
@@ -51,6 +52,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use command::Delivery;
+use dormant::Dormant;
 use effect::Effect;
 use outbox::{Draft, Outgoing};
 pub use output::Transmit;
@@ -191,11 +193,11 @@ pub struct Node<A = core::net::SocketAddr> {
     pub(crate) detector: FailureDetector,
     pub(crate) rumors: PerSet<Rumors>,
     pub(crate) reconcilers: PerSet<Reconciler>,
-    pub(crate) broadcast: Broadcast,
-    pub(crate) queries: Queries,
+    pub(crate) broadcast: Dormant<Broadcast>,
+    pub(crate) queries: Dormant<Queries>,
     pub(crate) claim: OwnClaim<A>,
     pub(crate) seeds: Seeds<A>,
-    pub(crate) requests: Requests,
+    pub(crate) requests: Dormant<Requests>,
     /// This node's short id.
     pub(crate) own_id: ShortId,
     /// The marks of the cluster on each datagram and frame.
@@ -220,7 +222,7 @@ pub struct Node<A = core::net::SocketAddr> {
     pub(crate) table_full_reported: bool,
     pub(crate) store_full_reported: bool,
     pub(crate) history_question: HistoryQuestion,
-    pub(crate) pieces: Pieces,
+    pub(crate) pieces: Dormant<Pieces>,
     /// Whether there are live members of minor version 0, and until when this counts.
     pub(crate) old_peers: (Instant, bool),
     pub(crate) clocks: Clocks,
@@ -296,11 +298,11 @@ impl<A: Address> Node<A> {
             detector: FailureDetector::new(now, &config, &seed, secret),
             rumors: PerSet::new(|set| Rumors::new(&seed, set)),
             reconcilers: PerSet::new(|set| Reconciler::new(&seed, set)),
-            broadcast: Broadcast::new(now, local.id, &config, &seed, secret),
-            queries: Queries::new(&seed, secret),
+            broadcast: Dormant::new(Broadcast::new(now, local.id, &config, &seed, secret)),
+            queries: Dormant::new(Queries::new(&seed, secret)),
             claim: OwnClaim::new(&seed),
             seeds: Seeds::new(now, &config, &seed),
-            requests: Requests::new(secret),
+            requests: Dormant::new(Requests::new(secret)),
             own_id: writer.short,
             stamp: cluster.stamp(),
             seal: Seal::new(local.key_ring, &seed, &process, secret, config.members.max as usize),
@@ -317,7 +319,7 @@ impl<A: Address> Node<A> {
             table_full_reported: false,
             store_full_reported: false,
             history_question: HistoryQuestion::new(now),
-            pieces: Pieces::new(now),
+            pieces: Dormant::new(Pieces::new(now)),
             old_peers: (now, false),
             clocks: Clocks::new(now, config.keys.max_clock_drift),
             stopped: false,

@@ -178,8 +178,9 @@ impl<A: Address> Node<A> {
         let allowed = if is_free { Some(draft) } else { self.within_allowance(&to, member, draft) };
         let Some(draft) = allowed else { return false };
         let out = Outgoing { to, member, max_len, answered, draft };
+        let may_join = matches!(out.draft, Draft::Broadcast(_)) && !self.stopped;
         let mut recent = self.broadcasts.iter_mut().rev().take(LOOKBACK);
-        if !self.stopped && recent.any(|queued| queued.absorb(&out)) {
+        if may_join && recent.any(|queued| queued.absorb(&out)) {
             return true;
         }
         let max = self.state.config.queues.max_transmits;

@@ -318,9 +318,6 @@ impl<A: Address> Machine<A> for Queries {
     }
 
     fn on_timeout(&mut self, state: &mut State<A>) {
-        if self.next_timeout(state).is_none_or(|at| at > state.now) {
-            return;
-        }
         let cx = &mut state.cx();
         while let Some(question) = self.asked.pop_due(cx.now) {
             self.send_answer(cx, question);

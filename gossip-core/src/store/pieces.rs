@@ -176,9 +176,6 @@ impl<A: Address> Machine<A> for Pieces {
 
     /// Asks again for what has not come.
     fn on_timeout(&mut self, state: &mut State<A>) {
-        if self.wanted.is_empty() || state.now < self.due {
-            return;
-        }
         self.silences += 1;
         if self.silences > MAX_SILENCES {
             self.end();
