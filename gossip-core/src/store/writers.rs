@@ -34,8 +34,8 @@ pub(crate) struct Writer {
     records: usize,
     /// The keys of an owner, in the order of their short ids.
     keys: Trie,
-    /// The slots of its tombstones.
-    removed: BTreeSet<u32>,
+    /// The slots of its tombstones, as wide as the entries of the index of addresses: firmware has that code once.
+    removed: BTreeSet<u64>,
     usage: Usage,
 }
 
@@ -82,7 +82,7 @@ impl Writers {
 
     /// Returns the slots of its tombstones.
     pub(super) fn removed(&self, owner: u32) -> impl Iterator<Item = u32> {
-        self.get(owner).removed.iter().copied()
+        self.get(owner).removed.iter().map(|slot| *slot as u32)
     }
 
     /// Returns the keys of an owner and their bytes, or nothing for the writer of shared keys.
@@ -119,7 +119,7 @@ impl Writers {
             if held.is_set() {
                 writer.keys.insert(held.short(), slot, |_| 0);
             } else {
-                writer.removed.insert(slot);
+                writer.removed.insert(slot.into());
             }
         }
     }
@@ -134,7 +134,7 @@ impl Writers {
             if held.is_set() {
                 writer.keys.remove(held.short(), slot, |_| 0);
             } else {
-                writer.removed.remove(&slot);
+                writer.removed.remove(&slot.into());
             }
         }
         if writer.records == 0 {
