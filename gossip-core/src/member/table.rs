@@ -166,6 +166,10 @@ impl<A: Address> Table<A> {
 
     /// Returns the member with this short id: the one at this address, or the only one.
     pub(crate) fn sender(&self, short: ShortId, from: &A) -> Option<&Slot<A>> {
+        let focus = self.slot(self.focus);
+        if focus.short == short && !focus.expired && focus.member.claim.address == *from {
+            return Some(focus);
+        }
         let mut matches = self.records.all_by_short(short);
         matches.find(|slot| slot.member.claim.address == *from).or_else(|| self.by_short(short))
     }

@@ -59,8 +59,8 @@ impl<A: Address> Node<A> {
         if !source.is_verified && source.is_ours {
             self.unverified.on_heard(self.state.table.address_hash(&from));
         }
-        let reply = Reply::new(&source, len, Vec::new());
-        self.receive(&opened, &mut source, reply);
+        let mut reply = Reply::new(&source, len, Vec::new());
+        self.receive(&opened, &mut source, &mut reply);
         self.run_effects();
         Ok(())
     }
@@ -96,8 +96,9 @@ impl<A: Address> Node<A> {
         let from = from.clone().canonical();
         let mut source = self.source(&from, &opened.content, Via::Request);
         let drafts = core::mem::take(&mut self.reply_drafts);
-        let answer = Reply::new(&source, 0, drafts);
-        let mut drafts = self.receive(&opened, &mut source, answer);
+        let mut answer = Reply::new(&source, 0, drafts);
+        self.receive(&opened, &mut source, &mut answer);
+        let mut drafts = answer.drafts;
         let carrier = Carrier::Reply(opened.content.tag);
         let envelope = self.envelope_at(&from, source.member, Some(source.form), carrier);
         let mut writer = Writer::frame(reply, max_frame, envelope, self.own_id);
@@ -162,7 +163,7 @@ impl<A: Address> Node<A> {
                 message => self.dispatch(kind, body, message, &mut source, &mut reply, sender),
             }
         }
-        self.finish_reply(&source, reply);
+        self.finish_reply(&source, &mut reply);
         let progress = self.records_learned() > learned;
         let end = end.filter(|(_, end): &(Set, SyncEnd)| progress || !end.more);
         self.on_replied(request, taken, end);
@@ -201,25 +202,20 @@ impl<A: Address> Node<A> {
         self.run_effects();
     }
 
-    /// Handles all messages of a datagram or request. Returns the drafts of the reply frame.
-    fn receive(
-        &mut self,
-        opened: &Opened<'_>,
-        source: &mut Source<'_, A>,
-        mut reply: Reply,
-    ) -> Vec<Draft> {
+    /// Handles all messages of a datagram or request.
+    fn receive(&mut self, opened: &Opened<'_>, source: &mut Source<'_, A>, reply: &mut Reply) {
         if let Some(id) = source.member.filter(|_| source.is_verified) {
             self.detector.on_heard(&mut self.state.cx(), id);
         }
         let sender = opened.content.sender;
         for (kind, body, message) in messages(opened.content.messages, opened.known) {
             if ![RECORD, WIDE_RECORD].contains(&kind) {
-                self.tell_sender(source, &mut reply);
+                self.tell_sender(source, reply);
             }
-            self.dispatch(kind, body, message, source, &mut reply, sender);
+            self.dispatch(kind, body, message, source, reply, sender);
         }
-        self.tell_sender(source, &mut reply);
-        self.finish_reply(source, reply)
+        self.tell_sender(source, reply);
+        self.finish_reply(source, reply);
     }
 
     fn dispatch(
@@ -283,28 +279,29 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Answers the differences found in a datagram or frame. Returns the drafts of a reply frame.
-    fn finish_reply(&mut self, source: &Source<'_, A>, mut reply: Reply) -> Vec<Draft> {
+    /// Answers the differences found in a datagram or frame.
+    fn finish_reply(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
         if !reply.receipts.is_empty() {
             let receipts = core::mem::take(&mut reply.receipts);
             let received = BroadcastDraft::Received(receipts);
-            self.respond(source, &mut reply, Draft::Broadcast(received));
+            self.respond(source, reply, Draft::Broadcast(received));
         }
         for set in Set::ALL {
-            let difference = core::mem::take(&mut reply.differences[set]);
-            self.answer_difference(set, difference, source, &mut reply);
+            if !reply.differences[set].is_empty() {
+                let difference = core::mem::take(&mut reply.differences[set]);
+                self.answer_difference(set, difference, source, reply);
+            }
         }
         if !reply.owners.is_empty() {
             let items = SmallVec::from_slice(&core::mem::take(&mut reply.owners));
             let want = RumorDraft::Want { set: Set::Members, items, padded: false };
-            self.respond(source, &mut reply, Draft::Rumor(want));
+            self.respond(source, reply, Draft::Rumor(want));
         }
         if reply.own_record {
             // After all else, since an ack to an unverified address comes first. Other members
             // hear by rumour. To tell all accusers at once changed nothing, even at 50 % loss.
-            self.respond(source, &mut reply, Draft::record(self.own_id));
+            self.respond(source, reply, Draft::record(self.own_id));
         }
-        reply.drafts
     }
 
     /// Sends a message back on the way by which the question came.

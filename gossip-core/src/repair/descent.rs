@@ -22,6 +22,11 @@ pub(crate) struct Difference {
 }
 
 impl Difference {
+    pub(crate) fn is_empty(&self) -> bool {
+        let Self { prefixes, records, wants, unexplained } = self;
+        prefixes.is_empty() && records.is_empty() && wants.is_empty() && unexplained.is_empty()
+    }
+
     /// Compares the versions in a range with the table. Finds at most `max` records to send.
     /// Returns how many it found.
     pub(crate) fn on_sync<A: Address>(
