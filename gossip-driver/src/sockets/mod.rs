@@ -35,6 +35,10 @@ impl SocketStats {
 /// Number of connections that may wait until the node accepts them. The system has a limit of its own.
 const BACKLOG: i32 = 4_096;
 
+/// Bytes of datagrams that may wait until the node reads them: a flight of messages. Linux adds as much for its own
+/// accounts, up to a limit of the system. Behind many more, pings would wait too long.
+const RECEIVE_BUFFER: usize = 256 << 10;
+
 /// Binds UDP and TCP to one port of the first address that is available.
 ///
 /// # Errors
@@ -93,6 +97,10 @@ fn open(address: SocketAddr, kind: Type) -> io::Result<Socket> {
     if kind == Type::STREAM {
         socket.set_reuse_address(true)?;
     }
+    if kind == Type::DGRAM && socket.recv_buffer_size().is_ok_and(|size| size < RECEIVE_BUFFER) {
+        // With a smaller one, more copies are sent again.
+        let _ = socket.set_recv_buffer_size(RECEIVE_BUFFER);
+    }
     socket.bind(&address.into())?;
     Ok(socket)
 }
@@ -113,6 +121,12 @@ mod tests {
         assert_eq!(udp.local_addr().unwrap(), tcp.unwrap().local_addr().unwrap());
         let (_, none) = bind_any(&["127.0.0.1:0".parse().unwrap()], false).unwrap();
         assert!(none.is_none());
+    }
+
+    #[test]
+    fn socket_has_room_for_a_flight() {
+        let (udp, _) = bind_one("127.0.0.1:0").unwrap();
+        assert!(socket2::SockRef::from(&udp).recv_buffer_size().unwrap() >= RECEIVE_BUFFER);
     }
 
     #[test]
