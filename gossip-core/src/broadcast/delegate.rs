@@ -38,7 +38,8 @@ const LOOKED_AT: usize = 16;
 const TRIES: u8 = 7;
 const PROMPT_TRIES: u8 = 3;
 
-/// Number of copies in a row without an acknowledgement after which a member is unresponsive.
+/// Number of silences in a row after which a member is unresponsive. Copies that are missed together are one: they
+/// may have shared a datagram.
 const SILENCES: u8 = 3;
 
 /// Time for which an unresponsive member gets no part of which it is not the only member.
@@ -358,8 +359,8 @@ impl Delegations {
             }
         }
         let silence = self.silent.entry(member).or_insert(Silence { count: 0, until: now });
-        silence.count = silence.count.saturating_add(1);
-        silence.until = now + SHUNNED;
+        let is_another = core::mem::replace(&mut silence.until, now + SHUNNED) != now + SHUNNED;
+        silence.count = silence.count.saturating_add(is_another.into());
     }
 
     fn is_shunned(&self, now: Instant, member: &NodeId) -> bool {

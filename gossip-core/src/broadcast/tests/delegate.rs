@@ -131,15 +131,16 @@ fn silent_member_is_shunned_for_a_while() {
         }
         sent.iter().any(|(member, _)| *member == silent)
     };
-    assert!(chosen(&mut bench));
-    assert!(chosen(&mut bench));
-    // All others acknowledge what they get in its place.
-    bench.world.now = bench.broadcast.next_timeout(&bench.world).unwrap();
-    bench.broadcast.on_timeout(&mut bench.world);
-    for (to, draft) in bench.sent() {
-        let Draft::Copies { first: sequence, .. } = draft else { continue };
-        assert_ne!(to, silent);
-        acknowledge(&mut bench, to, sequence);
+    for _ in 0..3 {
+        assert!((0..4).all(|_| chosen(&mut bench)), "a burst is one silence");
+        // All others acknowledge what they get in its place.
+        bench.world.wait(50);
+        bench.broadcast.on_timeout(&mut bench.world);
+        for (to, draft) in bench.sent() {
+            let Draft::Copies { first: sequence, .. } = draft else { continue };
+            assert_ne!(to, silent);
+            acknowledge(&mut bench, to, sequence);
+        }
     }
     assert!(!chosen(&mut bench), "three silences");
     bench.pass(Duration::from_secs(3));
