@@ -30,7 +30,8 @@ pub struct SealKeyStatus {
     pub is_primary: bool,
     /// When this node last received something sealed with it.
     pub last_used: Option<Instant>,
-    /// The live members that may lack it. One that announces nothing holds the only key of the cluster.
+    /// The live members that may lack it. One that announces nothing is taken to have the key that this node holds
+    /// alone, or held before a rotation. Only forced steps can make that wrong.
     pub missing: Vec<NodeId>,
 }
 

@@ -10,6 +10,7 @@ use super::usage::Usage;
 use super::{Holder, Scope, Store};
 use crate::Instant;
 use crate::id::ShortId;
+use crate::seal::ANNOUNCED;
 use crate::wire::NOT_A_RUMOR;
 
 /// The counter from which on an owner surpasses no forged record: it leaves room for later writes.
@@ -61,7 +62,10 @@ impl Store {
         if is_same && ttl.is_none() {
             return Ok(None);
         }
-        self.ensure_room(scope, slot, Usage { keys: 1, bytes: key.len() + value.len() })?;
+        // No key of the application may keep a node out of a rotation. Others have room for a little more.
+        if key != ANNOUNCED {
+            self.ensure_room(scope, slot, Usage { keys: 1, bytes: key.len() + value.len() })?;
+        }
         let is_new = slot.is_none_or(|slot| !self.records.slot(slot).is_set());
         let change = self.write(now, scope, key, Some(value), ttl)?;
         if let Some(change) = change.as_ref().filter(|_| is_new && scope == Scope::Shared) {

@@ -1,7 +1,7 @@
 //! Members with one secret key announce nothing: what that means in a rotation.
 
-use gossip_core::{Config, KeyRing, SealError, SealMode};
-use gossip_sim::Sim;
+use gossip_core::{Config, KeyRing, Scope, SealError, SealMode};
+use gossip_sim::{Sim, SimConfig};
 
 use crate::seal::{cluster, describe, key, on_all, publish, seconds};
 
@@ -96,4 +96,21 @@ fn newcomer_with_a_choice_ends_the_silence() {
         publish(&mut sim, newcomer);
         assert_eq!(sim.log(), []);
     }
+}
+
+#[test]
+fn members_end_their_silence_though_they_have_no_room_for_keys() {
+    let config =
+        Config::lan().with(|config| (config.keys.max, config.keys.max_per_member) = (32, 16));
+    let mut sim = Sim::new(SimConfig::new(12));
+    (0..3).for_each(|index| _ = sim.add(describe(index, &key(1).into()), config.clone()));
+    sim.join_all(seconds(0));
+    sim.run_until_all_know_all(seconds(10));
+    for (index, name) in (0..32).map(|name| (usize::from(name % 2), [name])) {
+        sim.command(index, |node, now| node.set_key(now, Scope::Own, &name, b"", None)).unwrap();
+    }
+    sim.run_for(seconds(5));
+    (0..3).for_each(|index| add(&mut sim, index));
+    sim.run_for(seconds(5));
+    assert_eq!([0, 1, 2].map(|index| missing(&sim, index)), [[0, 0]; 3]);
 }
