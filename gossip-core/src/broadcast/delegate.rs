@@ -5,7 +5,8 @@
 //! is the whole membership, so a tree needs neither links nor upkeep.
 //!
 //! Receipts set the pace of large payloads: a node has a few hundred fragments on their way, and the next
-//! leave as these are acknowledged. Small messages never wait for them.
+//! leave as these are acknowledged. Small messages do not wait for these, only for a
+//! [stranger's](super::strangers) first answer.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -195,12 +196,14 @@ impl Delegations {
             let parked = self.strangers.parked();
             let Some(share) = self.strangers.unpark() else { break };
             self.flight.on_end(share.forward.own_bytes);
-            if share.forward.is_fragment {
+            let has_no_room = share.forward.is_fragment && self.fragments >= MAX_FRAGMENTS;
+            if has_no_room {
                 self.waiting.push_back(share);
             } else {
                 self.resume(cx, window, share);
             }
-            stuck += usize::from(share.forward.is_fragment || self.strangers.parked() == parked);
+            // Either way something is on its way, and its end brings the next look.
+            stuck += usize::from(has_no_room || self.strangers.parked() == parked);
             if stuck == LOOKED_AT {
                 break;
             }

@@ -199,3 +199,17 @@ fn unacknowledged_copies_are_bounded() {
     let not_passed_on = bench.world.stats.broadcast.not_passed_on as usize;
     assert_eq!(sent + not_passed_on, 10_000 * PARTS);
 }
+
+#[test]
+fn copies_for_a_stranger_that_dies_leave_nothing_parked() {
+    let mut bench = Bench::new(0);
+    let now = bench.world.now;
+    bench.world.table.merge(now, id(1), &claim(1, 0), None, Duration::ZERO);
+    publish(&mut bench, &[7; 60_000]);
+    (0..100).for_each(|_| _ = publish(&mut bench, b"x"));
+    assert!(bench.broadcast.delegations.strangers.parked() > 100);
+    bench.world.accuse(1, Level::Dead, 9);
+    bench.pass(Duration::from_secs(1));
+    let Delegations { strangers, flight, .. } = &bench.broadcast.delegations;
+    assert_eq!((strangers.parked(), flight.bytes()), (0, 0));
+}
