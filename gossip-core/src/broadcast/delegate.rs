@@ -39,8 +39,8 @@ const LOOKED_AT: usize = 16;
 const TRIES: u8 = 7;
 const PROMPT_TRIES: u8 = 3;
 
-/// Number of silences in a row after which a member is unresponsive. Copies that are missed together are one: they
-/// may have shared a datagram.
+/// Number of silences in a row after which a member is unresponsive. A copy that left before the last one ended is
+/// part of it: they may have shared a datagram.
 const SILENCES: u8 = 3;
 
 /// Time for which an unresponsive member gets no part of which it is not the only member.
@@ -317,7 +317,7 @@ impl Delegations {
     pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window) {
         while let Some((CopyId { to, .. }, sent)) = self.sent.pop(cx.now) {
             self.on_end(&to, &sent.forward);
-            self.on_silence(cx.now, to);
+            self.on_silence(cx.now, to, sent.at);
             if sent.tries == 0 {
                 let patience = Self::patience(cx);
                 cx.paths.on_silence();
@@ -354,16 +354,17 @@ impl Delegations {
         ring.nearest(cx.table, place, fits).or_else(|| ring.nearest(cx.table, place, |_| true))
     }
 
-    fn on_silence(&mut self, now: Instant, member: NodeId) {
+    fn on_silence(&mut self, now: Instant, member: NodeId, sent_at: Instant) {
         if self.silent.len() >= MAX_SILENT && !self.silent.contains_key(&member) {
             self.silent.retain(|_, silence| silence.until > now);
             if self.silent.len() >= MAX_SILENT {
                 return;
             }
         }
-        let silence = self.silent.entry(member).or_insert(Silence { count: 0, until: now });
-        let is_another = core::mem::replace(&mut silence.until, now + SHUNNED) != now + SHUNNED;
-        silence.count = silence.count.saturating_add(is_another.into());
+        let silence = self.silent.entry(member).or_insert(Silence { count: 0, until: sent_at });
+        if sent_at + SHUNNED >= silence.until {
+            *silence = Silence { count: silence.count.saturating_add(1), until: now + SHUNNED };
+        }
     }
 
     fn is_shunned(&self, now: Instant, member: &NodeId) -> bool {

@@ -132,14 +132,18 @@ fn silent_member_is_shunned_for_a_while() {
         sent.iter().any(|(member, _)| *member == silent)
     };
     for _ in 0..3 {
-        assert!((0..4).all(|_| chosen(&mut bench)), "a burst is one silence");
+        for _ in 0..4 {
+            assert!(chosen(&mut bench), "a burst is one silence");
+            bench.world.wait(1);
+        }
         // All others acknowledge what they get in its place.
-        bench.world.wait(50);
-        bench.broadcast.on_timeout(&mut bench.world);
-        for (to, draft) in bench.sent() {
-            let Draft::Copies { first: sequence, .. } = draft else { continue };
-            assert_ne!(to, silent);
-            acknowledge(&mut bench, to, sequence);
+        for _ in 0..50 {
+            bench.pass(Duration::from_millis(1));
+            for (to, draft) in bench.sent() {
+                let Draft::Copies { first: sequence, .. } = draft else { continue };
+                assert_ne!(to, silent);
+                acknowledge(&mut bench, to, sequence);
+            }
         }
     }
     assert!(!chosen(&mut bench), "three silences");
