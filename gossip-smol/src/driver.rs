@@ -83,7 +83,7 @@ impl<E: Driven> Driver<E> {
                 Some(Ok(())) => self.receive(deadline_passed),
                 Some(Err(error)) => self.datagrams.receive_failed(&error),
                 // A busy reactor has not looked at the socket for a while.
-                None if deadline_passed => self.receive(true),
+                None if deadline_passed => self.read(Engine::BATCH),
                 None => {}
             }
             if deadline_passed {
@@ -102,10 +102,13 @@ impl<E: Driven> Driver<E> {
     /// handles the deadline.
     fn receive(&mut self, deadline_passed: bool) {
         let alone = self.last_received.elapsed() > BURST;
-        let limit = if alone && !deadline_passed { 1 } else { Engine::BATCH };
+        self.read(if alone && !deadline_passed { 1 } else { Engine::BATCH });
+        self.last_received = Instant::now();
+    }
+
+    fn read(&mut self, limit: usize) {
         let udp = self.udp.get_ref();
         self.datagrams.receive(limit, udp, |buf| udp.recv_from(buf));
-        self.last_received = Instant::now();
     }
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.

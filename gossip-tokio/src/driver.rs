@@ -82,7 +82,7 @@ impl<E: Driven> Driver<E> {
                 if engine.link().is_simulated() {
                     self.settle().await;
                 }
-                // A busy runtime has not looked at the socket for a while.
+                // A busy runtime has not looked at the socket for a while. On Linux this reads past it.
                 read(&self.udp, &mut self.datagrams);
                 engine.handle_timeout();
             }

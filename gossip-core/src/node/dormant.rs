@@ -10,7 +10,7 @@ use crate::context::{Machine, State};
 /// A machine on the heap, with its deadline at hand. The node asks for all deadlines after each input, and would else
 /// read some cold cache lines for each.
 ///
-/// The deadline must depend on the machine alone, which does nothing before it.
+/// The deadline must depend on the machine alone, which is not called before it.
 #[derive(Clone, Debug)]
 pub(crate) struct Dormant<M> {
     machine: Box<M>,
