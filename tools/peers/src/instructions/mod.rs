@@ -94,7 +94,7 @@ fn count(system: &str, nodes: u32) -> Result<Count, Error> {
 pub fn measure(Instructions { nodes, json }: Instructions) -> Result<(), Error> {
     let (ours, theirs) = (count("gossip", nodes)?, count("foca", nodes)?);
     if json {
-        let ratio = ours.instructions_per_datagram / theirs.instructions_per_datagram;
+        let ratio = ours.instructions_per_node_s / theirs.instructions_per_node_s;
         let systems = json!({ "gossip": ours, "foca": theirs });
         println!("{}", json!({ "nodes": nodes, "ratio": ratio, "systems": systems }));
         return Ok(());

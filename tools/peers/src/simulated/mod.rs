@@ -111,12 +111,16 @@ fn print(simulated: Simulated, task: Task, ours: &Run, theirs: &Run) {
         "{nodes} nodes in one simulated network, 0.5 to 2 ms one way, loss {loss}, seed {seed};"
     );
     println!("all join at once through one, idle for {seconds} s; per node, but for the seed");
-    let mut table = table::new(&["", "gossip", "foca"]);
-    table.add_row(["all know all, s".to_owned(), meeting(ours), meeting(theirs)]);
+    let mut table = table::new(&["", "gossip", "foca", "ratio"]);
+    let ratio = |of: fn(&Run) -> Option<f64>| {
+        of(ours).zip(of(theirs)).map_or("-".to_owned(), |(ours, theirs)| table::ratio(ours, theirs))
+    };
+    let sooner = ratio(|run| run.join?.all_know_s);
+    table.add_row(["all know all, s".to_owned(), meeting(ours), meeting(theirs), sooner]);
     for Figure(title, decimals, of) in &FIGURES {
         let value = |run| of(run).filter(|value| value.is_finite());
         let cell = |run| value(run).map_or("-".to_owned(), |value| table::number(value, *decimals));
-        table.add_row([(*title).to_owned(), cell(ours), cell(theirs)]);
+        table.add_row([(*title).to_owned(), cell(ours), cell(theirs), ratio(*of)]);
     }
     println!("{}", table::right(table));
     for (name, run) in [("gossip", ours), ("foca", theirs)] {

@@ -1,14 +1,14 @@
 //! Nodes of iroh-gossip: its state machine, with TCP in place of QUIC.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use iroh_gossip::proto::{
-    Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State,
+    Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State, Timer,
 };
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::run::{Inbox, Publisher, Subscribers, Task};
 use crate::Error;
@@ -52,7 +52,8 @@ pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<C
         let rng = SmallRng::seed_from_u64(number.into());
         let state = State::new(number, PeerData::default(), Config::default(), rng);
         let (addresses, links) = (Arc::clone(&addresses), HashMap::new());
-        let node = Node { state, addresses, links, inputs: inputs.clone(), application };
+        let node =
+            Node { state, addresses, links, timers: BTreeMap::new(), scheduled: 0, application };
         tokio::spawn(node.run(queue));
         tokio::spawn(accept(listener, inputs.clone()));
         inputs.send(InEvent::Command(TOPIC, Command::Join((0..number.min(1)).collect())))?;
@@ -93,7 +94,9 @@ struct Node {
     addresses: Arc<[SocketAddr]>,
     /// The connections on which this node writes, each with the frames that wait.
     links: HashMap<u32, (TcpStream, Vec<u8>)>,
-    inputs: Inputs,
+    /// The timers, by their time and their number.
+    timers: BTreeMap<(Instant, u64), Timer<u32>>,
+    scheduled: u64,
     application: UnboundedSender<Bytes>,
 }
 
@@ -101,8 +104,19 @@ impl Node {
     /// Handles all inputs that wait, and then writes once to each peer.
     async fn run(mut self, mut queue: UnboundedReceiver<InEvent<u32>>) -> io::Result<()> {
         let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
-        while queue.recv_many(&mut inputs, usize::MAX).await > 0 {
+        loop {
+            let receiving = queue.recv_many(&mut inputs, usize::MAX);
+            let received = match self.timers.first_key_value() {
+                Some((&(at, _), _)) => timeout_at(at, receiving).await.ok(),
+                None => Some(receiving.await),
+            };
+            if received == Some(0) {
+                return Ok(());
+            }
             let now = Instant::now();
+            while let Some(due) = self.timers.first_entry().filter(|first| first.key().0 <= now) {
+                inputs.push(InEvent::TimerExpired(due.remove()));
+            }
             for input in inputs.drain(..) {
                 outputs.extend(self.state.handle(input, now, None));
             }
@@ -114,7 +128,6 @@ impl Node {
                 frames.clear();
             }
         }
-        Ok(())
     }
 
     /// Does what the state machine asks for. A channel is closed only after the round.
@@ -129,11 +142,8 @@ impl Node {
                 drop(self.application.send(message.content));
             }
             OutEvent::ScheduleTimer(after, timer) => {
-                let inputs = self.inputs.clone();
-                tokio::spawn(async move {
-                    sleep(after).await;
-                    drop(inputs.send(InEvent::TimerExpired(timer)));
-                });
+                self.scheduled += 1;
+                self.timers.insert((Instant::now() + after, self.scheduled), timer);
             }
             OutEvent::EmitEvent(..) | OutEvent::DisconnectPeer(_) | OutEvent::PeerData(..) => {}
         }

@@ -83,12 +83,12 @@ pub(super) fn run<P: Publisher>(
         let publisher = start(task, &mut subscribers).await?;
         sleep(CALM).await;
         let (begin, cpu) = (Instant::now(), ProcessTime::now());
-        let publishing = tokio::spawn(publish(task, publisher));
+        // It stays until the end, because it may have to repeat some messages.
+        let _publisher = tokio::spawn(publish(task, publisher)).await??;
         while let Some(outcome) = subscribers.join_next().await {
             outcome??;
         }
         let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu.elapsed());
-        publishing.await??;
         let messages = f64::from(task.messages);
         let cpu_us = cpu.as_secs_f64() * 1e6 / messages / task.subscribers as f64;
         Ok(Run { messages_per_second: messages / seconds, cpu_us })
@@ -97,7 +97,7 @@ pub(super) fn run<P: Publisher>(
     outcome.map_err(|_| format!("messages are still missing after {LIMIT:?}"))?
 }
 
-/// Publishes all messages. Returns the publisher, which may have to repeat some.
+/// Publishes all messages. Returns the publisher.
 async fn publish<P: Publisher>(task: Task, mut publisher: P) -> io::Result<P> {
     let mut payload = vec![7; task.payload];
     for number in 0..task.messages {
