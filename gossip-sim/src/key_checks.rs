@@ -80,11 +80,13 @@ fn changed(seen: &mut HashMap<Name, Seen>, node: &Node<u32>, name: Name) -> Resu
     Ok(())
 }
 
-/// Checks the size of a node's store against its limits. Takes constant time.
+/// Checks the size of a node's store against its limits, and the eighth more that it takes from others. Takes
+/// constant time.
 pub(crate) fn within_limits(node: &Node<u32>) -> Result<(), Violation> {
     let (keys, limits) = (node.keys(), &node.config().keys);
     let (records, bytes) = (keys.records(), keys.bytes());
-    if records > limits.max as usize || bytes > limits.max_bytes {
+    let with_others = |limit: usize| limit + limit / 8;
+    if records > with_others(limits.max as usize) || bytes > with_others(limits.max_bytes) {
         return Err(format!("its store holds {records} keys in {bytes} bytes"));
     }
     Ok(())
