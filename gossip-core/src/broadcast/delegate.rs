@@ -114,7 +114,7 @@ pub(super) struct Delegations {
     fragments: usize,
     /// The fragments that wait for receipts of others.
     waiting: VecDeque<Share>,
-    pub(super) strangers: Strangers,
+    pub(super) strangers: Strangers<Share>,
     silent: HashMap<NodeId, Silence, Key>,
     pub(super) flight: Flight,
     /// Messages with a copy that was not acknowledged at once, or that did not leave.

@@ -7,7 +7,6 @@ use alloc::collections::VecDeque;
 
 use hashbrown::HashMap;
 
-use super::delegate::Share;
 use crate::context::Context;
 use crate::hash::Key;
 use crate::member::Slot;
@@ -20,14 +19,14 @@ const MAX_PARKED: usize = 1 << 12;
 const MAX_COPIES: u8 = 5;
 const MAX_FRAGMENTS: u8 = 2;
 
-/// The copies on their way to strangers, and those that wait for them.
+/// The copies on their way to strangers, and those that wait for them, each as a `T`.
 #[derive(Clone, Debug)]
-pub(super) struct Strangers {
+pub(super) struct Strangers<T> {
     on_their_way: HashMap<NodeId, u8, Key>,
-    parked: VecDeque<Share>,
+    parked: VecDeque<T>,
 }
 
-impl Strangers {
+impl<T> Strangers<T> {
     pub(super) fn new(secret: Key) -> Self {
         Self { on_their_way: HashMap::with_hasher(secret), parked: VecDeque::new() }
     }
@@ -71,10 +70,10 @@ impl Strangers {
     }
 
     /// Parks a copy. Returns whether there was room.
-    pub(super) fn park(&mut self, share: Share) -> bool {
+    pub(super) fn park(&mut self, copy: T) -> bool {
         let has_room = self.parked.len() < MAX_PARKED;
         if has_room {
-            self.parked.push_back(share);
+            self.parked.push_back(copy);
         }
         has_room
     }
@@ -84,7 +83,7 @@ impl Strangers {
     }
 
     /// Takes the copy that has been parked for longest.
-    pub(super) fn unpark(&mut self) -> Option<Share> {
+    pub(super) fn unpark(&mut self) -> Option<T> {
         queue::pop(&mut self.parked)
     }
 }
