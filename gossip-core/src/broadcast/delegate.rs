@@ -18,7 +18,7 @@ use super::draft::Draft;
 use super::flight::Flight;
 use super::message::{Part, Range};
 use super::ring::{self, PARTS, Ring};
-use super::strangers::{Strangers, is_known};
+use super::strangers::Strangers;
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
@@ -234,7 +234,7 @@ impl Delegations {
         let responsive = |id: &NodeId| !self.is_shunned(cx.now, id);
         let known = forward
             .is_fragment
-            .then(|| part.nearest(table, place, |id| responsive(id) && is_known(cx, id)));
+            .then(|| part.nearest(table, place, |id| responsive(id) && table.is_verified(id)));
         let to = known
             .flatten()
             .or_else(|| part.nearest(table, place, responsive))

@@ -9,7 +9,6 @@ use hashbrown::HashMap;
 
 use crate::context::Context;
 use crate::hash::Key;
-use crate::member::Slot;
 use crate::{Address, NodeId, queue};
 
 /// Number of parked copies. What finds no room comes by requests.
@@ -38,7 +37,7 @@ impl<T> Strangers<T> {
         to: NodeId,
         is_fragment: bool,
     ) -> bool {
-        if is_known(cx, &to) {
+        if cx.table.is_verified(&to) {
             return true;
         }
         let (unannounced, most) = if is_fragment { (0, MAX_FRAGMENTS) } else { (1, MAX_COPIES) };
@@ -64,7 +63,7 @@ impl<T> Strangers<T> {
 
     /// Pings a member again that acknowledges copies and is still a stranger: the first ping may be lost.
     pub(super) fn on_heard<A: Address>(&self, cx: &mut Context<'_, A>, from: NodeId) {
-        if !self.parked.is_empty() && !is_known(cx, &from) {
+        if !self.parked.is_empty() && !cx.table.is_verified(&from) {
             cx.greet(from, None);
         }
     }
@@ -86,9 +85,4 @@ impl<T> Strangers<T> {
     pub(super) fn unpark(&mut self) -> Option<T> {
         queue::pop(&mut self.parked)
     }
-}
-
-/// Returns whether a member has answered a ping of this node.
-pub(super) fn is_known<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> bool {
-    cx.table.get(id).is_some_and(Slot::is_verified)
 }

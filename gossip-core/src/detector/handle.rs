@@ -8,7 +8,6 @@ use crate::detector::RINGS;
 use crate::detector::draft::Draft as DetectorDraft;
 use crate::detector::message::{Ack, Message as DetectorMessage, Ping, PingRequest};
 use crate::detector::relay::relayed;
-use crate::member::Slot;
 use crate::node::Node;
 use crate::node::outbox::Draft;
 use crate::node::source::{Reply, Source, Via};
@@ -142,7 +141,7 @@ impl<A: Address> Node<A> {
         };
         self.detector.on_heard(&mut self.state.cx(), id);
         self.detector.on_reached(&mut self.state.cx());
-        let was_verified = self.state.table.get(&id).is_some_and(Slot::is_verified);
+        let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
         let is_here = !by_request && table.verify(now, &id, source.address);
         // A node behind an address translation answers from elsewhere.

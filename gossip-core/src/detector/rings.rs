@@ -132,7 +132,10 @@ impl Rings {
             let index = usize::from(ring);
             let candidate = &mut self.candidates[index];
             let id = slot.member.id;
-            if watched.id.is_none_or(|watched| slot.is_verified() || !is_verified(cx, watched)) {
+            if watched
+                .id
+                .is_none_or(|watched| slot.is_verified() || !cx.table.is_verified(&watched))
+            {
                 *watched = WatchedMember::new(id, distance);
                 self.deadlines[index] = soon(cx, rng);
                 candidate.take_if(|candidate| candidate.distance >= distance);
@@ -268,10 +271,6 @@ fn nearest<A: Address>(cx: &Context<'_, A>, distance: impl Fn(ShortId) -> u64) -
         }
     }
     nearest
-}
-
-fn is_verified<A: Address>(cx: &Context<'_, A>, id: NodeId) -> bool {
-    cx.table.get(&id).is_some_and(Slot::is_verified)
 }
 
 /// Returns the distance of `to` behind `from` in a ring. All nodes compute the same.

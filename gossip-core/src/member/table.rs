@@ -153,6 +153,11 @@ impl<A: Address> Table<A> {
         self.find(id).map(|slot| self.slot(slot))
     }
 
+    /// Returns whether a member has answered a ping of this node at its address.
+    pub(crate) fn is_verified(&self, id: &NodeId) -> bool {
+        self.get(id).is_some_and(Slot::is_verified)
+    }
+
     /// Returns a member, unless its retention has ended.
     pub(crate) fn visible(&self, id: &NodeId) -> Option<&Slot<A>> {
         self.get(id).filter(|slot| !slot.expired)
