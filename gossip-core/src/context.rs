@@ -69,8 +69,8 @@ pub(crate) trait Machine<A> {
     /// ends in time all the same.
     fn postpone(&mut self, state: &State<A>, pause: Duration);
 
-    /// Notes that an input has ended, so that nothing changes before the next.
-    fn settle(&mut self, _: &State<A>) {}
+    /// Lets a machine remember its deadline. The node calls it at the end of each input.
+    fn cache_timeout(&mut self, _: &State<A>) {}
 }
 
 /// A machine's view of the shared state: the table is read-only, and what a machine does to others is an effect.

@@ -5,8 +5,8 @@
 //! is the whole membership, so a tree needs neither links nor upkeep.
 //!
 //! Receipts set the pace of large payloads: a node has a few hundred fragments on their way, and the next
-//! leave as these are acknowledged. Small messages do not wait for these, only for a
-//! [stranger's](super::strangers) first answer.
+//! leave as these are acknowledged. Small messages do not wait for these, only for the first
+//! answer of an [unverified member](super::parking).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -17,8 +17,8 @@ use hashbrown::HashMap;
 use super::draft::Draft;
 use super::flight::Flight;
 use super::message::{Part, Range};
+use super::parking::Parking;
 use super::ring::{self, PARTS, Ring};
-use super::strangers::Strangers;
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
@@ -92,7 +92,7 @@ pub(super) struct Forward {
 
 /// A message that has yet to leave for a part of the ring, after so many tries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Share {
+pub(super) struct Unsent {
     forward: Forward,
     range: Range,
     tries: u8,
@@ -113,8 +113,8 @@ pub(super) struct Delegations {
     /// The number of fragments among them.
     fragments: usize,
     /// The fragments that wait for receipts of others.
-    waiting: VecDeque<Share>,
-    pub(super) strangers: Strangers<Share>,
+    waiting: VecDeque<Unsent>,
+    pub(super) parking: Parking<Unsent>,
     silent: HashMap<NodeId, Silence, Key>,
     pub(super) flight: Flight,
     /// Messages with a copy that was not acknowledged at once, or that did not leave.
@@ -127,7 +127,7 @@ impl Delegations {
             sent: Deadlines::new(secret),
             fragments: 0,
             waiting: VecDeque::new(),
-            strangers: Strangers::new(secret),
+            parking: Parking::new(secret),
             silent: HashMap::with_hasher(secret),
             flight: Flight::EMPTY,
             doubts: Vec::new(),
@@ -165,7 +165,7 @@ impl Delegations {
         let table = cx.table;
         for part in ring::parts(table, range, table.local().short, parts) {
             if forward.is_fragment && !self.has_room() {
-                self.waiting.extend(part.range(table).map(|range| Share {
+                self.waiting.extend(part.range(table).map(|range| Unsent {
                     forward,
                     range,
                     tries: 0,
@@ -192,31 +192,31 @@ impl Delegations {
     /// Sends the copies that have waited for receipts, as far as there is room now.
     pub(super) fn send_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window) {
         let mut stuck = 0;
-        for _ in 0..self.strangers.parked() {
-            let parked = self.strangers.parked();
-            let Some(share) = self.strangers.unpark() else { break };
-            self.flight.on_end(share.forward.own_bytes);
-            let has_no_room = share.forward.is_fragment && self.fragments >= MAX_FRAGMENTS;
+        for _ in 0..self.parking.parked() {
+            let parked = self.parking.parked();
+            let Some(unsent) = self.parking.unpark() else { break };
+            self.flight.on_end(unsent.forward.own_bytes);
+            let has_no_room = unsent.forward.is_fragment && self.fragments >= MAX_FRAGMENTS;
             if has_no_room {
-                self.waiting.push_back(share);
+                self.waiting.push_back(unsent);
             } else {
-                self.resume(cx, window, share);
+                self.resume(cx, window, unsent);
             }
             // Either way something is on its way, and its end brings the next look.
-            stuck += usize::from(has_no_room || self.strangers.parked() == parked);
+            stuck += usize::from(has_no_room || self.parking.parked() == parked);
             if stuck == LOOKED_AT {
                 break;
             }
         }
         while self.fragments < MAX_FRAGMENTS
-            && let Some(share) = queue::pop(&mut self.waiting)
+            && let Some(unsent) = queue::pop(&mut self.waiting)
         {
-            self.resume(cx, window, share);
+            self.resume(cx, window, unsent);
         }
     }
 
-    fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window, share: Share) {
-        let Share { forward, range, tries } = share;
+    fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window, unsent: Unsent) {
+        let Unsent { forward, range, tries } = unsent;
         if window.has(&forward.origin, forward.sequence) {
             self.begin(cx, forward, Ring::of(cx.table, range), tries);
         }
@@ -255,11 +255,11 @@ impl Delegations {
     fn offer<A: Address>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
         let Sent { forward, tries, .. } = sent;
         let is_hopeless = !forward.is_fragment && self.is_shunned(cx.now, &to);
-        if is_hopeless || self.strangers.admit(cx, to, forward.is_fragment) {
+        if is_hopeless || self.parking.admit(cx, to, forward.is_fragment) {
             return self.send(cx, to, sent);
         }
         let range = sent.range.unwrap_or_else(|| Range::only(cx.table.short(&to)));
-        if self.strangers.park(Share { forward, range, tries }) {
+        if self.parking.park(Unsent { forward, range, tries }) {
             self.flight.on_sent(forward.own_bytes);
         } else {
             self.leave_out(cx, forward);
@@ -288,7 +288,7 @@ impl Delegations {
 
     /// Notes that a copy is no longer on its way.
     fn on_end(&mut self, to: &NodeId, forward: &Forward) {
-        self.strangers.on_end(to);
+        self.parking.on_end(to);
         self.flight.on_end(forward.own_bytes);
         self.fragments -= usize::from(forward.is_fragment);
     }

@@ -20,6 +20,7 @@ pub(crate) mod event;
 mod flight;
 pub(crate) mod handle;
 pub(crate) mod message;
+mod parking;
 mod payload;
 mod publish;
 mod receipts;
@@ -27,7 +28,6 @@ mod repair;
 mod ring;
 mod stability;
 pub(crate) mod stats;
-mod strangers;
 pub(crate) mod topic;
 
 use alloc::boxed::Box;
@@ -196,7 +196,7 @@ impl Broadcast {
         for receipt in receipts {
             self.delegations.on_received(cx, from, receipt.origin, receipt.sequence);
         }
-        self.delegations.strangers.on_heard(cx, from);
+        self.delegations.parking.on_heard(cx, from);
         self.delegations.send_waiting(cx, &self.journal.window);
         self.note_doubts(cx);
         self.send_fragments(cx);

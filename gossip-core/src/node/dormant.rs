@@ -56,7 +56,7 @@ impl<A, M: Machine<A>> Machine<A> for Dormant<M> {
         self.deref_mut().postpone(state, pause);
     }
 
-    fn settle(&mut self, state: &State<A>) {
+    fn cache_timeout(&mut self, state: &State<A>) {
         self.deadline = Some(self.next_timeout(state));
     }
 }

@@ -69,7 +69,7 @@ impl<A: Address> Node<A> {
         }
         self.drain_effects();
         for machine in machines!(self, mut) {
-            machine.settle(&self.state);
+            machine.cache_timeout(&self.state);
         }
         self.next_deadline = self.compute_deadline();
     }

@@ -169,7 +169,7 @@ fn burst_waits_for_members_that_have_never_answered_a_ping() {
 }
 
 #[test]
-fn burst_arrives_though_strangers_are_dead_and_pings_get_lost() {
+fn burst_arrives_though_unverified_members_are_dead_and_pings_get_lost() {
     let mut sim = equal_cluster(60, &Config::lan());
     (40..60).for_each(|node| sim.crash(node));
     sim.set_network(Network::lan().loss(0.1));

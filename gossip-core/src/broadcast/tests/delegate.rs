@@ -205,15 +205,15 @@ fn unacknowledged_copies_are_bounded() {
 }
 
 #[test]
-fn copies_for_a_stranger_that_dies_leave_nothing_parked() {
+fn copies_for_an_unverified_member_that_dies_leave_nothing_parked() {
     let mut bench = Bench::new(0);
     let now = bench.world.now;
     bench.world.table.merge(now, id(1), &claim(1, 0), None, Duration::ZERO);
     publish(&mut bench, &[7; 60_000]);
     (0..100).for_each(|_| _ = publish(&mut bench, b"x"));
-    assert!(bench.broadcast.delegations.strangers.parked() > 100);
+    assert!(bench.broadcast.delegations.parking.parked() > 100);
     bench.world.accuse(1, Level::Dead, 9);
     bench.pass(Duration::from_secs(1));
-    let Delegations { strangers, flight, .. } = &bench.broadcast.delegations;
-    assert_eq!((strangers.parked(), flight.bytes()), (0, 0));
+    let Delegations { parking, flight, .. } = &bench.broadcast.delegations;
+    assert_eq!((parking.parked(), flight.bytes()), (0, 0));
 }

@@ -62,7 +62,7 @@ fn burst_of_small_messages_fills_datagrams() {
 }
 
 #[test]
-fn stranger_gets_its_receipts_together() {
+fn unverified_member_gets_its_receipts_together() {
     let mut nodes = pair([BUDGET; 2]);
     nodes[1] = node(1, datagrams_only());
     let own = nodes[0].local().clone();

@@ -1,4 +1,4 @@
-//! Copies for members that have never answered a ping of this node.
+//! Copies for unverified members: those that have never answered a ping of this node.
 //!
 //! Such an address gets [few datagrams](crate::node::unverified), and a receipt proves nothing: anybody can guess one.
 //! So a burst begins with a ping, and most of it is parked until the ack comes.
@@ -14,18 +14,18 @@ use crate::{Address, NodeId, queue};
 /// Number of parked copies. What finds no room comes by requests.
 const MAX_PARKED: usize = 1 << 12;
 
-/// Number of copies on their way to one stranger, and of fragments: a pause follows more.
+/// Number of copies on their way to one unverified member, and of fragments: a pause follows more.
 const MAX_COPIES: u8 = 5;
 const MAX_FRAGMENTS: u8 = 2;
 
-/// The copies on their way to strangers, and those that wait for them, each as a `T`.
+/// The copies on their way to unverified members, and those that wait for them, each as a `T`.
 #[derive(Clone, Debug)]
-pub(super) struct Strangers<T> {
+pub(super) struct Parking<T> {
     on_their_way: HashMap<NodeId, u8, Key>,
     parked: VecDeque<T>,
 }
 
-impl<T> Strangers<T> {
+impl<T> Parking<T> {
     pub(super) fn new(secret: Key) -> Self {
         Self { on_their_way: HashMap::with_hasher(secret), parked: VecDeque::new() }
     }
@@ -40,9 +40,9 @@ impl<T> Strangers<T> {
         if cx.table.is_verified(&to) {
             return true;
         }
-        let (unannounced, most) = if is_fragment { (0, MAX_FRAGMENTS) } else { (1, MAX_COPIES) };
+        let (before_ping, most) = if is_fragment { (0, MAX_FRAGMENTS) } else { (1, MAX_COPIES) };
         let count = self.on_their_way.get(&to).copied().unwrap_or(0);
-        if count == unannounced {
+        if count == before_ping {
             cx.greet(to, None);
         }
         if count < most {
@@ -61,7 +61,7 @@ impl<T> Strangers<T> {
         }
     }
 
-    /// Pings a member again that acknowledges copies and is still a stranger: the first ping may be lost.
+    /// Pings a member again that acknowledges copies and is still unverified: the first ping may be lost.
     pub(super) fn on_heard<A: Address>(&self, cx: &mut Context<'_, A>, from: NodeId) {
         if !self.parked.is_empty() && !cx.table.is_verified(&from) {
             cx.greet(from, None);
