@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 
 use super::*;
 use crate::member::Meta;
-use crate::{CommandError, Delivery, MemberEvent, Order, Scope, Topic, TopicEvent};
+use crate::{CommandError, Delivery, MemberEvent, Order, Scope, SealKey, Suite, Topic, TopicEvent};
 
 /// Lets a node hear a claim of a member from this member.
 fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
@@ -231,4 +231,18 @@ fn leaving_and_departed_members_own_nothing() {
     assert_eq!(owners(&node), [0, 3], "a suspect keeps its keys");
     node.leave(at(2));
     assert_eq!(owners(&node), [3]);
+}
+
+#[test]
+fn announcement_of_the_first_release_ends_the_silence() {
+    for (versions, announcements) in [([0, 1], 0), ([0, 0], 1)] {
+        let key = SealKey::new(Suite::default(), [1; 32]);
+        let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).key_ring(key);
+        let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
+        let member = Claim { versions, ..claim(1, 0) };
+        node.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
+        node.on_announcement(&id(1));
+        node.run_effects();
+        assert_eq!(node.keys().records(), announcements, "beside {versions:?}");
+    }
 }

@@ -151,7 +151,14 @@ mod tests {
     fn all_systems_deliver_all_messages() {
         let rounds =
             Rounds::measure(Task { subscribers: 7, messages: 500, payload: 64 }, 1).unwrap();
-        assert_eq!(rounds.cpu_ratio(PLAIN).median, 1.0);
-        assert!((0..SYSTEMS.len()).all(|system| rounds.messages_per_second(system).median > 0.0));
+        assert!((0..SYSTEMS.len()).all(|system| rounds.cpu_us(system).median > 0.0));
+    }
+
+    #[test]
+    fn ratio_compares_runs_of_the_same_round() {
+        let runs =
+            |cpu: [f64; 3]| cpu.map(|cpu_us| Run { messages_per_second: 1.0, cpu_us }).into();
+        let runs = [runs([2.0, 9.0, 4.0]), runs([1.0, 3.0, 8.0]), runs([1.0; 3])];
+        assert_eq!(Rounds { payload: 64, runs }.cpu_ratio(OURS).array(), [0.5, 2.0, 3.0]);
     }
 }
