@@ -209,9 +209,10 @@ fn copies_for_an_unverified_member_that_dies_leave_nothing_parked() {
     let mut bench = Bench::new(0);
     let now = bench.world.now;
     bench.world.table.merge(now, id(1), &claim(1, 0), None, Duration::ZERO);
-    publish(&mut bench, &[7; 60_000]);
+    // More fragments than the deadlines of the copies on their way would get past, a few at a time.
+    (0..30).for_each(|_| _ = publish(&mut bench, &[7; 60_000]));
     (0..100).for_each(|_| _ = publish(&mut bench, b"x"));
-    assert!(bench.broadcast.delegations.parking.parked() > 100);
+    assert!(bench.broadcast.delegations.parking.parked() > 1_500);
     bench.world.accuse(1, Level::Dead, 9);
     bench.pass(Duration::from_secs(1));
     let Delegations { parking, flight, .. } = &bench.broadcast.delegations;
