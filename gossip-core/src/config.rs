@@ -144,14 +144,17 @@ pub struct DetectorConfig {
     /// Presets: LAN 1 s, WAN 5 s, local 1 s.
     pub probe_interval: Duration,
     /// Time that a probe waits for a direct ack before it goes through relays; 1 ms to 4/5 of
-    /// `probe_interval`. Choose about the 99th percentile of the round-trip time. Presets: LAN 500
-    /// ms, WAN 3 s, local 200 ms.
+    /// `probe_interval`. With [`DetectorKind::Rings`] it is half as long for a near member, and longer
+    /// for a far one, whose round trip may take up to 4/3 of it. Presets: LAN 500 ms, WAN 3 s, local
+    /// 200 ms.
     pub probe_timeout: Duration,
     /// Number of relays per indirect probe; 0 to 16. Presets: LAN 3, WAN 3, local 1.
     pub indirect_probes: u8,
     /// Minimum suspicion timeout in a cluster of ten; 1 ms to 1 h. It grows with log10 of the
     /// cluster's size. Larger values give fewer false verdicts and later ones. In Lifeguard's terms
-    /// it is alpha times `probe_interval`. Presets: LAN 1.5 s, WAN 7.5 s, local 1 s.
+    /// it is alpha times `probe_interval`. With [`DetectorKind::Rings`] a suspicion lasts for three
+    /// probes at least: three times `probe_timeout` at short round trips, and six times at long ones.
+    /// Presets: LAN 750 ms, WAN 7.5 s, local 1 s.
     pub suspicion_timeout: Duration,
     /// Factor by which the timeout of an unconfirmed suspicion exceeds the minimum; 1 to 100
     /// (Lifeguard's beta). With 1, confirmations do not shorten a suspicion. Presets: 6.
@@ -268,15 +271,15 @@ pub struct QueuesConfig {
 }
 
 impl Config {
-    /// Returns the preset for a data centre: round trips of about a millisecond, some loss. It is the
-    /// default.
+    /// Returns the preset for all networks from a rack to five continents. It is the default. Its times
+    /// follow the round trips that a node measures, up to 650 ms.
     ///
     /// Time until all members know of a crash, of 100 simulated crashes with 0.5 to 2 ms one way:
     ///
-    /// - in a cluster of 5: median 2.8 s, worst 8.3 s;
-    /// - in a cluster of 20: median 3.0 s, worst 6.0 s.
+    /// - in a cluster of 5: median 2.7 s, worst 5.5 s;
+    /// - in a cluster of 20: median 2.5 s, worst 3.9 s.
     ///
-    /// The time grows with the logarithm of the cluster's size.
+    /// With 20 to 150 ms it takes 5 s. Above 100 members the time grows with the logarithm of their number.
     #[must_use]
     pub const fn lan() -> Self {
         Self {
@@ -305,7 +308,7 @@ impl Config {
                 probe_interval: Duration::from_secs(1),
                 probe_timeout: Duration::from_millis(500),
                 indirect_probes: 3,
-                suspicion_timeout: Duration::from_millis(1_500),
+                suspicion_timeout: Duration::from_millis(750),
                 suspicion_max_mult: 6,
                 max_local_health: 8,
                 buddy_system: true,
@@ -333,12 +336,13 @@ impl Config {
         }
     }
 
-    /// Returns the preset for links across continents: round trips of hundreds of milliseconds.
+    /// Returns the preset for thin or slow links: it sends a fifth of the probes, and bears round trips
+    /// of seconds and long pauses.
     ///
     /// Time until all members know of a crash, of 100 simulated crashes with 20 to 150 ms one way:
     ///
-    /// - in a cluster of 5: median 18.5 s, worst 45.6 s;
-    /// - in a cluster of 20: median 16.9 s, worst 39.5 s.
+    /// - in a cluster of 5: median 18.9 s, worst 32.9 s;
+    /// - in a cluster of 20: median 17.2 s, worst 29.5 s.
     #[must_use]
     pub const fn wan() -> Self {
         let mut config = Self::lan();
@@ -362,8 +366,8 @@ impl Config {
     ///
     /// Time until all members know of a crash, of 100 simulated crashes with 0.02 to 0.1 ms one way:
     ///
-    /// - in a cluster of 5: median 1.9 s, worst 7.2 s;
-    /// - in a cluster of 20: median 2.0 s, worst 4.0 s.
+    /// - in a cluster of 5: median 1.9 s, worst 4.1 s;
+    /// - in a cluster of 20: median 2.0 s, worst 3.0 s.
     #[must_use]
     pub const fn local() -> Self {
         let mut config = Self::lan();

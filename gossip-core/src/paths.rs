@@ -43,6 +43,11 @@ impl Paths {
         self.answered += ((1 << 16) - self.answered).div_ceil(64);
     }
 
+    /// Returns the round trip to all members together.
+    pub(crate) fn rtt(&self) -> Rtt {
+        self.rtt
+    }
+
     /// Notes that a live member did not answer the first datagram.
     pub(crate) fn on_silence(&mut self) {
         self.answered -= self.answered / 64;

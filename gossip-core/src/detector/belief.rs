@@ -2,10 +2,10 @@
 
 use super::FailureDetector;
 use super::suspicion::{ACCUSERS_NEEDED, Judgement};
-use super::timeout::time;
+use super::timeout::shortest;
 use crate::context::Context;
 use crate::id::ShortId;
-use crate::member::{Accusation, Accusers, Level, Slot};
+use crate::member::{Accusation, Level, Slot};
 use crate::node::effect::Effect;
 use crate::{Address, NodeId};
 
@@ -63,7 +63,7 @@ impl FailureDetector {
 /// must be live, and known for as long as a suspicion lasts: one holder of many keys is one accuser.
 fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> bool {
     if let Some(proofs) = &cx.table.proofs {
-        let lasts = time(cx, Accusers::MAX);
+        let lasts = shortest(cx);
         let counts = |short: &&ShortId| {
             let slot = cx.table.by_short(**short).filter(|slot| slot.member.status().is_live());
             slot.is_some_and(|slot| proofs.has_known(&slot.member.id, cx.now, lasts))
@@ -80,9 +80,9 @@ fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> boo
     accusers.len() >= needed.min(cx.table.live().len()) && accusers.iter().any(|&by| known(by))
 }
 
-/// Returns whether the member answered this node within the minimum suspicion timeout: nobody can
+/// Returns whether the member answered this node within the shortest suspicion timeout: nobody can
 /// know yet that it is dead.
 fn has_just_answered<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
-    let window = time(cx, Accusers::MAX);
+    let window = shortest(cx);
     slot.answered(cx.now).is_some_and(|ago| ago < window)
 }

@@ -28,7 +28,11 @@ impl LocalHealth {
         self.score = self.score.saturating_add(by).min(self.worst);
     }
 
+    pub(crate) fn factor(&self) -> u32 {
+        u32::from(self.score) + 1
+    }
+
     pub(crate) fn stretch(&self, time: Duration) -> Duration {
-        time * (u32::from(self.score) + 1)
+        time * self.factor()
     }
 }

@@ -11,9 +11,11 @@ use smallvec::SmallVec;
 
 use super::FailureDetector;
 use super::probe::Probe;
+use super::timing::ack_timeout;
 use crate::context::Context;
 use crate::member::Slot;
 use crate::node::effect::Effect;
+use crate::rtt::Rtt;
 use crate::{Address, DetectorEvent, Instant, NodeId};
 
 /// Number of members in a row that must be silent before a node doubts itself.
@@ -123,7 +125,7 @@ impl FailureDetector {
         for to in contacts {
             cx.greet(to, None);
         }
-        let until = cx.now + self.health.stretch(cx.config.detector.probe_timeout);
+        let until = cx.now + self.health.stretch(ack_timeout(cx, Rtt::UNKNOWN));
         let probes = self.isolation.doubt.take().map_or(Vec::new(), |doubt| doubt.probes);
         self.isolation.doubt = Some(Doubt { until, probes });
     }

@@ -22,6 +22,7 @@ pub(crate) mod stats;
 mod suspicion;
 mod target;
 mod timeout;
+mod timing;
 mod trouble;
 mod verdict;
 
@@ -52,9 +53,6 @@ use crate::{Address, Config, Instant, NodeId, Status, time};
 
 /// Number of probe intervals without any packet of a member after which a node is cut off.
 const SILENT_INTERVALS: u32 = 4;
-
-/// The share of random probes is one in this number.
-const RANDOM_PROBES: usize = 8;
 
 /// Number of pings in progress on behalf of other members.
 const MAX_RELAYS: usize = 512;
@@ -103,9 +101,12 @@ impl FailureDetector {
 
     /// Returns a random target for one probe in eight, and for each while isolated: the watched
     /// members may all be dead, and members may hide from their watchers.
-    fn random_target<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<ProbeTarget> {
-        let is_random = self.isolation.is_isolated()
-            || cx.rules.needs_evidence && self.rng.below(RANDOM_PROBES) == 0;
+    fn random_target<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        due: ProbeTarget,
+    ) -> Option<ProbeTarget> {
+        let is_random = self.isolation.is_isolated() || self.schedule.skips(&mut self.rng, due);
         let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
         target.map(ProbeTarget::unwatched)
     }
@@ -257,7 +258,7 @@ impl<A: Address> Machine<A> for FailureDetector {
             && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
         {
             self.search(cx);
-            let target = self.random_target(cx).unwrap_or(target);
+            let target = self.random_target(cx, target).unwrap_or(target);
             self.probe(cx, target);
         }
     }

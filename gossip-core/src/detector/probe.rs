@@ -1,4 +1,4 @@
-//! Probes: direct pings, then indirect ones and a request, all with one nonce.
+//! Probes: direct pings, then indirect ones and a request, until one is answered.
 
 use core::time::Duration;
 
@@ -9,15 +9,21 @@ use super::draft::Draft;
 use super::quorum::is_reachable;
 use super::relay::relayed;
 use super::target::ProbeTarget;
+use super::timing::{Timing, answer_time};
 use super::verdict::FailedProbe;
 use crate::context::Context;
 use crate::id::ShortId;
 use crate::member::Slot;
 use crate::node::effect::Effect;
 use crate::node::outbox::RequestKind;
+use crate::rtt::Rtt;
 use crate::{Address, DetectorEvent, Incarnation, Instant, NodeId, Status};
 
-/// A probe in progress. The nonce of its pings identifies it.
+/// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
+/// round trip, however late it comes.
+pub(super) const LATER: u32 = 1;
+
+/// A probe in progress. The nonce of its first ping identifies it.
 #[derive(Clone, Debug)]
 pub(crate) struct Probe {
     pub(super) target: ProbeTarget,
@@ -26,12 +32,11 @@ pub(crate) struct Probe {
     begun: Instant,
     /// The connectivity epoch in which the probe began.
     pub(super) connectivity: u32,
-    /// Time between two direct pings.
-    gap: Duration,
+    timing: Timing,
     /// When the probe has failed.
     end: Instant,
     /// Whether this is a full probe, and not just another ping to a suspect.
-    is_full_probe: bool,
+    pub(super) is_full_probe: bool,
     remaining: Effort,
     pings: u8,
     /// Number of relays asked.
@@ -53,10 +58,6 @@ struct Effort {
     pings: u8,
     /// Rounds of indirect pings.
     rounds: u8,
-}
-
-impl Effort {
-    const ONE_PING: Self = Self { pings: 1, rounds: 0 };
 }
 
 impl Probe {
@@ -84,18 +85,13 @@ impl FailureDetector {
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
     ) -> Option<u32> {
-        let (patience, length) = self.patience(cx, target);
-        let mut pings = cx.rules.pings;
-        if let Some(timeout) = target.rtt.timeout() {
-            // Where acks come soon, there is time for more pings.
-            while pings < cx.rules.max_pings && timeout * u32::from(pings + 1) <= patience {
-                pings += 1;
-            }
-        }
-        let gap = patience / u32::from(pings);
+        let slot = cx.table.get(&target.id);
+        let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+        let timing = self.timing(cx, target);
+        // Nobody expects a suspect to answer the first ping.
+        let timing = if is_suspect { timing } else { timing.patient(cx, target.rtt) };
         cx.stats.detector.probes += 1;
-        let effort = Effort { pings, rounds: cx.rules.rounds };
-        self.begin(cx, target, Some(effort), gap, length)
+        self.begin(cx, target, timing, cx.rules.rounds)
     }
 
     /// Begins one more ping to a suspect, which fails after `length`. Returns its nonce.
@@ -105,33 +101,20 @@ impl FailureDetector {
         target: ProbeTarget,
         length: Duration,
     ) -> Option<u32> {
-        self.begin(cx, target, None, length, length)
+        self.begin(cx, target, Timing::one_ping(length), 0)
     }
 
-    /// Returns how long a probe sends direct pings, and how long it takes in all.
-    pub(super) fn patience<A>(
-        &self,
-        cx: &Context<'_, A>,
-        target: ProbeTarget,
-    ) -> (Duration, Duration) {
-        let longest = cx.config.detector.probe_timeout;
-        if cx.rules.adapts_to_rtt {
-            let patience = target.rtt.timeout().map_or(longest, |timeout| timeout * 3);
-            let patience = self.health.stretch(patience.clamp(longest / 2, longest));
-            (patience, patience * 2)
-        } else {
-            let interval = cx.config.detector.probe_interval;
-            (self.health.stretch(longest), self.health.stretch(interval))
-        }
+    /// Returns the course of a full probe of a suspect.
+    pub(super) fn timing<A>(&self, cx: &Context<'_, A>, target: ProbeTarget) -> Timing {
+        Timing::of(cx, target.rtt, self.health.factor())
     }
 
     fn begin<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
-        full: Option<Effort>,
-        gap: Duration,
-        length: Duration,
+        timing: Timing,
+        rounds: u8,
     ) -> Option<u32> {
         let member = &cx.table.get(&target.id)?.member;
         let is_suspect = member.status() == Status::Suspect;
@@ -141,10 +124,10 @@ impl FailureDetector {
             incarnation: member.incarnation(),
             begun: cx.now,
             connectivity: self.isolation.connectivity(),
-            gap,
-            end: cx.now + length,
-            is_full_probe: full.is_some(),
-            remaining: full.unwrap_or(Effort::ONE_PING),
+            timing,
+            end: cx.now + timing.length,
+            is_full_probe: rounds > 0,
+            remaining: Effort { pings: timing.pings, rounds },
             pings: 0,
             relays: 0,
             nacks: 0,
@@ -164,10 +147,12 @@ impl FailureDetector {
     fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
         let ProbeTarget { id: to, ring, .. } = probe.target;
         let attach = (is_suspect && cx.rules.tells_suspects).then_some(to);
-        cx.push(Effect::Ping { to, nonce, attach, ring });
+        let Timing { first_gap, gap, .. } = probe.timing;
+        let (sent, gap) = if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ LATER, gap) };
+        cx.push(Effect::Ping { to, nonce: sent, attach, ring });
         probe.remaining.pings -= 1;
         probe.pings += 1;
-        self.probes.set(nonce, cx.now + probe.gap, probe);
+        self.probes.set(nonce, cx.now + gap, probe);
     }
 
     pub(super) fn on_probe_timeout<A: Address>(
@@ -201,11 +186,12 @@ impl FailureDetector {
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
         }
         probe.relays += relays.len() as u8;
-        // A nack in the last of several rounds would come too late.
-        if probe.remaining.rounds > 1 || cx.rules.rounds == 1 {
+        let left = probe.end.saturating_duration_since(cx.now);
+        // A nack would come too late in the last of several rounds, or from far away.
+        let is_in_time = left >= cx.rules.nack_after + answer_time(cx, Rtt::UNKNOWN);
+        if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
-        let left = probe.end.saturating_duration_since(cx.now);
         let next = cx.now + left / u32::from(probe.remaining.rounds);
         probe.remaining.rounds -= 1;
         self.probes.set(nonce, next, probe);
@@ -246,6 +232,9 @@ impl FailureDetector {
         by_request: bool,
         appointment: Option<Duration>,
     ) -> Option<NodeId> {
+        let is_later =
+            self.probes.get(&nonce).is_none() && self.probes.get(&(nonce ^ LATER)).is_some();
+        let nonce = if is_later { nonce ^ LATER } else { nonce };
         let is_late = |probe: &Probe| probe.end < cx.now;
         if !cx.rules.accepts_late_acks && self.probes.get(&nonce).is_some_and(is_late) {
             return None;
@@ -261,8 +250,7 @@ impl FailureDetector {
         self.health.improve(1);
         cx.stats.detector.probes_rescued_by_request += u64::from(by_request);
         let id = probe.target.id;
-        // After several pings, the ack may answer any of them.
-        let is_first = probe.pings == 1 && probe.relays == 0;
+        let is_first = !is_later && !by_request;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
         match rtt {
             Some(rtt) => cx.paths.on_answer(rtt),
@@ -290,7 +278,7 @@ impl FailureDetector {
         let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
         let are_many = cx.rules.isolates && probe.relays > 2;
         if is_second || !is_suspect || !are_many {
-            self.on_ack(cx, nonce, false, None);
+            self.on_ack(cx, nonce ^ LATER, false, None);
         }
     }
 

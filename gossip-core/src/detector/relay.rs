@@ -1,10 +1,12 @@
 //! Probes on behalf of other members.
 
 use super::draft::Draft;
+use super::timing::ack_timeout;
 use super::{FailureDetector, MAX_RELAYS};
 use crate::context::Context;
 use crate::member::Table;
 use crate::node::effect::Effect;
+use crate::rtt::Rtt;
 use crate::{Address, NodeId};
 
 /// Salt of the cookies that hide the nonces of probes from relays.
@@ -56,7 +58,7 @@ impl FailureDetector {
         }
         cx.send(relay.origin, Draft::Nack { nonce: relay.nonce });
         // An ack that comes after all is still passed on.
-        let at = cx.now + cx.config.detector.probe_timeout;
+        let at = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
         self.relays.set(ours, at, Relay { nacked: true, ..relay });
     }
 }

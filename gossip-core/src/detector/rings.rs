@@ -59,11 +59,18 @@ struct WatchedMember {
     rtt: Rtt,
     /// Number of probes in a row that only a request rescued.
     request_only_acks: u8,
+    /// Whether the last visit gave way to a random probe.
+    was_skipped: bool,
 }
 
 impl WatchedMember {
-    const NONE: Self =
-        Self { id: None, distance: u64::MAX, rtt: Rtt::UNKNOWN, request_only_acks: 0 };
+    const NONE: Self = Self {
+        id: None,
+        distance: u64::MAX,
+        rtt: Rtt::UNKNOWN,
+        request_only_acks: 0,
+        was_skipped: false,
+    };
 }
 
 impl Rings {
@@ -110,6 +117,14 @@ impl Rings {
             }
         }
         Some(ProbeTarget { id, ring: Some(ring), rtt })
+    }
+
+    /// Draws whether the visit in a ring gives way to a random probe: one in four of those in even rings, and never two
+    /// of one watcher in a row. So a member waits two intervals for a ping at most, and has to call no watcher.
+    pub(super) fn skips(&mut self, rng: &mut Rng, ring: u8) -> bool {
+        let was_skipped = &mut self.watched[usize::from(ring)].was_skipped;
+        *was_skipped = ring.is_multiple_of(2) && !*was_skipped && rng.below(3) == 0;
+        *was_skipped
     }
 
     /// Considers a healthy member, and watches it in each ring in which it is the nearest. A member

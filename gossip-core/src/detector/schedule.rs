@@ -47,6 +47,14 @@ impl Schedule {
         }
     }
 
+    /// Draws whether a target that is due gives way to a random one.
+    pub(super) fn skips(&mut self, rng: &mut Rng, due: ProbeTarget) -> bool {
+        match (self, due.ring) {
+            (Self::Rings(rings), Some(ring)) => rings.skips(rng, ring),
+            _ => false,
+        }
+    }
+
     /// Handles a change of a member's status. `came_up` if it is live now and was not before.
     pub(super) fn on_change<A: Address>(
         &mut self,

@@ -14,6 +14,7 @@
 //! All other nodes are bystanders. They probe the suspect themselves if no accuser has decided when
 //! the longest timeout expires.
 
+use core::mem::replace;
 use core::time::Duration;
 
 use super::FailureDetector;
@@ -21,6 +22,7 @@ use super::probe::Probe;
 use super::quorum::{WITNESSES, is_reachable};
 use super::target::ProbeTarget;
 use super::timeout::{announce_delay, flap_delay, time_for};
+use super::timing::{ack_timeout, answer_time, patience};
 use super::verdict::{FailedProbe, KnownVerdict};
 use crate::context::Context;
 use crate::member::{Accusation, Level};
@@ -106,18 +108,25 @@ impl FailureDetector {
         // A bystander gives the accusers the longest timeout.
         let may_judge = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
         let accusers = if may_judge { accusation.accusers.as_slice().len() } else { 1 };
-        suspicion.expires_at = suspicion.counted_from + time_for(cx, &id, accusers);
+        let expires_at = suspicion.counted_from + time_for(cx, &id, accusers);
+        let is_shortened = expires_at < replace(&mut suspicion.expires_at, expires_at);
         if suspicion.private_until.take().is_some() {
             // This node has suspected the member for a while, and confirms.
             raise(cx, id, incarnation);
         }
-        let is_overdue = suspicion.evidence.is_some() && suspicion.expires_at <= cx.now;
+        let is_accuser = cx.rules.needs_evidence && suspicion.evidence.is_some();
+        let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
+        // A single ping does not hold up the last probe.
+        let is_free = running.is_none_or(|probe| is_shortened && !probe.is_full_probe);
+        let left = expires_at.saturating_duration_since(cx.now);
         if is_new && target.ring.is_some() {
             // The other watchers of a suspect give a second opinion.
             suspicion.probe = self.probe(cx, target);
-        } else if cx.rules.needs_evidence && is_overdue && !self.is_probing(&suspicion) {
+        } else if is_accuser && is_free && left.is_zero() {
             // The suspicion has been confirmed after its timeout: the last probe is due.
-            suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..target });
+            suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
+        } else if is_accuser && is_free && left < self.timing(cx, target).length * 2 {
+            suspicion.probe = self.next_ping(cx, &suspicion);
         }
         self.reschedule(cx, suspicion);
     }
@@ -221,7 +230,7 @@ impl FailureDetector {
     ) -> Option<u32> {
         let target = ProbeTarget { ring: None, ..suspicion.target };
         let left = suspicion.expires_at.saturating_duration_since(cx.now);
-        let spare = left.saturating_sub(self.patience(cx, target).1);
+        let spare = left.saturating_sub(self.timing(cx, target).length);
         if left.is_zero() {
             // The last probe could not decide. Another follows when the suspicion is rechecked.
             return None;
@@ -230,9 +239,10 @@ impl FailureDetector {
             return self.probe(cx, target);
         }
         let private = suspicion.private_until.map(|until| until.saturating_duration_since(cx.now));
-        let private = private.filter(|left| !left.is_zero());
-        let length = spare.min(cx.config.detector.probe_timeout);
-        self.ping_again(cx, target, private.map_or(length, |left| length.min(left)))
+        // The private time is short, and each ping in it may save a rumour.
+        let prompt = patience(cx, target.rtt).max(answer_time(cx, target.rtt));
+        let private = private.filter(|left| !left.is_zero()).map(|left| left.min(prompt));
+        self.ping_again(cx, target, private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare))
     }
 
     /// Handles the expiry of a suspicion timeout.

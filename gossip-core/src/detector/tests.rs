@@ -4,6 +4,7 @@ mod announce;
 mod held;
 mod isolation;
 mod replaced;
+mod timing;
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -256,6 +257,7 @@ fn relays_are_limited() {
 /// Returns a detector that watches its peers in eight rings, the target of its first probe, and the
 /// nonce.
 fn watcher(world: &mut World) -> (FailureDetector, NodeId, u32) {
+    world.paths.on_answer(Duration::from_millis(2));
     let mut detector = detector(world);
     let peers: Vec<_> = world.table.live().map(|slot| slot.member.id).collect();
     for peer in peers {
@@ -317,7 +319,7 @@ fn watcher_probes_with_three_pings_and_nine_relays() {
     assert_eq!(world.now, failed + delay);
     let count = |fits: fn(&Effect<u32>) -> bool| sent.iter().filter(|effect| fits(effect)).count();
     let pings = count(|effect| matches!(effect, Effect::Ping { .. }));
-    assert_eq!(pings, 2 + 3, "after the first, and while the suspicion was private");
+    assert_eq!(pings, 2 + 2, "after the first, and while the suspicion was private");
     assert_eq!(count(|effect| matches!(effect, Effect::Send { .. })), 9);
     assert_eq!(count(|effect| matches!(effect, Effect::Request { .. })), 1);
     let why = detector.why(&world.table, &target).unwrap();
@@ -334,7 +336,7 @@ fn short_round_trip_allows_more_pings_per_probe() {
         let mut rtt = Rtt::UNKNOWN;
         (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
         let target = ProbeTarget { id: target, ring: Some(0), rtt };
-        let (patience, _) = detector.patience(&world.cx(), target);
+        let patience = detector.timing(&world.cx(), target).length / 2;
         let nonce = detector.probe(&mut world.cx(), target).unwrap();
         let begun = world.now;
         let mut sent = world.effects().len();
@@ -346,7 +348,7 @@ fn short_round_trip_allows_more_pings_per_probe() {
 }
 
 fn is_ping(effect: &Effect<u32>, of: u32) -> bool {
-    matches!(effect, Effect::Ping { nonce, .. } if *nonce == of)
+    matches!(effect, Effect::Ping { nonce, .. } if *nonce == of ^ probe::LATER)
 }
 
 #[test]
@@ -377,10 +379,10 @@ fn missing_nacks_of_late_relays_do_not_count() {
 #[test]
 fn watchers_tell_suspect_without_buddy_system() {
     let mut world =
-        World::new(Config::lan().with(|config| config.detector.buddy_system = false), 20);
+        World::new(Config::lan().with(|config| config.detector.buddy_system = false), 100);
     let (mut detector, target, _) = watcher(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let told = next(&mut world, &mut detector);
+    let told: Vec<_> = (0..3).flat_map(|_| next(&mut world, &mut detector)).collect();
     assert!(
         told.iter().any(|sent| matches!(sent, Effect::Ping { attach: Some(_), .. })),
         "{told:?}"
@@ -422,10 +424,10 @@ fn accuser_pings_suspect_and_declares_after_last_probe() {
     let (suspected, public) = (world.now.saturating_sub(announce_delay(&mut world)), world.now);
     confirm(&mut world, &mut detector, target);
     let sent = until_accused(&mut world, &mut detector, target, Level::Dead);
-    // One of three confirmations: half the way from the maximum down to the minimum, which is 1.5 s
-    // times log10(21). The maximum is six times that.
+    // One of three confirmations: half the way from the maximum down to the minimum, which is three
+    // probes of 0.5 s. The maximum is six times that.
     let lasted = world.now.saturating_duration_since(suspected).as_millis();
-    assert!((6_700..8_200).contains(&lasted), "{lasted}");
+    assert!((5_000..6_000).contains(&lasted), "{lasted}");
     let told = |effect: &&Effect<u32>| matches!(effect, Effect::Ping { attach: Some(_), .. });
     let told = sent.iter().filter(told).count() as u128;
     let public = world.now.saturating_duration_since(public).as_millis();
@@ -435,7 +437,8 @@ fn accuser_pings_suspect_and_declares_after_last_probe() {
 
 #[test]
 fn unconfirmed_accuser_keeps_announcing() {
-    let mut world = World::new(Config::lan(), 20);
+    // Among so many no random probe meets the suspect.
+    let mut world = World::new(Config::lan(), 100);
     let (mut detector, target, _) = watcher(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     let mut announced = Vec::new();

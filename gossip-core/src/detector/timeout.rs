@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use super::timing::patience;
 use crate::context::Context;
 use crate::member::{Accusers, Phase};
 use crate::{Address, Config, NodeId};
@@ -13,8 +14,8 @@ pub(super) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
         return Duration::ZERO;
     }
     let minimum = time(cx, Accusers::MAX);
-    // The other watchers' probes, and this node's last one, must fit.
-    minimum.saturating_sub(cx.config.detector.probe_timeout * 4).min(minimum / 3)
+    // The rumour, the other watchers' probes, and this node's last one must fit.
+    minimum.saturating_sub(cx.config.rumors.interval + probe_time(cx) * 2).min(minimum / 3)
 }
 
 /// Returns the additional delay of a suspicion if the suspect refuted recently. Such a member may
@@ -36,16 +37,33 @@ pub(super) fn time_for<A: Address>(cx: &Context<'_, A>, id: &NodeId, accusers: u
     time(cx, if leaves { Accusers::MAX } else { accusers })
 }
 
-pub(super) fn time<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
-    timeout(cx.config, cx.table.live().len() + 1, accusers)
+fn time<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
+    timeout(cx.config, least(cx, probe_time(cx)), cx.table.live().len() + 1, accusers)
+}
+
+/// Returns the shortest suspicion timeout that any member may have, whatever its round trips.
+pub(super) fn shortest<A: Address>(cx: &Context<'_, A>) -> Duration {
+    let least = least(cx, cx.config.detector.probe_timeout);
+    timeout(cx.config, least, cx.table.live().len() + 1, Accusers::MAX)
+}
+
+/// Returns the time that a suspicion needs where a probe takes so long: for private pings, the probes of the other
+/// watchers, and the last probe.
+fn least<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
+    if cx.rules.adapts_to_rtt { probe * 3 } else { Duration::ZERO }
+}
+
+/// Returns how long a probe of a suspect takes, by the round trips to all members.
+fn probe_time<A>(cx: &Context<'_, A>) -> Duration {
+    patience(cx, cx.paths.rtt()) * 2
 }
 
 /// Returns Lifeguard's LHA-Suspicion: the timeout falls from its maximum to its minimum with the
 /// logarithm of the number of independent accusers.
-fn timeout(config: &Config, cluster: usize, accusers: usize) -> Duration {
+fn timeout(config: &Config, least: Duration, cluster: usize, accusers: usize) -> Duration {
     // log10(n) = log2(n) * 0.301; at least one, as in memberlist.
     let log10 = (log2(cluster) * 77 / 256).max(256);
-    let min = config.detector.suspicion_timeout * log10 / 256;
+    let min = least.max(config.detector.suspicion_timeout * log10 / 256);
     let max = min * u32::from(config.detector.suspicion_max_mult);
     // Confirmations that give the minimum: Lifeguard's K of three, which a record can name, or as
     // many as the cluster can give.
@@ -74,15 +92,16 @@ mod tests {
     #[test]
     fn confirmations_shorten_timeout() {
         let config = Config::lan().lifeguard();
-        let seconds: Vec<_> =
-            (1..=4).map(|accusers| timeout(&config, 100, accusers).as_millis()).collect();
+        let seconds: Vec<_> = (1..=4)
+            .map(|accusers| timeout(&config, Duration::ZERO, 100, accusers).as_millis())
+            .collect();
         // log10(100) is 505/256 here, 1.4 % too low. The minimum is five times that.
         assert_eq!(seconds, [59_179, 34_521, 22_192, 9_863]);
     }
 
     #[test]
     fn two_nodes_cannot_confirm_each_other() {
-        assert_eq!(timeout(&Config::lan(), 2, 1), Duration::from_millis(1_500));
+        assert_eq!(timeout(&Config::lan(), Duration::ZERO, 2, 1), Duration::from_millis(750));
     }
 
     #[test]

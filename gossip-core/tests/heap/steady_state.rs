@@ -79,6 +79,8 @@ impl Cluster {
             let ttl = Some(Duration::from_secs(1_000_000));
             self.nodes[host].set_key(self.now, Scope::Shared, &[host as u8], b"", ttl).unwrap();
             self.drain(host);
+            // The keys of all nodes at once would be worth a request.
+            self.gossip(1_000);
         }
     }
 

@@ -12,8 +12,8 @@ use super::driven::{Driven, Input, Outputs};
 /// The name of the cluster. The stored inputs contain its tag.
 pub(crate) const CLUSTER: &str = "fuzz";
 
-/// Number of datagrams in a second that counts as endless.
-const ENDLESS: u32 = 20_000;
+/// Number of datagrams in a second that counts as endless. The verdicts on a crowd take up to half as many.
+const ENDLESS: u32 = 45_000;
 
 /// The travel time of a datagram.
 const LATENCY: Duration = Duration::from_millis(1);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::{Config, Status};
-use gossip_sim::{Fault, Sim, SimConfig};
+use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
 
 #[test]
 fn all_notice_and_nobody_else_is_accused() {
@@ -18,6 +18,29 @@ fn all_notice_and_nobody_else_is_accused() {
         assert_eq!(sim.false_deaths(), 0);
         let dead = sim.node(3).member(&sim.id(7)).expect("remembered");
         assert_eq!(dead.status(), Status::Dead);
+    }
+}
+
+#[test]
+fn one_configuration_serves_near_and_far_members() {
+    let run = |millis| {
+        let latency = Latency::Constant(Duration::from_millis(millis));
+        let set_up = SimConfig::new(3).network(Network { latency, ..Network::lan() });
+        let mut sim = Sim::formed_cluster(30, set_up, &Config::default());
+        sim.run_for(Duration::from_secs(60));
+        let before = sim.total_traffic();
+        sim.run_for(Duration::from_secs(60));
+        let idle = (sim.total_traffic() - before).bytes();
+        let noticed = sim.crash_and_watch(7, Duration::from_secs(40)).last.expect("noticed by all");
+        assert_eq!(sim.false_deaths(), 0);
+        (idle, noticed)
+    };
+    let (idle, noticed) = run(1);
+    assert!(noticed < Duration::from_secs(4), "{noticed:?}");
+    for millis in [100, 300] {
+        let (bytes, noticed) = run(millis);
+        assert!(bytes < idle * 21 / 20, "{millis} ms: {bytes} bytes, and {idle} nearby");
+        assert!(noticed < Duration::from_secs(8), "{millis} ms: {noticed:?}");
     }
 }
 

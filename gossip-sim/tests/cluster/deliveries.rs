@@ -69,6 +69,7 @@ fn gap_does_not_replace_a_message() {
     let config = Config::lan().with(|config| {
         config.broadcast.window = SECOND;
         config.broadcast.hold = SECOND;
+        config.detector.suspicion_timeout = 10 * SECOND;
     });
     let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &config);
     (1..5).for_each(|node| sim.subscribe(node, topic()));

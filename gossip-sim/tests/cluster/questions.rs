@@ -153,7 +153,8 @@ fn members_hear_that_a_query_was_cancelled() {
             fill_window(&mut sim);
         }
         sim.command(0, |node, _| node.cancel_query(id));
-        sim.run_for(SECOND);
+        // The next input may be two probe intervals away.
+        sim.run_for(2 * SECOND);
         let question = questions(&sim)[0];
         assert_eq!(answer(&mut sim, 1, question), Err(CommandError::QuestionOver), "{nodes} nodes");
     }

@@ -4,19 +4,22 @@ use super::*;
 
 #[test]
 fn announce_delay_leaves_time_to_confirm() {
-    let delay = |config, peers| announce_delay(&mut World::new(config, peers)).as_millis();
-    // The minimum timeout is nearly 1.5 s times log10(n), and the probe timeout 0.5 s.
-    assert_eq!(delay(Config::lan(), 9), 0);
-    assert_eq!(delay(Config::lan(), 31), 255);
-    assert_eq!(delay(Config::lan(), 999), 1_496);
-    assert_eq!(delay(lifeguard(), 999), 0, "as in memberlist");
+    let delay = |config, peers, rtt| {
+        let mut world = World::new(config, peers);
+        world.paths.on_answer(Duration::from_millis(rtt));
+        announce_delay(&mut world).as_millis()
+    };
+    // The minimum timeout is three probes, or nearly 0.75 s times log10(n).
+    assert_eq!(delay(Config::lan(), 9, 2), 400);
+    assert_eq!(delay(Config::lan(), 9, 200), 900);
+    assert_eq!(delay(Config::lan(), 999, 2), 748);
+    assert_eq!(delay(lifeguard(), 999, 2), 0, "as in memberlist");
 }
 
 #[test]
-fn short_timeout_leaves_no_announce_delay() {
-    let timeout = Duration::from_millis(500);
-    let mut world =
-        World::new(Config::lan().with(|config| config.detector.suspicion_timeout = timeout), 200);
+fn slow_rumours_leave_no_announce_delay() {
+    let interval = Duration::from_secs(1);
+    let mut world = World::new(Config::lan().with(|config| config.rumors.interval = interval), 200);
     let (mut detector, target, _) = watcher(&mut world);
     let begun = world.now;
     until_accused(&mut world, &mut detector, target, Level::Suspect);

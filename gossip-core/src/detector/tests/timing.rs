@@ -1,0 +1,53 @@
+//! Tests of the times of probes at long round trips.
+
+use super::*;
+
+fn rtt(millis: u64) -> Rtt {
+    let mut rtt = Rtt::UNKNOWN;
+    (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
+    rtt
+}
+
+#[test]
+fn probe_waits_for_the_answer_of_a_far_member() {
+    let course = |millis| {
+        let mut world = World::new(Config::lan(), 1);
+        let cx = world.cx();
+        let timing =
+            super::super::timing::Timing::of(&cx, rtt(millis), 1).patient(&cx, rtt(millis));
+        [timing.first_gap, timing.gap, timing.length].map(|time| time.as_millis())
+    };
+    assert_eq!(course(2), [50, 50, 500]);
+    assert_eq!(course(200), [250, 125, 1_000]);
+    assert_eq!(course(600), [750, 50, 1_600]);
+    assert_eq!(course(60_000), [1_000, 50, 1_850]);
+}
+
+#[test]
+fn only_the_ack_of_the_first_ping_tells_the_round_trip() {
+    for (answered, measured) in [(0, Some(400)), (1, None)] {
+        let mut world = World::new(Config::lan(), 1);
+        let mut detector = detector(&world);
+        detector.probe(&mut world.cx(), ProbeTarget::unwatched(id(1)));
+        let pings = [world.effects(), next(&mut world, &mut detector)];
+        world.now = Instant::ORIGIN + Duration::from_millis(400);
+        let (target, nonce) = target_of(&pings[answered]);
+        assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(target));
+        assert_eq!(world.paths.rtt().smooth(), measured.map(Duration::from_millis));
+    }
+}
+
+#[test]
+fn member_never_misses_two_visits_in_a_row() {
+    let mut world = World::new(Config::lan(), 200);
+    let (mut detector, target, _) = watcher(&mut world);
+    let mut skips = |ring| {
+        let due = ProbeTarget { ring: Some(ring), ..ProbeTarget::unwatched(target) };
+        detector.schedule.skips(&mut detector.rng, due)
+    };
+    let skipped: Vec<bool> = (0..1_000).flat_map(|_| 0..RINGS).map(&mut skips).collect();
+    for apart in [1, usize::from(RINGS)] {
+        assert!(!skipped.iter().zip(&skipped[apart..]).any(|(one, next)| *one && *next));
+    }
+    assert!((900..1_100).contains(&skipped.iter().filter(|is| **is).count()));
+}
