@@ -1,4 +1,4 @@
-//! The cost of a packet for a node with many members.
+//! The cost of a packet, and of the owners of a key, for a node with many members.
 
 #[path = "../tests/support/forge.rs"]
 #[allow(dead_code, reason = "the benchmark forges a check alone")]
@@ -132,9 +132,33 @@ fn packets(c: &mut Criterion) {
     }
 }
 
+/// Three of the hundred caches among a thousand members, each in another zone.
+fn owners(c: &mut Criterion) {
+    let mut node = newcomer(0, &Config::lan());
+    for index in 1..1_000 {
+        let mut member = newcomer(index, &Config::lan());
+        let role = if index % 10 == 1 { "cache" } else { "client" };
+        for (key, value) in [("role", role), ("zone", ["a", "b", "c"][index as usize % 3])] {
+            member.set_tag(NOW, key, value).unwrap();
+        }
+        member.join(NOW, [address(0)]);
+        deliver(&mut member, &mut node);
+        discard(&mut node);
+    }
+    assert_eq!(node.live_peer_count(), 999);
+    let mut key = 0u64;
+    let mut caches = || {
+        key += 1;
+        node.owners(key.to_le_bytes()).among(|member| member.tag("role") == Some("cache"))
+    };
+    c.bench_function("owners, 3 of 100 of 1000", |b| b.iter(|| caches().take(3)));
+    c.bench_function("owners apart", |b| b.iter(|| caches().apart("zone").take(3)));
+    c.bench_function("owners weighted", |b| b.iter(|| caches().weighted("size").take(3)));
+}
+
 criterion_group! {
     name = benches;
     config = Criterion::default().warm_up_time(Duration::from_millis(500));
-    targets = packets
+    targets = packets, owners
 }
 criterion_main!(benches);

@@ -145,6 +145,7 @@ pub use broadcast::topic::{Order, Topic};
 pub use config::Config;
 pub use error::{CommandError, ConfigError, Reject};
 pub use id::{Address, Epoch, Incarnation, NodeId, ParseNodeIdError};
+pub use member::owner::Owners;
 pub use member::{Changes, Member, Status};
 pub use node::event::Event;
 pub use node::stats::Stats;

@@ -1,6 +1,7 @@
 //! A world for one machine: a table of peers, and what the machine wants done.
 
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 use core::time::Duration;
@@ -14,7 +15,7 @@ use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIO
 use crate::node::effect::Effect;
 use crate::paths::Paths;
 use crate::store::{OwnWriter, Store};
-use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Stats};
+use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Stats, Tags};
 
 pub(crate) struct World(State<u32>);
 
@@ -39,6 +40,15 @@ pub(crate) fn id(index: u32) -> NodeId {
 pub(crate) fn claim(index: u32, number: u32) -> Claim<u32, Meta> {
     let incarnation = Incarnation { epoch: Epoch::new(1).unwrap(), nonce: 0, number };
     Claim { incarnation, phase: Phase::Up, versions: VERSIONS, address: index, meta: Meta::new() }
+}
+
+/// Returns the claim of a member with tags.
+pub(crate) fn tagged<V: Into<String>>(
+    index: u32,
+    number: u32,
+    tags: impl IntoIterator<Item = (&'static str, V)>,
+) -> Claim<u32, Meta> {
+    Claim { meta: Tags::from_iter(tags).to_meta().into(), ..claim(index, number) }
 }
 
 impl World {

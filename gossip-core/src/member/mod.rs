@@ -8,6 +8,7 @@ pub(crate) mod handle;
 mod merge;
 pub(crate) mod message;
 pub(crate) mod owner;
+pub(crate) mod ranking;
 mod record;
 #[cfg(feature = "serde")]
 mod serialize;

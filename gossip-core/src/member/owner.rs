@@ -1,11 +1,13 @@
 //! Owners of keys among the members.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::fmt::{self, Debug};
 
-use crate::hash::Key;
+use super::ranking::{Ranking, Scores};
 use crate::node::Node;
-use crate::{Address, Member, NodeId, Status};
+use crate::{Address, Member, Status};
 
 impl<A: Address> Node<A> {
     /// Returns the owner of a key: the one member that should do the work that the key names. All
@@ -19,9 +21,9 @@ impl<A: Address> Node<A> {
     /// Nodes may disagree for as long as news takes to spread, and for longer in a partition: a key
     /// is then owned twice, or by a dead member. Work that must not run twice needs a lock as well.
     ///
-    /// # Weights
+    /// # Scores
     ///
-    /// The member of the greatest weight comes first, and of equal weights the smallest id. The weight
+    /// The member of the greatest score comes first, and of equal scores the smallest id. The score
     /// is the SipHash-1-3 of the sixteen bytes of the id. The two words of the hash's own key are the
     /// SipHash-1-3 of `key`, first under (0, 0) and then under (0, 1).
     ///
@@ -34,92 +36,123 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn owner_of(&self, key: impl AsRef<[u8]>) -> Option<&Member<A>> {
-        let weights = Weights::of(key.as_ref());
-        self.owners().min_by_key(|member| weights.rank(&member.id))
+        let scores = Scores::of(key.as_ref());
+        self.candidates().min_by_key(|member| (Reverse(scores.get(&member.id)), member.id))
     }
 
     /// Returns the first `count` members in the order of a key, the [owner](Self::owner_of) first:
     /// for replicas. There are fewer if there are fewer members.
     #[must_use]
     pub fn owners_of(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<&Member<A>> {
-        let weights = Weights::of(key.as_ref());
-        let mut owners: Vec<_> = self.owners().collect();
-        owners.sort_unstable_by_key(|member| weights.rank(&member.id));
-        owners.truncate(count);
-        owners
+        self.owners(key).take(count)
+    }
+
+    /// Begins a choice of the owners of a key by their properties. Without any it is that of
+    /// [`owners_of`](Self::owners_of).
+    ///
+    /// ```
+    /// # use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId};
+    /// # let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1u8).tags([("role", "cache")]);
+    /// # let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
+    /// let caches = node.owners("user 7").among(|member| member.tag("role") == Some("cache"));
+    /// let replicas = caches.apart("zone").take(3);
+    /// assert_eq!(replicas, [node.local()], "this node knows no other cache");
+    /// ```
+    pub fn owners(&self, key: impl AsRef<[u8]>) -> Owners<'_, 'static, A> {
+        let scores = Scores::of(key.as_ref());
+        Owners { node: self, scores, fits: |_| true, apart: None, weight: None }
     }
 
     /// Iterates over the members that own keys.
-    fn owners(&self) -> impl Iterator<Item = &Member<A>> {
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = &Member<A>> {
         let (own, stopped) = (self.local().id, self.stopped);
         self.members().filter(move |member| match member.status() {
-            _ if member.id == own && stopped => false,
+            _ if stopped && member.id == own => false,
             Status::Up | Status::Suspect => true,
             Status::Leaving | Status::Dead | Status::Left => false,
         })
     }
 }
 
-/// The weights of all members for one key.
-#[derive(Clone, Copy)]
-struct Weights(Key);
+/// A choice of the owners of one key, which [`Node::owners`] begins and [`take`](Self::take) ends. All nodes that
+/// know the same members with the same tags make the same choice, on every target.
+#[must_use = "`take` returns the owners"]
+pub struct Owners<'a, 't, A, F = fn(&Member<A>) -> bool> {
+    node: &'a Node<A>,
+    scores: Scores,
+    fits: F,
+    apart: Option<&'t str>,
+    weight: Option<&'t str>,
+}
 
-impl Weights {
-    fn of(key: &[u8]) -> Self {
-        Self(Key::of_bytes(key))
+impl<A, F> Debug for Owners<'_, '_, A, F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut owners = f.debug_struct("Owners");
+        owners.field("apart", &self.apart).field("weight", &self.weight).finish_non_exhaustive()
+    }
+}
+
+impl<'a, 't, A: Address, F: FnMut(&Member<A>) -> bool> Owners<'a, 't, A, F> {
+    /// Leaves out the members that do not fit. The others keep their order. `fits` sees only as many members as it
+    /// takes to find the owners.
+    pub fn among(
+        self,
+        mut fits: impl FnMut(&Member<A>) -> bool,
+    ) -> Owners<'a, 't, A, impl FnMut(&Member<A>) -> bool> {
+        let Self { node, scores, fits: mut before, apart, weight } = self;
+        let fits = move |member: &Member<A>| before(member) && fits(member);
+        Owners { node, scores, fits, apart, weight }
     }
 
-    /// Returns the rank of a member. The smallest comes first.
-    fn rank(self, id: &NodeId) -> (Reverse<u64>, NodeId) {
-        (Reverse(self.0.hash(id.as_bytes())), *id)
+    /// Spreads the owners over the values of a tag: the first member of each value comes before the second of any. So
+    /// two owners share a value only if there are more owners than values. The members without the tag count as one
+    /// value.
+    pub fn apart(self, tag: &'t str) -> Self {
+        Self { apart: Some(tag), ..self }
     }
+
+    /// Makes each member the first owner of a share of all keys that is proportional to the number in one of its tags,
+    /// such as `4` or `0.5`. A member with the weight 0 owns nothing. One whose tag is missing, negative or no
+    /// number has the weight 1. A new weight moves keys only to its member, or only away from it.
+    ///
+    /// The smallest −log2(score / 2^64) / weight comes first (Schindelhauer and Schomaker, SPAA 2005), so equal
+    /// weights leave the order as it is. The logarithm has 32 binary places.
+    pub fn weighted(self, tag: &'t str) -> Self {
+        Self { weight: Some(tag), ..self }
+    }
+
+    /// Returns the first `count` owners. There are fewer if fewer members fit.
+    #[must_use]
+    pub fn take(mut self, count: usize) -> Vec<&'a Member<A>> {
+        let ranked = Ranking::of(self.node.candidates(), self.scores, self.weight);
+        let fitting = ranked.filter(|member| (self.fits)(member));
+        match self.apart {
+            Some(tag) => spread(fitting, tag, count),
+            None => fitting.take(count).collect(),
+        }
+    }
+}
+
+/// Takes `count` members in rounds, each of which has the next member of each value of a tag.
+fn spread<'a, A>(
+    mut members: impl Iterator<Item = &'a Member<A>>,
+    tag: &str,
+    count: usize,
+) -> Vec<&'a Member<A>> {
+    let mut rounds = BTreeMap::<_, usize>::new();
+    let mut taken = Vec::new();
+    while rounds.len() < count
+        && let Some(member) = members.next()
+    {
+        let round = rounds.entry(member.tag(tag)).or_default();
+        *round += 1;
+        if *round <= count {
+            taken.push((*round, member));
+        }
+    }
+    taken.sort_by_key(|(round, _)| *round);
+    taken.into_iter().take(count).map(|(_, member)| member).collect()
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::id;
-
-    /// Returns the first members in the order of a key, and the weight of member 0.
-    fn order(key: &[u8], members: u32) -> (Vec<u32>, u64) {
-        let weights = Weights::of(key);
-        let mut order: Vec<_> = (0..members).collect();
-        order.sort_by_key(|index| weights.rank(&id(*index)));
-        let (Reverse(weight), _) = weights.rank(&id(0));
-        (order, weight)
-    }
-
-    /// The table comes from an implementation of the documented weights in another language.
-    #[test]
-    fn owners_equal_stored_table() {
-        let table: [(&[u8], u64, [u32; 8]); 8] = [
-            (b"", 0x7251_3ed8_49d8_1586, [2, 5, 4, 1, 6, 0, 3, 7]),
-            (b"\0", 0xb8a2_0e9a_9df5_c3b1, [5, 2, 0, 6, 4, 1, 3, 7]),
-            (b"a", 0xa396_ccc9_e413_f0ff, [3, 4, 0, 5, 2, 6, 1, 7]),
-            (b"b", 0x9f51_f9ab_7453_2ce4, [5, 3, 2, 0, 7, 6, 4, 1]),
-            (b"job-7", 0xd675_9c31_8150_23fb, [1, 0, 2, 7, 3, 5, 4, 6]),
-            (b"job-8", 0x12a6_b11e_6ee4_a9a3, [5, 1, 4, 2, 6, 7, 0, 3]),
-            ("\u{1f980}".as_bytes(), 0xe684_953a_4659_7ae9, [7, 0, 3, 1, 2, 5, 4, 6]),
-            (&[0xa5; 100], 0x567d_b3a9_13f7_14ed, [3, 6, 1, 2, 0, 4, 5, 7]),
-        ];
-        for (key, weight, members) in table {
-            assert_eq!(order(key, 8), (members.into(), weight), "{}", key.escape_ascii());
-        }
-    }
-
-    #[test]
-    fn join_moves_only_keys_of_newcomer() {
-        const KEYS: u32 = 10_000;
-        for members in [2, 3, 10, 50] {
-            let owner = |key: u32, members| {
-                let weights = Weights::of(&key.to_le_bytes());
-                (0..members).min_by_key(|index| weights.rank(&id(*index)))
-            };
-            let moved = (0..KEYS).filter(|key| owner(*key, members - 1) != owner(*key, members));
-            let moved: Vec<_> = moved.collect();
-            assert!(moved.iter().all(|key| owner(*key, members) == Some(members - 1)));
-            let most = KEYS / members + KEYS / 50;
-            assert!((1..=most as usize).contains(&moved.len()), "{} of {members}", moved.len());
-        }
-    }
-}
+mod tests;

@@ -1,0 +1,121 @@
+//! The order of members for one key: rendezvous hashing, with weights.
+
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use crate::hash::Key;
+use crate::{Member, NodeId};
+
+/// Number of members that are put in order first. Each further batch is four times as large.
+const BATCH: usize = 32;
+
+/// The scores of all members for one key.
+#[derive(Clone, Copy)]
+pub(crate) struct Scores(Key);
+
+impl Scores {
+    pub(crate) fn of(key: &[u8]) -> Self {
+        Self(Key::of_bytes(key))
+    }
+
+    /// Returns the score of a member. The greatest comes first.
+    pub(crate) fn get(self, id: &NodeId) -> u64 {
+        self.0.hash(id.as_bytes())
+    }
+}
+
+/// Members in the order of a key. Only those are sorted that the caller comes to.
+pub(super) struct Ranking<'a, A> {
+    scores: Scores,
+    /// The members that are left, each with its rank. The smallest comes first, from the end.
+    rest: Vec<(u64, &'a Member<A>)>,
+    /// Number of those at the end that are in order.
+    sorted: usize,
+    batch: usize,
+}
+
+impl<'a, A> Ranking<'a, A> {
+    /// Ranks members, with the weights in a tag if one is named.
+    pub(super) fn of(
+        members: impl Iterator<Item = &'a Member<A>>,
+        scores: Scores,
+        weight: Option<&str>,
+    ) -> Self {
+        let mut rest = Vec::with_capacity(members.size_hint().1.unwrap_or(0));
+        members.for_each(|member| {
+            let score = scores.get(&member.id);
+            let rank = weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag)));
+            rest.extend(rank.map(|rank| (rank, member)));
+        });
+        Self { scores, rest, sorted: 0, batch: BATCH }
+    }
+
+    fn sort_batch(&mut self) {
+        let scores = self.scores;
+        let tie = |member: &Member<A>| (Reverse(scores.get(&member.id)), member.id);
+        let order = |a: &(u64, &Member<A>), b: &(u64, &Member<A>)| {
+            b.0.cmp(&a.0).then_with(|| tie(b.1).cmp(&tie(a.1)))
+        };
+        self.sorted = self.batch.min(self.rest.len());
+        self.batch = self.batch.saturating_mul(4);
+        let first = self.rest.len() - self.sorted;
+        if first > 0 {
+            self.rest.select_nth_unstable_by(first, order);
+        }
+        self.rest[first..].sort_unstable_by(order);
+    }
+}
+
+impl<'a, A> Iterator for Ranking<'a, A> {
+    type Item = &'a Member<A>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.sorted == 0 {
+            self.sort_batch();
+        }
+        self.sorted = self.sorted.checked_sub(1)?;
+        self.rest.pop().map(|(_, member)| member)
+    }
+}
+
+/// Returns the rank of a score with the weight in a tag, or `None` for the weight zero. Reading and dividing round
+/// alike on all targets (IEEE 754), and the bits of numbers without a sign are in their order.
+fn weighted(score: u64, tag: Option<&str>) -> Option<u64> {
+    let weight = tag.and_then(|text| text.trim().parse::<f64>().ok());
+    let weight = weight.filter(|weight| weight.is_finite() && *weight >= 0.0).unwrap_or(1.0);
+    (weight > 0.0).then(|| (minus_log2(score) as f64 / weight).to_bits())
+}
+
+/// Returns −log2(score / 2^64) in units of 2^−32. Each squaring yields a binary place. It is in integers, since the
+/// logarithms of platforms differ.
+fn minus_log2(score: u64) -> u64 {
+    let score = score.max(1);
+    let whole = score.leading_zeros();
+    // From 1 to 2, in units of 2^−63.
+    let mut rest = score << whole;
+    let mut places = 0;
+    for _ in 0..32 {
+        let square = u128::from(rest) * u128::from(rest);
+        let place = (square >> 127) as u32;
+        places = places << 1 | u64::from(place);
+        rest = (square >> (63 + place)) as u64;
+    }
+    (u64::from(whole + 1) << 32) - places
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn logarithm_is_right_to_its_last_place(score in 1..=u64::MAX, shift in 0..64u32) {
+            let score = (score >> shift).max(1);
+            let exact = (64.0 - (score as f64).log2()) * 2f64.powi(32);
+            prop_assert!((minus_log2(score) as f64 - exact).abs() < 1.01);
+            prop_assert!(minus_log2(score - 1) >= minus_log2(score));
+        }
+    }
+}
