@@ -139,6 +139,7 @@ mod text;
 mod time;
 mod view;
 mod wire;
+mod zone;
 
 pub use broadcast::topic::{Order, Topic};
 #[doc(inline)]

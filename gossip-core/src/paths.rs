@@ -13,6 +13,8 @@ const GOOD: u32 = 55_705;
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
     rtt: Rtt,
+    /// The round trip of copies that stay in their zone. They are so many that they would hide all others.
+    near: Rtt,
     /// Moving share of datagrams that were answered at the first try, in 2^16ths.
     answered: u32,
     /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
@@ -30,6 +32,7 @@ const MAX_SILENCES: u8 = 8;
 impl Paths {
     pub(crate) const UNKNOWN: Self = Self {
         rtt: Rtt::UNKNOWN,
+        near: Rtt::UNKNOWN,
         answered: 1 << 16,
         unverified: 1 << 16,
         silences: 0,
@@ -39,6 +42,16 @@ impl Paths {
     /// Notes that a member answered the first datagram after `rtt`.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
+        self.count_answer();
+    }
+
+    /// Notes such an answer to a copy that stayed in its zone.
+    pub(crate) fn on_near_answer(&mut self, rtt: Duration) {
+        self.near.sample(rtt);
+        self.count_answer();
+    }
+
+    fn count_answer(&mut self) {
         self.silences = 0;
         self.answered += ((1 << 16) - self.answered).div_ceil(64);
     }
@@ -77,9 +90,22 @@ impl Paths {
     /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
     /// come together, so they show no variation, however much the next burst differs.
     pub(crate) fn patience(&self) -> Option<Duration> {
-        let doublings = self.silences.saturating_sub(1);
-        let least = 2 * self.rtt.smooth()?;
-        self.rtt.timeout().map(|timeout| timeout.max(least) * (1 << doublings))
+        self.patience_by(self.rtt)
+    }
+
+    /// Returns the same for a copy that stays in its zone.
+    pub(crate) fn near_patience(&self) -> Option<Duration> {
+        self.patience_by(self.near)
+    }
+
+    fn patience_by(&self, rtt: Rtt) -> Option<Duration> {
+        let least = 2 * rtt.smooth()?;
+        rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
+    }
+
+    /// Returns a time to wait, doubled for each silence that [counts](Self::back_off).
+    pub(crate) fn backed_off(&self, time: Duration) -> Duration {
+        time * (1 << self.silences.saturating_sub(1))
     }
 
     /// Returns whether so much is lost that one answer is not enough to go by.

@@ -95,10 +95,15 @@ impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for Tags {
 
 /// Returns whether metadata holds tags, or nothing.
 pub(crate) fn is_tags(meta: &[u8]) -> bool {
-    let is_whole = meta.is_empty() || strings(meta).count() > 0;
-    let are_pairs = strings(meta).count().is_multiple_of(2);
-    let are_text = strings(meta).all(|string| str::from_utf8(string).is_ok());
-    is_whole && are_pairs && are_text && keys(meta).is_sorted_by(|key, next| key < next)
+    let is_text = |string: &[u8]| string.is_ascii() || str::from_utf8(string).is_ok();
+    let (mut strings, mut last) = (strings(meta), None);
+    while let Some(key) = strings.next() {
+        if last >= Some(key) || !is_text(key) || !strings.next().is_some_and(is_text) {
+            return false;
+        }
+        last = Some(key);
+    }
+    meta.is_empty() || last.is_some()
 }
 
 /// Iterates over the tags in metadata: none if it holds something else.
@@ -108,8 +113,15 @@ pub(crate) fn pairs(meta: &[u8]) -> impl Iterator<Item = (&str, &str)> {
     core::iter::from_fn(move || Some((texts.next()?, texts.next()?)))
 }
 
-fn keys(meta: &[u8]) -> impl Iterator<Item = &[u8]> {
-    strings(meta).step_by(2)
+/// Returns the value of a tag in metadata, if it holds tags.
+pub(crate) fn get<'a>(meta: &'a [u8], key: &str) -> Option<&'a str> {
+    let mut strings = strings(meta);
+    loop {
+        let (known, value) = (strings.next()?, strings.next()?);
+        if known == key.as_bytes() {
+            return str::from_utf8(value).ok().filter(|_| is_tags(meta));
+        }
+    }
 }
 
 /// Iterates over the keys and values in metadata, in turn: none without the magic bytes.
@@ -152,8 +164,12 @@ mod tests {
             meta in prop_oneof![almost_tags(), any::<Vec<u8>>()],
         ) {
             match Tags::from_meta(&meta) {
-                Some(tags) => prop_assert_eq!(tags.to_meta(), meta),
+                Some(tags) => prop_assert_eq!(&tags.to_meta(), &meta),
                 None => prop_assert_eq!(pairs(&meta).count(), 0),
+            }
+            for key in ["", "a", "b"] {
+                let found = pairs(&meta).find_map(|(known, value)| (known == key).then_some(value));
+                prop_assert_eq!(get(&meta, key), found);
             }
         }
 

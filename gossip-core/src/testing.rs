@@ -54,11 +54,31 @@ pub(crate) fn tagged<V: Into<String>>(
 impl World {
     /// We are node 0, and know nodes 1 to `peers`.
     pub(crate) fn new(config: Config, peers: u32) -> Self {
-        let own = Member { id: id(0), claim: claim(0, 0), accusation: None };
+        let mut world =
+            Self::of(Member { id: id(0), claim: claim(0, 0), accusation: None }, config);
+        for index in 1..=peers {
+            world.learn(index, 0);
+        }
+        world
+    }
+
+    /// We are node `own` of as many as there are `zones`, each in its own one.
+    pub(crate) fn in_zones(own: u32, zones: &[impl AsRef<str>]) -> Self {
+        let claim = |index: u32| tagged(index, 0, [("zone", zones[index as usize].as_ref())]);
+        let mut world =
+            Self::of(Member { id: id(own), claim: claim(own), accusation: None }, Config::lan());
+        for index in (0..zones.len() as u32).filter(|index| *index != own) {
+            world.table.merge(Instant::ORIGIN, id(index), &claim(index), None, Duration::ZERO);
+            world.table.verify(Instant::ORIGIN, &id(index), &index);
+        }
+        world
+    }
+
+    fn of(own: Member<u32>, config: Config) -> Self {
         let (cluster, secret) = (Key::of_cluster("test"), Key::new(1, 2));
         let writer =
-            OwnWriter { id: id(0), short: cluster.short(&id(0)), life: 1, name: ShortId(1) };
-        let mut world = Self(State {
+            OwnWriter { id: own.id, short: cluster.short(&own.id), life: 1, name: ShortId(1) };
+        Self(State {
             now: Instant::ORIGIN,
             is_blocked: false,
             table: Table::new(own, &config, cluster, secret),
@@ -69,11 +89,7 @@ impl World {
             stats: Stats::default(),
             effects: VecDeque::new(),
             events: EventQueue::new(1 << 20, 1 << 30),
-        });
-        for index in 1..=peers {
-            world.learn(index, 0);
-        }
-        world
+        })
     }
 
     pub(crate) fn wait(&mut self, millis: u64) {

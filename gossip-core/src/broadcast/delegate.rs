@@ -16,14 +16,18 @@ use hashbrown::HashMap;
 
 use super::draft::Draft;
 use super::flight::Flight;
-use super::message::{Part, Range};
+use super::message::{Part, Range, Span};
 use super::parking::Parking;
-use super::ring::{self, PARTS, Ring};
+use super::ring::{self, PARTS, Ring, STEP};
 use crate::context::Context;
 use crate::deadline::Deadlines;
+use crate::detector::timing::ack_timeout;
 use crate::hash::Key;
 use crate::id::ShortId;
 use crate::journal::window::Window;
+use crate::rtt::Rtt;
+use crate::zone::label::Zone;
+use crate::zone::round_trips;
 use crate::{Address, Instant, NodeId, queue};
 
 /// Number of copies without an acknowledgement, all messages together, and of fragments among them: these
@@ -56,7 +60,7 @@ const MIN_PATIENCE: Duration = Duration::from_millis(10);
 #[derive(Clone, Debug)]
 struct Sent {
     forward: Forward,
-    range: Option<Range>,
+    span: Option<Span>,
     tries: u8,
     /// The number of tries in all.
     max_tries: u8,
@@ -94,7 +98,7 @@ pub(super) struct Forward {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Unsent {
     forward: Forward,
-    range: Range,
+    span: Span,
     tries: u8,
 }
 
@@ -103,7 +107,7 @@ pub(super) struct Unsent {
 pub(super) struct Doubt {
     pub(super) origin: NodeId,
     /// The part of the ring whose member was silent.
-    pub(super) part: Option<Range>,
+    pub(super) part: Option<Span>,
 }
 
 /// The copies that this node waits for, and the members that do not answer.
@@ -144,9 +148,23 @@ impl Delegations {
 
     /// Returns the time to wait for an acknowledgement.
     pub(super) fn patience<A>(cx: &Context<'_, A>) -> Duration {
-        let longest = cx.config.detector.probe_timeout;
-        let patience = cx.paths.patience().unwrap_or(longest / 16);
-        patience.clamp(MIN_PATIENCE.min(longest), longest)
+        bounded(cx, cx.paths.patience())
+    }
+
+    /// Returns the time to wait for one member, which depends on its zone.
+    pub(super) fn patience_with<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
+        let Some(zones) = zones_of_way(cx, to) else { return Self::patience(cx) };
+        let near = cx.paths.near_patience();
+        if zones[0] == zones[1] && near.is_some() {
+            return bounded(cx, near);
+        }
+        let timeout = cx.config.detector.probe_timeout;
+        let Some(rtt) = round_trips::between(cx.table, cx.store, zones) else {
+            return if zones[0] == zones[1] { Self::patience(cx) } else { timeout };
+        };
+        // The queues of busy members show nearby.
+        bounded(cx, near.or(Some(Duration::ZERO)))
+            + cx.paths.backed_off(rtt * 3 / 2).min(2 * timeout)
     }
 
     /// Returns whether a fragment may leave now.
@@ -154,20 +172,20 @@ impl Delegations {
         self.fragments < MAX_FRAGMENTS && self.waiting.is_empty()
     }
 
-    /// Sends a message to one member of each part of a range. Fragments wait for their turn.
+    /// Sends a message to one member of each part of a span. Fragments wait for their turn.
     pub(super) fn pass_on<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         forward: Forward,
-        range: Range,
+        span: Span,
         parts: usize,
     ) {
         let table = cx.table;
-        for part in ring::parts(table, range, table.local().short, parts) {
+        for part in ring::parts(table, span, forward.short, parts) {
             if forward.is_fragment && !self.has_room() {
-                self.waiting.extend(part.range(table).map(|range| Unsent {
+                self.waiting.extend(part.span(table).map(|span| Unsent {
                     forward,
-                    range,
+                    span,
                     tries: 0,
                 }));
             } else {
@@ -185,7 +203,7 @@ impl Delegations {
     ) {
         let id = CopyId { to, origin: forward.short, sequence: forward.sequence as u32 };
         if self.sent.get(&id).is_none() {
-            self.pass_on(cx, forward, Range::only(cx.table.short(&to)), 1);
+            self.pass_on(cx, forward, Span::All(Range::only(cx.table.short(&to))), 1);
         }
     }
 
@@ -216,9 +234,9 @@ impl Delegations {
     }
 
     fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window, unsent: Unsent) {
-        let Unsent { forward, range, tries } = unsent;
+        let Unsent { forward, span, tries } = unsent;
         if window.has(&forward.origin, forward.sequence) {
-            self.begin(cx, forward, Ring::of(cx.table, range), tries);
+            self.begin(cx, forward, Ring::of(cx.table, span), tries);
         }
     }
 
@@ -231,23 +249,25 @@ impl Delegations {
         tries: u8,
     ) {
         let (table, place) = (cx.table, place(&forward, tries));
-        let responsive = |id: &NodeId| !self.is_shunned(cx.now, id);
+        // A span of zones may hold the origin, which passes nothing on a second time.
+        let other = |id: &NodeId| *id != forward.origin;
+        let responsive = |id: &NodeId| other(id) && !self.is_shunned(cx.now, id);
         let known = forward
             .is_fragment
-            .then(|| part.nearest(table, place, |id| responsive(id) && table.is_verified(id)));
+            .then(|| part.nearest(table, place, &|id| responsive(id) && table.is_verified(id)));
         let to = known
             .flatten()
-            .or_else(|| part.nearest(table, place, responsive))
-            .or_else(|| part.nearest(table, place, |_| true));
+            .or_else(|| part.nearest(table, place, &responsive))
+            .or_else(|| part.nearest(table, place, &other));
         let Some(to) = to else { return };
         if self.sent.len() >= MAX_COPIES {
             return self.leave_out(cx, forward);
         }
-        let range = part.range(table).filter(|_| !part.is_single());
+        let span = part.span(table).filter(|_| !part.is_single(table));
         // An unresponsive member that is alone in its part gets one copy.
-        let is_alone = range.is_none() && self.is_shunned(cx.now, &to);
+        let is_alone = span.is_none() && self.is_shunned(cx.now, &to);
         let max_tries = if is_alone { 1 } else { TRIES };
-        self.offer(cx, to, Sent { forward, range, tries, max_tries, at: cx.now });
+        self.offer(cx, to, Sent { forward, span, tries, max_tries, at: cx.now });
     }
 
     /// Sends a copy, or parks it until its receiver has answered a ping. No small one waits for an unresponsive member:
@@ -258,8 +278,8 @@ impl Delegations {
         if is_hopeless || self.parking.admit(cx, to, forward.is_fragment) {
             return self.send(cx, to, sent);
         }
-        let range = sent.range.unwrap_or_else(|| Range::only(cx.table.short(&to)));
-        if self.parking.park(Unsent { forward, range, tries }) {
+        let span = sent.span.unwrap_or_else(|| Span::All(Range::only(cx.table.short(&to))));
+        if self.parking.park(Unsent { forward, span, tries }) {
             self.flight.on_sent(forward.own_bytes);
         } else {
             self.leave_out(cx, forward);
@@ -272,8 +292,8 @@ impl Delegations {
         self.doubts.push(Doubt { origin: forward.origin, part: None });
     }
 
-    fn send<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
-        let part = sent.range.map_or(Part::Leaf, Part::Range);
+    fn send<A: Address>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
+        let part = sent.span.map_or(Part::Leaf, Part::Span);
         let Forward { origin, short, sequence, .. } = sent.forward;
         cx.send(to, Draft::Copies { origin, first: sequence, count: 1, part });
         let id = CopyId { to, origin: short, sequence: sequence as u32 };
@@ -282,7 +302,8 @@ impl Delegations {
         }
         self.flight.on_sent(sent.forward.own_bytes);
         self.fragments += usize::from(sent.forward.is_fragment);
-        let wait = Self::patience(cx) * (1 << (sent.tries + 1).saturating_sub(PROMPT_TRIES));
+        let wait =
+            Self::patience_with(cx, &to) * (1 << (sent.tries + 1).saturating_sub(PROMPT_TRIES));
         self.sent.set(id, cx.now + wait, sent);
     }
 
@@ -294,7 +315,7 @@ impl Delegations {
     }
 
     /// Handles the acknowledgement of a copy.
-    pub(super) fn on_received<A>(
+    pub(super) fn on_received<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         from: NodeId,
@@ -306,7 +327,10 @@ impl Delegations {
         self.silent.remove(&from);
         if sent.tries == 0 {
             let round_trip = cx.now.saturating_duration_since(sent.at);
-            cx.paths.on_answer(round_trip);
+            match zones_of_way(cx, &from) {
+                Some([own, other]) if own == other => cx.paths.on_near_answer(round_trip),
+                _ => cx.paths.on_answer(round_trip),
+            }
             if sent.forward.own_bytes > 0 {
                 self.flight.on_receipt(cx.now, sent.forward.own_bytes, round_trip);
             }
@@ -324,7 +348,7 @@ impl Delegations {
                 cx.paths.back_off(cx.now, patience);
                 self.flight.on_loss();
                 // Later fragments tell of the ones before them.
-                let part = sent.range.filter(|_| !sent.forward.is_fragment);
+                let part = sent.span.filter(|_| !sent.forward.is_fragment);
                 self.doubts.push(Doubt { origin: sent.forward.origin, part });
             }
             let sent = Sent { tries: sent.tries + 1, at: cx.now, ..sent };
@@ -344,14 +368,15 @@ impl Delegations {
         if sent.tries >= sent.max_tries {
             return None;
         }
-        let Some(range) = sent.range else {
+        let Some(span) = sent.span else {
             let is_live = cx.table.get(&silent).is_some_and(|slot| slot.member.status().is_live());
             return is_live.then_some(silent);
         };
         let place = place(&sent.forward, sent.tries);
-        let ring = Ring::of(cx.table, range);
-        let fits = |id: &NodeId| *id != silent && !self.is_shunned(cx.now, id);
-        ring.nearest(cx.table, place, fits).or_else(|| ring.nearest(cx.table, place, |_| true))
+        let ring = Ring::of(cx.table, span);
+        let other = |id: &NodeId| *id != sent.forward.origin;
+        let fits = |id: &NodeId| other(id) && *id != silent && !self.is_shunned(cx.now, id);
+        ring.nearest(cx.table, place, &fits).or_else(|| ring.nearest(cx.table, place, &other))
     }
 
     fn on_silence(&mut self, now: Instant, member: NodeId, sent_at: Instant) {
@@ -373,12 +398,24 @@ impl Delegations {
     }
 }
 
-/// Returns where in its part the member is that gets a message: elsewhere with each try.
-fn place(forward: &Forward, tries: u8) -> usize {
-    forward.turn + 3 * usize::from(tries)
+/// Returns a patience within its bounds, or a guess without one.
+fn bounded<A>(cx: &Context<'_, A>, patience: Option<Duration>) -> Duration {
+    let longest = ack_timeout(cx, Rtt::UNKNOWN);
+    patience.unwrap_or(longest / 16).clamp(MIN_PATIENCE.min(longest), longest)
 }
 
-/// Returns the number of parts that a node cuts its range into.
+/// Returns the zones of this node and of a member, if messages go by zones. The members without one may be anywhere.
+fn zones_of_way<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
+    let zones = cx.table.zones.is_divided().then(|| [cx.table.own_zone(), cx.table.zone(to)]);
+    zones.filter(|zones| *zones != [Zone::NONE; 2])
+}
+
+/// Returns where in its part the member is that gets a message: elsewhere with each try.
+fn place(forward: &Forward, tries: u8) -> usize {
+    forward.turn + STEP * usize::from(tries)
+}
+
+/// Returns the number of parts that a node cuts its span into.
 pub(super) const fn parts(is_own_fragment: bool) -> usize {
     // The origin of a large payload sends each fragment once, to a member of its own turn.
     if is_own_fragment { 1 } else { PARTS }

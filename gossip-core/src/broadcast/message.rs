@@ -8,6 +8,7 @@ use super::topic::{Order, Topic};
 use crate::id::ShortId;
 use crate::proof::Signature;
 use crate::wire::{Bytes, Items, Reader, Unread, Writer, take};
+use crate::zone::label::Zone;
 
 /// Kinds of the messages of broadcasts.
 pub(crate) const ROOM: u8 = 0x90;
@@ -22,6 +23,8 @@ const FIFO: u8 = 1;
 const FRAGMENT: u8 = 2;
 const PUSHED: u8 = 4;
 const RANGE: u8 = 8;
+const IN_ZONE: u8 = 16;
+const OF_ZONES: u8 = 32;
 
 /// Number of fragments of the largest payload.
 pub(crate) const MAX_FRAGMENTS: u32 = 1 << 16;
@@ -70,8 +73,40 @@ pub(crate) enum Part {
     Pulled,
     /// The receiver acknowledges the copy, and passes it on to nobody.
     Leaf,
-    /// The receiver acknowledges the copy, and passes it on to the members in this range.
-    Range(Range),
+    /// The receiver acknowledges the copy, and passes it on to these members.
+    Span(Span),
+}
+
+/// The members for which the receiver of a copy answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Span {
+    /// All in a range.
+    All(Range),
+    /// Those in a range that are in the zone of sender and receiver.
+    InZone(Range),
+    /// All in the zones from the first to the last one.
+    Zones(Zone, Zone),
+}
+
+impl Span {
+    fn read(flags: u8, [first, last]: [u32; 2]) -> Option<Self> {
+        let range = Range { first: ShortId(first), last: ShortId(last) };
+        match flags & (IN_ZONE | OF_ZONES) {
+            0 => Some(Self::All(range)),
+            IN_ZONE => Some(Self::InZone(range)),
+            OF_ZONES if first <= last => Some(Self::Zones(Zone(first), Zone(last))),
+            _ => None,
+        }
+    }
+
+    /// Returns its flags, and its two ends.
+    pub(crate) fn to_wire(self) -> (u8, [u32; 2]) {
+        match self {
+            Self::All(Range { first, last }) => (RANGE, [first.0, last.0]),
+            Self::InZone(Range { first, last }) => (RANGE | IN_ZONE, [first.0, last.0]),
+            Self::Zones(first, last) => (RANGE | OF_ZONES, [first.0, last.0]),
+        }
+    }
 }
 
 /// A part of the ring of members by short id: from `first` to `last`, perhaps across zero.
@@ -202,10 +237,7 @@ impl<'a> Copy<'a> {
             None
         };
         let part = match (has(PUSHED), has(RANGE)) {
-            (true, true) => Part::Range(Range {
-                first: ShortId(reader.fixed32()?),
-                last: ShortId(reader.fixed32()?),
-            }),
+            (true, true) => Part::Span(Span::read(flags, [reader.fixed32()?, reader.fixed32()?])?),
             (true, false) => Part::Leaf,
             (false, false) => Part::Pulled,
             (false, true) => return None,
@@ -249,7 +281,7 @@ impl<'a> Copy<'a> {
         flag(self.order == Order::Fifo, FIFO)
             | flag(self.fragment.is_some(), FRAGMENT)
             | flag(self.part != Part::Pulled, PUSHED)
-            | flag(matches!(self.part, Part::Range(_)), RANGE)
+            | if let Part::Span(span) = self.part { span.to_wire().0 } else { 0 }
     }
 }
 
@@ -263,8 +295,8 @@ impl Serialize for Copy<'_> {
         if let Some(Fragment { distance, index, count }) = self.fragment {
             tuple.serialize_element(&(distance, index, count))?;
         }
-        if let Part::Range(Range { first, last }) = self.part {
-            tuple.serialize_element(&(first, last))?;
+        if let Part::Span(span) = self.part {
+            tuple.serialize_element(&span.to_wire().1.map(u32::to_le_bytes))?;
         }
         tuple.serialize_element(&Bytes(self.payload))?;
         tuple.end()

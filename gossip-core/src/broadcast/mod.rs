@@ -2,7 +2,7 @@
 //!
 //! - *Delegate*: the origin cuts the ring of all members into five parts and sends the message to a
 //!   member of each, which does the same with its part, at once. Each member receives one copy, over
-//!   log5 n hops.
+//!   log5 n hops. Where there are zones, the ring is cut by region and zone first.
 //! - *Hand over*: a member acknowledges its copy. If it is silent for too long, another member
 //!   gets its part.
 //! - *Name*: a message that was not acknowledged at once is named to random members, and so is every
@@ -35,7 +35,7 @@ use core::time::Duration;
 
 use delegate::{Delegations, Doubt, Forward, parts};
 use event::TopicEvent;
-use message::{Copy, OriginName, Part, Range, Receipt};
+use message::{Copy, OriginName, Part, Receipt, Span};
 use publish::Publisher;
 use repair::Repair;
 use stability::Calls;
@@ -143,10 +143,14 @@ impl Broadcast {
             self.seek(cx, id, from);
             return Taken::Refused;
         }
-        if let Part::Range(range) = copy.part {
-            self.pass_on(cx, forward, range);
+        if let Part::Span(span) = copy.part {
+            self.pass_on(cx, forward, span);
         }
-        if cx.paths.lose_much() {
+        // A member that has just changed its zone takes a span for another one than was meant.
+        let is_in_zone = matches!(copy.part, Part::Span(Span::InZone(_)));
+        let is_astray =
+            is_in_zone && from.is_some_and(|id| cx.table.zone(&id) != cx.table.own_zone());
+        if is_astray || cx.paths.lose_much() {
             self.doubt(cx, id);
         }
         if may_release {
@@ -157,16 +161,16 @@ impl Broadcast {
         Taken::Here
     }
 
-    /// Passes on a message that this node had already, if the copy brings the first range for it.
+    /// Passes on a message that this node had already, if the copy brings the first span for it.
     fn on_repeated<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, copy: &Copy<'_>) {
         let kept =
             self.journal.window.get_mut(&id).and_then(|origin| origin.get_mut(copy.sequence));
-        if let (Some(kept), Part::Range(range)) =
+        if let (Some(kept), Part::Span(span)) =
             (kept.filter(|kept| kept.duty == Duty::Open), copy.part)
         {
             kept.duty = Duty::Done;
             let forward = forward(id, copy.origin, kept, 0);
-            self.pass_on(cx, forward, range);
+            self.pass_on(cx, forward, span);
         }
     }
 
@@ -203,9 +207,9 @@ impl Broadcast {
         self.report_room(cx);
     }
 
-    /// Sends a message to the members in a range.
-    fn pass_on<A: Address>(&mut self, cx: &mut Context<'_, A>, forward: Forward, range: Range) {
-        self.delegations.pass_on(cx, forward, range, parts(false));
+    /// Sends a message to the members in a span.
+    fn pass_on<A: Address>(&mut self, cx: &mut Context<'_, A>, forward: Forward, span: Span) {
+        self.delegations.pass_on(cx, forward, span, parts(false));
         self.note_doubts(cx);
     }
 

@@ -12,11 +12,11 @@ use super::delegate::parts;
 use super::draft::Draft;
 use super::event::TopicEvent;
 use super::flight::BUFFERED;
-use super::message::{OriginName, Range};
+use super::message::OriginName;
 use super::payload::{Stream, fragment_size, is_mixed, max_payload, pace};
 use super::stability::Call;
 use super::topic::{Order, Topic};
-use super::{Broadcast, Taken, forward};
+use super::{Broadcast, Taken, forward, ring};
 use crate::context::Context;
 use crate::id::ShortIds;
 use crate::journal::kept::Kept;
@@ -155,7 +155,7 @@ impl Broadcast {
         let forward = forward(id, origin, &kept, own_bytes);
         let may_release = self.keep(cx, id, kept);
         let parts = parts(fragment.is_some());
-        self.delegations.pass_on(cx, forward, Range::all_but(short), parts);
+        self.delegations.pass_on(cx, forward, ring::everybody(cx.table), parts);
         self.note_doubts(cx);
         if cx.paths.lose_much() {
             self.doubt(cx, id);

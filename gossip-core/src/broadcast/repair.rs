@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use super::delegate::{Delegations, Forward};
 use super::draft::Draft;
-use super::message::{Ask, Have, Range};
+use super::message::{Ask, Have, Span};
 use super::ring::Ring;
 use super::{Broadcast, Taken, find_origin, forward};
 use crate::context::Context;
@@ -43,7 +43,7 @@ pub(super) struct Repair {
     /// The number of rounds since the last doubt.
     round: usize,
     /// The parts of the ring that were handed over since the last round, because a member was silent.
-    parts: Vec<Range>,
+    parts: Vec<Span>,
     /// The origins with holes, each with the last member that named a later message.
     holes: Deadlines<NodeId, Option<NodeId>>,
     /// The origin with which the next summary begins.
@@ -64,7 +64,7 @@ impl Repair {
 
     /// Notes that members in a part of the ring may lack a message: those that took the part may each have relied
     /// on another one.
-    pub(super) fn doubt_part(&mut self, part: Option<Range>) {
+    pub(super) fn doubt_part(&mut self, part: Option<Span>) {
         let new = part.filter(|part| !self.parts.contains(part));
         if self.parts.len() < MAX_PARTS {
             self.parts.extend(new);
@@ -119,8 +119,9 @@ impl Broadcast {
     }
 
     /// Returns the names of the newest messages of the doubted origins.
-    pub(super) fn doubted<A>(&self, cx: &Context<'_, A>) -> Vec<Have> {
-        let settled = Delegations::patience(cx);
+    pub(super) fn doubted<A: Address>(&self, cx: &Context<'_, A>) -> Vec<Have> {
+        // A doubt arises as soon as a member of this node's zone is late.
+        let settled = Delegations::patience_with(cx, &cx.table.local().member.id);
         let doubted = self.journal.window.origins().iter().filter(|origin| origin.is_doubted);
         doubted.filter_map(|origin| self.journal.window.have(origin, cx.now, settled)).collect()
     }
@@ -179,7 +180,7 @@ impl Broadcast {
         if let Some(origin) = self.journal.window.get_mut(&id) {
             origin.seen.tell(cx.now, high);
         }
-        if Duration::from_millis(have.age.into()) >= Delegations::patience(cx) {
+        if Duration::from_millis(have.age.into()) >= Delegations::patience_with(cx, &from) {
             self.seek_now(cx, id, from);
         } else {
             // It is probably on its way.

@@ -1,32 +1,117 @@
-//! The ring of all members by short id, and its parts.
+//! The ring of all members by short id, and its parts. Where there are zones, each has a ring of its own, and the first
+//! parts are whole regions and zones.
 
-use super::message::Range;
+use core::ops;
+
+use super::message::{Range, Span};
 use crate::id::ShortId;
-use crate::member::{Slot, Table};
-use crate::{Address, NodeId};
+use crate::member::Table;
+use crate::replica::Trie;
+use crate::zone::label::Zone;
+use crate::{Address, Member, NodeId};
 
 /// Number of parts into which a node cuts a range. It sends one copy for each.
 pub(crate) const PARTS: usize = 5;
 
-/// A range of the ring as this node sees it: places of the table in the order of short ids. It may cross
-/// the last one.
+/// Sixteenths of a part from the member of one try to that of the next.
+pub(crate) const STEP: usize = 3;
+
+/// A span as this node sees it: places in an order of the table. Those of members may cross the last one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ring {
+    order: Order,
     first: usize,
     len: usize,
 }
 
-/// Cuts a range into about equal parts, without the empty ones. The member `without` is in none of them,
-/// and no part spans its place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Order {
+    /// All members, by short id.
+    All,
+    /// The members of the zone with this number, by short id.
+    Zone(usize),
+    /// The zones.
+    Zones,
+}
+
+/// Returns the span of a message of this node.
+pub(crate) fn everybody<A: Address>(table: &Table<A>) -> Span {
+    if table.zones.is_divided() {
+        Span::Zones(Zone::NONE, Zone(u32::MAX))
+    } else {
+        Span::All(Range::all_but(table.local().short))
+    }
+}
+
+/// Cuts a span into about equal parts, without this node and the origin of the message.
+///
+/// Of several zones this node keeps its own, which it cuts like a range. The other zones of its region, and the other
+/// regions, form parts that divide no region. So a message enters each region once, and each zone.
 pub(crate) fn parts<A: Address>(
     table: &Table<A>,
+    span: Span,
+    origin: ShortId,
+    count: usize,
+) -> impl Iterator<Item = Ring> {
+    let own = table.own_zone();
+    let (kind, range, zones): (fn(Range) -> Span, _, _) = match span {
+        Span::All(range) => (Span::All, Some(range), 0..0),
+        Span::InZone(range) => (Span::InZone, Some(range), 0..0),
+        Span::Zones(first, last) => {
+            let is_kept = count > 1 && (first..=last).contains(&own);
+            (
+                Span::InZone,
+                is_kept.then(|| Range::all_but(origin)),
+                table.zones.between(first, last),
+            )
+        }
+    };
+    let short = table.local().short;
+    let near = range.into_iter().flat_map(move |range| arcs(table, kind, range, short, count));
+    let mut rest = zones.clone();
+    let far = core::iter::from_fn(move || next_zones(table, &zones, &mut rest, count));
+    far.chain(near)
+}
+
+/// Takes the next part from the `rest` of the numbers of `all` zones of a span.
+fn next_zones<A: Address>(
+    table: &Table<A>,
+    all: &ops::Range<usize>,
+    rest: &mut ops::Range<usize>,
+    count: usize,
+) -> Option<Ring> {
+    let (zones, own) = (&table.zones, table.own_zone());
+    let zone = |number: usize| zones.all()[number].0;
+    rest.start += usize::from(count > 1 && rest.start < rest.end && zone(rest.start) == own);
+    let first = rest.clone().next()?;
+    let region = zones.in_region(own.region());
+    // No part reaches across the next of these.
+    let borders = [region.start, zones.before(own), region.end, rest.end];
+    let border = borders.into_iter().filter(|border| *border > first).fold(rest.end, usize::min);
+    let end = if count == 1 {
+        rest.end
+    } else if region.contains(&first) {
+        border.min(first + region.len().div_ceil(count))
+    } else {
+        let last = border.min(first + all.len().div_ceil(count)) - 1;
+        border.min(zones.in_region(zone(last).region()).end)
+    };
+    rest.start = end;
+    Some(Ring { order: Order::Zones, first, len: end - first })
+}
+
+/// Cuts a range of one `kind` into about equal parts, without the empty ones. The member `without` is in none of them,
+/// and no part spans its place.
+pub(crate) fn arcs<A: Address>(
+    table: &Table<A>,
+    kind: fn(Range) -> Span,
     range: Range,
     without: ShortId,
     count: usize,
-) -> impl Iterator<Item = Ring> {
+) -> impl Iterator<Item = Ring> + use<A> {
     let (left, right) = range.split(without);
     let [left, right] =
-        [left, right].map(|range| range.map_or(EMPTY, |range| Ring::of(table, range)));
+        [left, right].map(|range| range.map_or(EMPTY, |range| Ring::of(table, kind(range))));
     let (before, after) = (left.len, right.len);
     let all = before + after;
     let share = (count * before + all / 2).checked_div(all).unwrap_or(0);
@@ -37,27 +122,44 @@ pub(crate) fn parts<A: Address>(
     parts.filter(|part| part.len > 0)
 }
 
-const EMPTY: Ring = Ring { first: 0, len: 0 };
+const EMPTY: Ring = Ring { order: Order::All, first: 0, len: 0 };
 
 impl Ring {
-    /// Returns the members in a range.
-    pub(crate) fn of<A: Address>(table: &Table<A>, range: Range) -> Self {
-        let Range { first, last } = range;
-        let records = &table.records;
+    /// Returns the members in a span. For a node that has heard of no zones yet, all members are in its own.
+    pub(crate) fn of<A: Address>(table: &Table<A>, span: Span) -> Self {
+        let (order, Range { first, last }) = match span {
+            Span::All(range) => (Order::All, range),
+            Span::InZone(range) => {
+                (table.zones.number(table.own_zone()).map_or(Order::All, Order::Zone), range)
+            }
+            Span::Zones(first, last) => {
+                let numbers = table.zones.between(first, last);
+                return Self { order: Order::Zones, first: numbers.start, len: numbers.len() };
+            }
+        };
+        let members = order.members(table);
         if first <= last {
-            let places = records.between(first, last);
-            Self { first: places.start, len: places.len() }
+            let places = members.between(first, last);
+            Self { order, first: places.start, len: places.len() }
         } else {
-            let head = records.between(first, ShortId(u32::MAX));
-            let tail = records.between(ShortId(0), last);
-            Self { first: head.start, len: head.len() + tail.len() }
+            let head = members.between(first, ShortId(u32::MAX));
+            let tail = members.between(ShortId(0), last);
+            Self { order, first: head.start, len: head.len() + tail.len() }
         }
     }
 
+    /// Returns all members of a zone.
+    fn whole<A: Address>(table: &Table<A>, zone: usize) -> Self {
+        let order = Order::Zone(zone);
+        Self { order, first: 0, len: order.members(table).len() }
+    }
+
     /// Returns a member of the ring by its place in it.
-    fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<&Slot<A>> {
-        let (place, len) = (self.first + place, table.records.len());
-        table.records.at(if place < len { place } else { place - len })
+    fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<(ShortId, &Member<A>)> {
+        let members = self.order.members(table);
+        let (place, len) = (self.first + place, members.len());
+        let slot = members.numbers(if place < len { place } else { place - len }).next()?;
+        table.records.get(slot).map(|slot| (slot.short, &slot.member))
     }
 
     /// Cuts the ring into equal parts.
@@ -66,129 +168,85 @@ impl Ring {
         (0..count).map(move |part| Self {
             first: self.first + place(part),
             len: place(part + 1) - place(part),
+            ..self
         })
     }
 
-    /// Returns the range from the first to the last member.
+    /// Returns the range from the first to the last member. The ring is not one of zones.
     pub(crate) fn range<A: Address>(self, table: &Table<A>) -> Option<Range> {
-        let short = |place| self.member(table, place).map(|slot| slot.short);
+        let short = |place| self.member(table, place).map(|(short, _)| short);
         let last = self.len.checked_sub(1)?;
         Some(Range { first: short(0)?, last: short(last)? })
     }
 
+    /// Returns the span from the first to the last member.
+    pub(crate) fn span<A: Address>(self, table: &Table<A>) -> Option<Span> {
+        match self.order {
+            Order::All => self.range(table).map(Span::All),
+            Order::Zone(_) => self.range(table).map(Span::InZone),
+            Order::Zones => {
+                let zones = &table.zones.all()[self.first..self.first + self.len];
+                Some(Span::Zones(zones.first()?.0, zones.last()?.0))
+            }
+        }
+    }
+
     /// Returns the live member nearest to a place, in `sixteenths` of the way, that `fits`. This node
     /// itself is never one.
+    ///
+    /// Among zones it is one of this node's own, or else of another zone with each [`STEP`]. Each node enters a zone at a
+    /// place of its own, so that no member carries all that crosses.
     pub(crate) fn nearest<A: Address>(
         self,
         table: &Table<A>,
         sixteenths: usize,
-        fits: impl Fn(&NodeId) -> bool,
+        fits: &dyn Fn(&NodeId) -> bool,
     ) -> Option<NodeId> {
-        let (len, own) = (self.len, table.local().member.id);
+        let len = self.len;
+        if self.order == Order::Zones {
+            let own = table.zones.number(table.own_zone());
+            let own = own.filter(|own| (self.first..self.first + len).contains(own));
+            let place = sixteenths + table.local().short.0 as usize % (16 * STEP);
+            let others = (0..len).map(|step| self.first + (place / STEP + step) % len);
+            let mut zones = own.into_iter().chain(others);
+            return zones.find_map(|zone| Self::whole(table, zone).nearest(table, place, fits));
+        }
         let place = len * (sixteenths % 16) / 16;
         let outwards = (0..len).map(|step| {
             let half = step.div_ceil(2);
             if step % 2 == 0 { (place + half) % len } else { (place + len - half) % len }
         });
-        let slots = outwards.filter_map(|place| self.member(table, place));
-        slots.map(|slot| &slot.member).find_map(|member| {
-            let is_live = member.status().is_live() && member.id != own;
-            (is_live && fits(&member.id)).then_some(member.id)
-        })
+        outwards.filter_map(|place| self.live_at(table, place)).find(fits)
+    }
+
+    /// Returns the member at a place, if it is live and not this node.
+    fn live_at<A: Address>(self, table: &Table<A>, place: usize) -> Option<NodeId> {
+        let (_, member) = self.member(table, place)?;
+        (member.status().is_live() && member.id != table.local().member.id).then_some(member.id)
     }
 
     /// Returns the live members but this node.
     pub(crate) fn live<A: Address>(self, table: &Table<A>) -> impl Iterator<Item = NodeId> {
-        let members = (0..self.len).filter_map(move |place| self.member(table, place));
-        let own = table.local().member.id;
-        let others = members.filter(move |slot| slot.member.status().is_live());
-        others.map(|slot| slot.member.id).filter(move |id| *id != own)
+        let is_zones = self.order == Order::Zones;
+        let rings = (0..if is_zones { self.len } else { 1 })
+            .map(move |step| if is_zones { Self::whole(table, self.first + step) } else { self });
+        rings.flat_map(move |ring| (0..ring.len).filter_map(move |at| ring.live_at(table, at)))
     }
 
     /// Returns whether there is exactly one member.
-    pub(crate) fn is_single(self) -> bool {
-        self.len == 1
+    pub(crate) fn is_single<A: Address>(self, table: &Table<A>) -> bool {
+        self.len == 1 && (self.order != Order::Zones || Self::whole(table, self.first).len == 1)
+    }
+}
+
+impl Order {
+    fn members<A: Address>(self, table: &Table<A>) -> &Trie {
+        match self {
+            Self::Zone(number) => &table.zones.all()[number].1,
+            Self::All | Self::Zones => table.records.order(),
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use alloc::collections::BTreeSet;
-    use alloc::vec::Vec;
-
-    use super::*;
-    use crate::Config;
-    use crate::testing::{World, id};
-
-    const ALL: Range = Range { first: ShortId(0), last: ShortId(u32::MAX) };
-
-    #[test]
-    fn parts_cover_a_ring_across_zero() {
-        let world = World::new(Config::lan(), 40);
-        let shorts: BTreeSet<ShortId> =
-            (0..=40).map(|index| world.table.short(&id(index))).collect();
-        let shorts: Vec<ShortId> = shorts.into_iter().collect();
-        let range = Range { first: shorts[30], last: shorts[9] };
-        let ring = Ring::of(&world.table, range);
-        assert_eq!(ring.len, 21);
-        let parts: Vec<Ring> = parts(&world.table, range, shorts[30], PARTS).collect();
-        assert_eq!(parts.iter().map(|part| part.len).collect::<Vec<_>>(), [4; 5]);
-        let ends: Vec<Range> = parts.iter().filter_map(|part| part.range(&world.table)).collect();
-        assert_eq!((ends[0].first, ends[4].last), (shorts[31], shorts[9]));
-        let few = Range { first: shorts[3], last: shorts[5] };
-        let few = super::parts(&world.table, few, shorts[4], PARTS);
-        assert_eq!(few.map(|part| part.len).collect::<Vec<_>>(), [1, 1]);
-    }
-
-    #[test]
-    fn nearest_skips_this_node_and_departed() {
-        let mut world = World::new(Config::lan(), 3);
-        let ring = |world: &World| {
-            let nearest = |sixteenths| {
-                Ring::of(&world.table, ALL).nearest(&world.table, sixteenths, |_| true)
-            };
-            (0..16).map(nearest).collect::<BTreeSet<_>>()
-        };
-        let peers = [1, 2, 3].map(|index| Some(id(index)));
-        assert!(ring(&world).is_subset(&BTreeSet::from(peers)));
-        for index in 1..=3 {
-            world.accuse(index, crate::member::Level::Dead, 9);
-        }
-        assert_eq!(ring(&world), BTreeSet::from([None]));
-    }
-
-    /// Follows a range down the tree. Each member of it receives one copy.
-    fn follow(
-        world: &World,
-        (range, turn): (Range, usize),
-        from: NodeId,
-        reached: &mut Vec<NodeId>,
-    ) {
-        for part in parts(&world.table, range, world.table.short(&from), PARTS) {
-            let Some(to) = part.nearest(&world.table, turn, |_| true) else { continue };
-            reached.push(to);
-            if !part.is_single() {
-                let range = part.range(&world.table).unwrap();
-                follow(world, (range, turn), to, reached);
-            }
-        }
-    }
-
-    #[test]
-    fn tree_reaches_each_member_once() {
-        for peers in [1, 2, 3, 7, 40, 99, 500] {
-            let world = World::new(Config::lan(), peers);
-            let own = world.table.local().short;
-            let all = Range {
-                first: ShortId(own.0.wrapping_add(1)),
-                last: ShortId(own.0.wrapping_sub(1)),
-            };
-            for turn in [0, 5, 8, 15] {
-                let mut reached = Vec::new();
-                follow(&world, (all, turn), id(0), &mut reached);
-                reached.sort_unstable();
-                assert_eq!(reached, (1..=peers).map(id).collect::<Vec<_>>(), "{peers} peers");
-            }
-        }
-    }
-}
+mod tests;

@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use super::delegate::Delegations;
 use super::draft::Draft;
 use super::message::{
-    HAVE, Have, MAX_SEQUENCE, Range, STABILITY_ANSWER, STABILITY_CHECK, StabilityAnswer,
+    HAVE, Have, MAX_SEQUENCE, Range, STABILITY_ANSWER, STABILITY_CHECK, Span, StabilityAnswer,
     StabilityCheck, write_items,
 };
 use super::ring::{self, PARTS, Ring};
@@ -86,7 +86,7 @@ impl Call {
             let (to, range) = (delegate(cx, part, 0, fits)?, part.range(table)?);
             Some(Branch { range, to, tries: 0, waits: 0, ask_at: cx.now, has_answered: false })
         };
-        let parts = ring::parts(table, range, table.local().short, PARTS);
+        let parts = ring::arcs(table, Span::All, range, table.local().short, PARTS);
         let branches = parts.filter_map(branch).collect();
         let (end, late) = (cx.now + wait, ShortIds::new());
         let (asker, has_all, is_over) = (None, false, false);
@@ -149,7 +149,7 @@ impl Call {
             // A late member gets one question, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_excused = branch.tries > 0 && self.excused.contains(&asked);
-            let is_alone = Ring::of(cx.table, branch.range).is_single();
+            let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
             let next = self.next_asked(cx, branch).filter(|_| !(is_excused && is_alone));
             let branch = &mut self.branches[index];
             let Some(to) = next else {
@@ -177,7 +177,7 @@ impl Call {
             return Some(branch.to);
         }
         let fits = |id: &NodeId| *id != branch.to && !self.excused.contains(&cx.table.short(id));
-        delegate(cx, Ring::of(cx.table, branch.range), usize::from(branch.tries), fits)
+        delegate(cx, Ring::of(cx.table, Span::All(branch.range)), usize::from(branch.tries), fits)
     }
 }
 
@@ -367,6 +367,6 @@ fn delegate<A: Address>(
     let table = cx.table;
     let hears =
         |id: &NodeId| table.get(id).is_some_and(|slot| slot.member.claim.hears_stability_checks());
-    part.nearest(table, place, |id| hears(id) && fits(id))
-        .or_else(|| part.nearest(table, place, hears))
+    part.nearest(table, place, &|id| hears(id) && fits(id))
+        .or_else(|| part.nearest(table, place, &hears))
 }

@@ -1,6 +1,7 @@
 //! Events of the failure detector.
 
 use core::fmt::{self, Display};
+use core::time::Duration;
 
 use crate::NodeId;
 
@@ -34,6 +35,17 @@ pub enum DetectorEvent {
         /// The member's id.
         id: NodeId,
     },
+    /// Many round trips that this node measures are less than half, or more than twice, of
+    /// [those between the zones](crate::Node::rtt). A tag `zone` is probably wrong: that of this node if no other one
+    /// reports this. Reported once until the round trips agree again.
+    ZoneDiffers {
+        /// The last member with such a round trip.
+        id: NodeId,
+        /// The round trip to it.
+        measured: Duration,
+        /// The round trip to its zone.
+        expected: Duration,
+    },
 }
 
 impl Display for DetectorEvent {
@@ -49,6 +61,11 @@ impl Display for DetectorEvent {
                 write!(f, "the clock of {id:.8} is {seconds} s {side} ours")
             }
             Self::ClockAgrees { id } => write!(f, "the clock of {id:.8} agrees with ours again"),
+            Self::ZoneDiffers { id, measured, expected } => {
+                let (measured, expected) = (measured.as_millis(), expected.as_millis());
+                write!(f, "round trips do not fit the zones: {measured} ms to {id:.8}, ")?;
+                write!(f, "and {expected} ms to its zone; check the tag `zone` of both")
+            }
         }
     }
 }

@@ -33,7 +33,7 @@ impl<A: Address> Node<A> {
             }
             DetectorMessage::Nack(nack) => {
                 if let Some(relay) = source.member {
-                    self.detector.on_nack(relayed(&self.state.table, &relay, nack.nonce));
+                    self.detector.on_nack(&self.state.table, relay, nack.nonce);
                 }
             }
         }
@@ -129,6 +129,10 @@ impl<A: Address> Node<A> {
             .then(|| Duration::from_millis(u64::from(ack.appointment)));
         let cx = &mut self.state.cx();
         let probed = self.detector.on_ack(cx, ack.nonce, by_request, appointment);
+        if let Some(id) = probed {
+            self.check_zone(id);
+        }
+        let probed = probed.or_else(|| self.survey.on_ack(&mut self.state.cx(), ack.nonce));
         let table = &self.state.table;
         let pinged = || source.member.filter(|id| ack.nonce == table.cookie(id, 0));
         let Some(id) = probed.or_else(pinged) else {

@@ -22,7 +22,7 @@ pub(crate) mod stats;
 mod suspicion;
 mod target;
 mod timeout;
-mod timing;
+pub(crate) mod timing;
 mod trouble;
 mod verdict;
 
@@ -92,6 +92,11 @@ impl FailureDetector {
     /// Returns Lifeguard's local health score: 0 is healthy.
     pub(crate) fn health(&self) -> u8 {
         self.health.score()
+    }
+
+    /// Returns the round trip to a member, if this node watches it and has measured one.
+    pub(crate) fn rtt(&self, id: &NodeId) -> Option<Duration> {
+        self.schedule.target(*id).rtt.smooth()
     }
 
     /// Returns whether no member answers this node.

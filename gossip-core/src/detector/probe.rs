@@ -13,10 +13,11 @@ use super::timing::{Timing, answer_time};
 use super::verdict::FailedProbe;
 use crate::context::Context;
 use crate::id::ShortId;
-use crate::member::Slot;
+use crate::member::{Slot, Table};
 use crate::node::effect::Effect;
 use crate::node::outbox::RequestKind;
 use crate::rtt::Rtt;
+use crate::zone::label::Zone;
 use crate::{Address, DetectorEvent, Incarnation, Instant, NodeId, Status};
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
@@ -47,6 +48,8 @@ pub(crate) struct Probe {
     pub(super) nacks_expected: u8,
     /// The points of local health that its failure costs, unless a member answers this node.
     pub(super) doubt: u8,
+    /// Whether a relay in the zone of the target has sent a nack, if one was asked.
+    zone_answered: Option<bool>,
     /// The last relay that reported an answer of the target.
     voucher: Option<ShortId>,
 }
@@ -74,6 +77,7 @@ impl Probe {
             nacks: self.nacks,
             by_request: cx.config.requests.enabled,
             rtt: self.target.rtt.smooth(),
+            zone_answered: self.zone_answered,
         }
     }
 }
@@ -133,6 +137,7 @@ impl FailureDetector {
             nacks: 0,
             nacks_expected: 0,
             doubt: 0,
+            zone_answered: None,
             voucher: None,
         };
         if cx.is_blocked {
@@ -177,7 +182,11 @@ impl FailureDetector {
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
         let target = probe.target.id;
         let count = usize::from(cx.config.detector.indirect_probes);
-        let relays = self.relays_for(cx, target, count);
+        let mut relays = self.relays_for(cx, target, count);
+        // The last round is left to all members: the way to the whole zone may be broken.
+        if probe.remaining.rounds > 1 && self.add_relay_in_zone(cx, target, &mut relays) {
+            probe.zone_answered.get_or_insert(false);
+        }
         for &relay in &relays {
             let nonce = relayed(cx.table, &relay, nonce);
             cx.send(relay, Draft::PingRequest { target, nonce });
@@ -221,6 +230,25 @@ impl FailureDetector {
             }
         }
         cx.table.sample(&mut self.rng, count, is_up)
+    }
+
+    /// Sees to it that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target over
+    /// no long link. Returns whether a member could be one, if only it were not suspected.
+    fn add_relay_in_zone<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        target: NodeId,
+        relays: &mut [NodeId],
+    ) -> bool {
+        let zone = cx.table.zone(&target);
+        if zone == Zone::NONE || relays.iter().any(|relay| cx.table.zone(relay) == zone) {
+            return zone != Zone::NONE;
+        }
+        let Some(relay) = relays.first_mut() else { return false };
+        let numbers = cx.table.zones.between(zone, zone);
+        let near = cx.table.sample_in(&mut self.rng, numbers, |member| member.id != target);
+        *relay = near.unwrap_or(*relay);
+        cx.table.zones.size(zone) > 1 + usize::from(zone == cx.table.own_zone())
     }
 
     /// Handles an ack. Returns the member that answered, if `nonce` belongs to a probe or relay in
@@ -282,9 +310,13 @@ impl FailureDetector {
         }
     }
 
-    pub(crate) fn on_nack(&mut self, nonce: u32) {
-        if let Some(probe) = self.probes.get_mut(&nonce) {
+    /// Handles the report of a relay that the target has not answered. The nonce is the one that the relay got.
+    pub(crate) fn on_nack<A: Address>(&mut self, table: &Table<A>, relay: NodeId, nonce: u32) {
+        if let Some(probe) = self.probes.get_mut(&relayed(table, &relay, nonce)) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.relays);
+            if let Some(answered) = &mut probe.zone_answered {
+                *answered |= table.zone(&relay) == table.zone(&probe.target.id);
+            }
         }
     }
 

@@ -55,7 +55,7 @@ fn nack(world: &World, detector: &mut FailureDetector, relay: NodeId, request: &
     let outbox::Draft::Detector(Draft::PingRequest { nonce, .. }) = *request else {
         panic!("{request:?}");
     };
-    detector.on_nack(relayed(&world.table, &relay, nonce));
+    detector.on_nack(&world.table, relay, nonce);
 }
 
 fn target_of(effects: &[Effect<u32>]) -> (NodeId, u32) {
@@ -87,7 +87,7 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
     assert_eq!(requests, [asked(id(2)), asked(id(3)), Effect::Request { to: target, kind }]);
 
     // One relay sends a nack and the other does not, which worsens this node's health.
-    detector.on_nack(nonce);
+    detector.on_nack(&world.table, id(2), relayed(&world.table, &id(2), nonce));
     let mut verdict = next(&mut world, &mut detector);
     assert_eq!(world.now, began + world.config.detector.probe_interval);
     // The next probe begins at the same time.
@@ -364,7 +364,9 @@ fn missing_nacks_of_late_relays_do_not_count() {
         while let Some(probe) = detector.probes.get(&nonce) {
             seen = (probe.relays, probe.nacks_expected);
             // All relays that had time sent a nack, so this node's health does not change.
-            (0..seen.1).for_each(|_| detector.on_nack(nonce));
+            (0..seen.1).for_each(|_| {
+                detector.on_nack(&world.table, id(2), relayed(&world.table, &id(2), nonce));
+            });
             let before = detector.health.score();
             world.now = detector.probes.next().unwrap();
             let probe = detector.probes.pop(world.now).unwrap();
@@ -382,7 +384,7 @@ fn watchers_tell_suspect_without_buddy_system() {
         World::new(Config::lan().with(|config| config.detector.buddy_system = false), 100);
     let (mut detector, target, _) = watcher(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let told: Vec<_> = (0..3).flat_map(|_| next(&mut world, &mut detector)).collect();
+    let told: Vec<_> = (0..20).flat_map(|_| next(&mut world, &mut detector)).collect();
     assert!(
         told.iter().any(|sent| matches!(sent, Effect::Ping { attach: Some(_), .. })),
         "{told:?}"

@@ -75,6 +75,6 @@ pub(super) fn answer_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
 }
 
 /// Returns the probe timeout, or the [`answer_time`] where that is longer.
-pub(super) fn ack_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
+pub(crate) fn ack_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     cx.config.detector.probe_timeout.max(answer_time(cx, rtt))
 }

@@ -68,12 +68,23 @@ pub struct FailedProbe {
     pub by_request: bool,
     /// The smoothed round-trip time until then, if this node watched the member and measured one.
     pub rtt: Option<Duration>,
+    /// Whether a relay in the member's zone reported no answer; `None` if it has no other live member there. If so, the member itself is silent.
+    /// If not, its whole zone may be, or the link to it broken.
+    pub zone_answered: Option<bool>,
 }
 
 impl FailedProbe {
     /// Returns the evidence that another member answers at the member's address.
     pub(super) const fn misdirected(now: Instant) -> Self {
-        Self { ended: now, pings: 0, relays: 0, nacks: 0, by_request: false, rtt: None }
+        Self {
+            ended: now,
+            pings: 0,
+            relays: 0,
+            nacks: 0,
+            by_request: false,
+            rtt: None,
+            zone_answered: None,
+        }
     }
 }
 
@@ -86,7 +97,12 @@ impl Display for FailedProbe {
         let plural = |count| if count == 1 { "" } else { "s" };
         write!(f, "{pings} ping{}, {relays} relay{} asked, ", plural(pings), plural(relays))?;
         write!(f, "{nacks} nack{}", plural(nacks))?;
-        f.write_str(if self.by_request { ", a request tried" } else { ", no request tried" })
+        f.write_str(if self.by_request { ", a request tried" } else { ", no request tried" })?;
+        f.write_str(match self.zone_answered {
+            Some(true) => "; its zone answers",
+            Some(false) => "; no word from its zone",
+            None => "",
+        })
     }
 }
 
@@ -144,6 +160,7 @@ mod tests {
             nacks: 0,
             by_request: true,
             rtt: None,
+            zone_answered: Some(false),
         };
         let accusers = vec![NodeId::from_u128(7), NodeId::from_u128(8)];
         let declared = Some(suspected + Duration::from_millis(1_500));
@@ -151,7 +168,7 @@ mod tests {
         assert_eq!(
             verdict.to_string(),
             "suspected 1.5 s before the verdict; accused by 00000007, 00000008; \
-             5 pings, 1 relay asked, 0 nacks, a request tried"
+             5 pings, 1 relay asked, 0 nacks, a request tried; no word from its zone"
         );
         verdict.probe = Some(FailedProbe::misdirected(suspected));
         (verdict.declared, verdict.accusers) = (None, Vec::new());

@@ -2,7 +2,7 @@
 
 use super::fields::{Fields, SIGNATURE};
 use crate::broadcast::message::{
-    Ask, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, StabilityAnswer,
+    Ask, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span, StabilityAnswer,
     StabilityCheck,
 };
 use crate::id::ShortId;
@@ -64,7 +64,7 @@ pub(super) fn asks(fields: &mut Fields<'_>, items: Items<'_, { Ask::SIZE }>, ori
 
 pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) {
     let Copy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
-    fields.flags(&["first in, first out", "fragment", "pushed", "range"]);
+    fields.flags(&["first in, first out", "fragment", "pushed", "range", "in zone", "of zones"]);
     origin(fields, copy.origin);
     fields.varint("sequence number", sequence);
     fields.varint("distance to the one before", predecessor);
@@ -77,8 +77,13 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) 
         fields.varint("index", index);
         fields.varint("fragments", count);
     }
-    if let Part::Range(part) = copy.part {
-        range(fields, part);
+    match copy.part {
+        Part::Span(Span::All(part) | Span::InZone(part)) => range(fields, part),
+        Part::Span(Span::Zones(first, last)) => {
+            fields.hash("first zone", first.0);
+            fields.hash("last zone", last.0);
+        }
+        Part::Pulled | Part::Leaf => {}
     }
     fields.bytes("payload", copy.payload);
     if fields.rest().len() >= SIGNATURE {

@@ -71,7 +71,7 @@ impl Kept {
             order: copy.order,
             fragment: copy.fragment,
             hops: copy.hops,
-            duty: if matches!(copy.part, Part::Range(_)) { Duty::Done } else { Duty::Open },
+            duty: if matches!(copy.part, Part::Span(_)) { Duty::Done } else { Duty::Open },
             payload: copy.payload.into(),
             signature: None,
         }

@@ -18,6 +18,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod text;
+mod zones;
 
 pub(crate) use accusation::{Accusation, Accusers, Level};
 pub use changes::Changes;

@@ -97,6 +97,12 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 1
     }
 
+    /// Returns whether the member passes messages on by zones, and hides the key of their round trips, as all do from
+    /// the minor version 1 on.
+    pub(crate) fn knows_zones(&self) -> bool {
+        self.versions[1] >= 1
+    }
+
     /// Returns whether the member knows which key others hold that announce none, as all do from the minor version 1
     /// on. Earlier ones would list them as lacking every key.
     pub(crate) fn understands_silence(&self) -> bool {
@@ -208,7 +214,7 @@ impl<A> Member<A> {
     /// Returns the value of one of the member's tags. The metadata may hold no [`Tags`](crate::Tags).
     #[must_use]
     pub fn tag(&self, key: &str) -> Option<&str> {
-        self.tags().find_map(|(known, value)| (known == key).then_some(value))
+        tags::get(self.meta(), key)
     }
 
     /// Iterates over the keys and values of the member's tags, in the order of the keys: none if the

@@ -15,10 +15,11 @@ use crate::id::ShortId;
 use crate::proof::Proofs;
 use crate::replica::{Records, grow, only};
 use crate::rng::Rng;
+use crate::zone::index::{Place, Zones};
 use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 
 /// The slot of this node.
-const LOCAL: u32 = 0;
+pub(super) const LOCAL: u32 = 0;
 
 /// How long a table with room remembers a member after its retention. A node that was cut off or slept may
 /// bring it back as live until then, and hears of its end instead.
@@ -36,6 +37,7 @@ pub(crate) struct Table<A> {
     departed: Vec<u32>,
     /// All members except this node by their addresses.
     pub(super) addresses: Addresses,
+    pub(crate) zones: Zones,
     /// The members after the end of their retention, the oldest first. Some may have come back.
     remembered: VecDeque<NodeId>,
     /// When each of those expires, and later when the table forgets it.
@@ -60,6 +62,7 @@ impl<A: Address> Table<A> {
             departed: Vec::new(),
             remembered: VecDeque::new(),
             addresses: Addresses::default(),
+            zones: Zones::default(),
             expiry: Deadlines::new(secret),
             cluster,
             secret,
@@ -386,6 +389,9 @@ impl<A: Address> Table<A> {
         let hash = self.address_hash(&self.slot(slot).member.claim.address);
         self.addresses.remove(hash, slot);
         let removed = self.records.remove(slot);
+        if self.zones.is_used() {
+            self.zones.set(slot, removed.short, Place::Absent);
+        }
         if let Some(proofs) = &mut self.proofs {
             proofs.remove(&removed.member.id);
         }

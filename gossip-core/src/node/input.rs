@@ -199,6 +199,7 @@ impl<A: Address> Node<A> {
             machine.on_timeout(&mut self.state);
         }
         self.rotate_keys();
+        self.survey_zones();
         self.run_effects();
     }
 

@@ -8,8 +8,8 @@
 
 /// Returns all machines of a node, in the order in which they act.
 ///
-/// The members and the keys have deadlines as well. They are no machines, since all machines see them. The seal has
-/// none: the node looks at its keys when another deadline has come.
+/// The members and the keys have deadlines as well. They are no machines, since all machines see them. The seal and the
+/// survey of zones have none: the node looks at them when another deadline has come.
 macro_rules! machines {
     ($node:ident $(, $mut:tt)?) => {{
         let machines: [&$($mut)? dyn $crate::context::Machine<A>; 12] = [
@@ -85,6 +85,7 @@ use crate::store::drift::Clocks;
 use crate::store::exchange::HistoryQuestion;
 use crate::store::pieces::Pieces;
 use crate::store::{OwnWriter, Store};
+use crate::zone::survey::Survey;
 use crate::{
     Address, Config, ConfigError, Epoch, Event, Incarnation, Instant, KeyRing, MAX_ADDRESS,
     MAX_META, Member, MessageEvent, NodeId, Stats, Tags,
@@ -226,6 +227,7 @@ pub struct Node<A = core::net::SocketAddr> {
     /// Whether there are live members of minor version 0, and until when this counts.
     pub(crate) old_peers: (Instant, bool),
     pub(crate) clocks: Clocks,
+    pub(crate) survey: Survey,
     pub(crate) stopped: bool,
 }
 
@@ -322,6 +324,7 @@ impl<A: Address> Node<A> {
             pieces: Dormant::new(Pieces::new(now)),
             old_peers: (now, false),
             clocks: Clocks::new(now, config.keys.max_clock_drift),
+            survey: Survey::new(&seed),
             stopped: false,
             state: State {
                 now,

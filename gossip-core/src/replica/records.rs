@@ -158,9 +158,9 @@ impl<E: Entry> Records<E> {
         self.trie.between(first, last)
     }
 
-    /// Returns the record at a place in the order of short ids.
-    pub(crate) fn at(&self, place: usize) -> Option<&E> {
-        self.trie.numbers(place).next().map(|slot| self.slot(slot))
+    /// Returns the slots in the order of short ids, expired ones included.
+    pub(crate) fn order(&self) -> &Trie {
+        &self.trie
     }
 
     /// Returns short id and version of the visible records from short id `first` on.

@@ -101,7 +101,7 @@ impl Trie {
     }
 
     /// Returns the places of all records from short id `first` to `last`, in the order of short ids.
-    pub(super) fn between(&self, first: ShortId, last: ShortId) -> Range<usize> {
+    pub(crate) fn between(&self, first: ShortId, last: ShortId) -> Range<usize> {
         let end = last.0.checked_add(1).map_or(self.len(), |next| self.before(ShortId(next)));
         self.before(first)..end
     }

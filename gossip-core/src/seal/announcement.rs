@@ -12,9 +12,6 @@ use super::Seal;
 use super::key::SealKeyId;
 use super::ring::SealMode;
 
-/// The name of the key that holds the announcement. Applications neither see nor set it.
-pub(crate) const ANNOUNCED: &[u8] = b"\0seal";
-
 /// The announcement of a member: its mode, and the ids of the keys that it accepts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Announcement<'a>(&'a [u8]);

@@ -20,7 +20,7 @@ mod window;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-pub(crate) use announcement::{ANNOUNCED, Announcement};
+pub(crate) use announcement::Announcement;
 use cipher::Cipher;
 use hashbrown::HashMap;
 use key::{SealKey, SealKeyId};

@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::drift::difference;
+use super::reserved::is_reserved;
 use super::{Held, Holder, KeyChange, KeyMerge, Refusal, Saved, Scope, Store, saved};
 use crate::node::Node;
 use crate::proof::Signature;
-use crate::seal::ANNOUNCED;
 use crate::store::message::KeyRecord;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, CommandError, Instant, MAX_KEY, NodeId, Status};
@@ -134,7 +134,7 @@ impl<A: Address> Node<A> {
     /// # Errors
     ///
     /// - [`CommandError::KeyLength`] unless the key has 1 to [`MAX_KEY`] bytes and fits into a datagram, and
-    ///   [`CommandError::KeyReserved`] for the one key that nodes use themselves.
+    ///   [`CommandError::KeyReserved`] for the two keys that nodes use themselves.
     /// - [`CommandError::TooLarge`] if the value does not fit, with the limit.
     /// - [`CommandError::StoreFull`] if the store, or this member's share of it, is full.
     /// - [`CommandError::Stopped`].
@@ -322,7 +322,7 @@ impl<A: Address> Node<A> {
 
 fn ensure_key(key: &[u8]) -> Result<(), CommandError> {
     match key.len() {
-        _ if key == ANNOUNCED => Err(CommandError::KeyReserved),
+        _ if is_reserved(key) => Err(CommandError::KeyReserved),
         1..=MAX_KEY => Ok(()),
         _ => Err(CommandError::KeyLength),
     }

@@ -5,11 +5,11 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use super::message::{KeyRecord, Value};
+use super::reserved::is_reserved;
 use super::usage::Usage;
 use crate::id::ShortId;
 use crate::proof::Signature;
 use crate::replica::Entry;
-use crate::seal::ANNOUNCED;
 
 const SHARED: u32 = 1 << 31;
 const DELETED: u32 = 1 << 30;
@@ -128,7 +128,7 @@ impl Held {
 
     /// Returns whether the application sees the key.
     pub(crate) fn is_shown(&self) -> bool {
-        self.is_set() && self.key() != ANNOUNCED
+        self.is_set() && !is_reserved(self.key())
     }
 
     /// Compares the version with that of a record of the same key. `own` is the short id of the

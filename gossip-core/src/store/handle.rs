@@ -7,6 +7,7 @@ use super::draft::{Draft as KeysDraft, speaks_for_itself};
 use super::history::{Extract, Place};
 use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant};
 use super::pieces::PIECES;
+use super::reserved::ANNOUNCED;
 use super::sequence::KeyWriter;
 use super::{Holder, KeyChange, KeyMerge, Refusal};
 use crate::node::Node;
@@ -14,7 +15,6 @@ use crate::node::source::{Reply, Source, Via};
 use crate::proof::Signature;
 use crate::replica::Set;
 use crate::rumor::draft::Draft as RumorDraft;
-use crate::seal::ANNOUNCED;
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 

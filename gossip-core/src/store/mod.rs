@@ -21,6 +21,7 @@ pub(crate) mod history;
 mod merge;
 pub(crate) mod message;
 pub(crate) mod pieces;
+pub(crate) mod reserved;
 mod saved;
 mod seen;
 pub(crate) mod sequence;
@@ -172,7 +173,7 @@ impl Store {
         Some(self.records.slot(slot)).filter(|held| held.is_shown())
     }
 
-    /// Returns the value of a key that the application does not see.
+    /// Returns the value of a key, also of one that the application does not see.
     pub(crate) fn hidden(&self, holder: Holder, key: &[u8]) -> Option<&[u8]> {
         let held = self.records.slot(self.find(holder, key)?);
         held.is_set().then(|| held.value())

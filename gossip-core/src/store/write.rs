@@ -5,12 +5,12 @@ use core::cmp::Ordering;
 
 use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::message::{KeyRecord, More, Value};
+use super::reserved::is_reserved;
 use super::sequence::KeyWriter;
 use super::usage::Usage;
 use super::{Holder, Scope, Store};
 use crate::Instant;
 use crate::id::ShortId;
-use crate::seal::ANNOUNCED;
 use crate::wire::NOT_A_RUMOR;
 
 /// The counter from which on an owner surpasses no forged record: it leaves room for later writes.
@@ -62,8 +62,8 @@ impl Store {
         if is_same && ttl.is_none() {
             return Ok(None);
         }
-        // No key of the application may keep a node out of a rotation. Others have room for a little more.
-        if key != ANNOUNCED {
+        // No key of the application may keep a node out of a rotation or a survey. Others have room for a little more.
+        if !is_reserved(key) {
             self.ensure_room(scope, slot, Usage { keys: 1, bytes: key.len() + value.len() })?;
         }
         let is_new = slot.is_none_or(|slot| !self.records.slot(slot).is_set());
@@ -108,7 +108,7 @@ impl Store {
         scope: Scope,
         key: &[u8],
     ) -> Result<Option<KeyChange>, Refusal> {
-        match self.get(self.holder(scope), key) {
+        match self.hidden(self.holder(scope), key) {
             Some(_) => self.write(now, scope, key, None, None),
             None => Ok(None),
         }

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
+use super::message::Range;
 use super::ring::{PARTS, Ring};
 use super::*;
 use crate::id::ShortId;
@@ -45,11 +46,11 @@ fn next(bench: &mut Bench) -> Vec<Sent> {
 }
 
 fn members(bench: &Bench, part: Part) -> BTreeSet<NodeId> {
-    let Part::Range(range) = part else { return BTreeSet::new() };
+    let Part::Span(range) = part else { return BTreeSet::new() };
     let all = (1..=30).map(id);
     all.filter(|id| {
         let ring = Ring::of(&bench.world.table, range);
-        ring.nearest(&bench.world.table, 0, |other| other == id).is_some()
+        ring.nearest(&bench.world.table, 0, &|other| other == id).is_some()
     })
     .collect()
 }
@@ -193,7 +194,7 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
 fn unacknowledged_copies_are_bounded() {
     const MAX_COPIES: usize = 1 << 14;
     let mut bench = Bench::new(30);
-    let all = Part::Range(Range { first: ShortId(0), last: ShortId(u32::MAX) });
+    let all = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
     let mut sent = 0;
     for sequence in 1..=10_000 {
         let copy = Copy { part: all, payload: b"", ..bench.copy(sequence) };

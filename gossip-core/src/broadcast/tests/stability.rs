@@ -2,6 +2,7 @@
 
 use super::message::{Have, StabilityAnswer, StabilityCheck};
 use super::*;
+use crate::broadcast::message::Range;
 use crate::id::ShortId;
 use crate::member::Level;
 use crate::wire::Items;

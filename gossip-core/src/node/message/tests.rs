@@ -10,8 +10,8 @@ use core::time::Duration;
 use super::*;
 use crate::broadcast::message::{
     ASK, Ask, COPY, Copy, Fragment, HAVE, Have, Message as BroadcastMessage, OriginName, Part,
-    RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, StabilityAnswer, StabilityCheck,
-    Surplus,
+    RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span, StabilityAnswer,
+    StabilityCheck, Surplus,
 };
 use crate::claim::message::{Message as ClaimMessage, STANDING, Standing};
 use crate::detector::message::{
@@ -333,7 +333,7 @@ fn copy() -> Copy<'static> {
         order: Order::Fifo,
         topic: Topic::new("deploy"),
         fragment: None,
-        part: Part::Range(part),
+        part: Part::Span(Span::All(part)),
         payload: b"v1.2",
         surplus: Surplus::default(),
     }
@@ -609,7 +609,11 @@ fn every_message<'a>(
         order: if flag { Order::Fifo } else { Order::None },
         topic: Topic(nonce),
         fragment: None,
-        part: if flag { Part::Leaf } else { Part::Range(Range { first: short, last: short }) },
+        part: if flag {
+            Part::Leaf
+        } else {
+            Part::Span(Span::All(Range { first: short, last: short }))
+        },
         payload: bytes,
         surplus: Surplus::default(),
     };

@@ -5,7 +5,7 @@ use std::{env, format};
 
 use super::certificates::certified;
 use super::*;
-use crate::broadcast::message::{COPY, Copy, Part, Range};
+use crate::broadcast::message::{COPY, Copy, Part, Range, Span};
 use crate::hash::Stamp;
 use crate::rng::Rng;
 use crate::wire::{self, Reader};
@@ -57,7 +57,8 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
         COPY => {
             let copy = Copy::take(&mut rest)?;
             let range = Range { first: ShortId(rng.next_u32()), last: ShortId(rng.next_u32()) };
-            let part = [copy.part, copy.part, Part::Leaf, Part::Range(range)][rng.below(4)];
+            let part =
+                [copy.part, copy.part, Part::Leaf, Part::Span(Span::All(range))][rng.below(4)];
             let copy = Copy { age: age(rng), hops: rng.next_u32() as u8, part, ..copy };
             postcard::to_extend(&(copy, Rest(rest.0)), Vec::new()).ok()
         }

@@ -1,0 +1,66 @@
+//! The zones of the members in the table.
+
+use core::ops::Range;
+
+use super::table::LOCAL;
+use super::{Member, Slot, Table};
+use crate::rng::Rng;
+use crate::zone::index::Place;
+use crate::zone::label::Zone;
+use crate::{Address, NodeId};
+
+/// Number of members that a draw from some zones looks at.
+const LOOKED_AT: usize = 16;
+
+impl<A: Address> Table<A> {
+    /// Returns the zone that the tags of a member name.
+    pub(crate) fn label(&self, member: &Member<A>) -> Zone {
+        Zone::of(self.cluster, member.meta())
+    }
+
+    /// Returns the zone in which a live member is listed.
+    pub(crate) fn zone(&self, id: &NodeId) -> Zone {
+        self.find(id).map_or(Zone::NONE, |slot| self.zones.of(slot))
+    }
+
+    pub(crate) fn own_zone(&self) -> Zone {
+        self.zones.of(LOCAL)
+    }
+
+    /// Draws one of the zones with these numbers, and in it another healthy member that fits.
+    pub(crate) fn sample_in(
+        &self,
+        rng: &mut Rng,
+        numbers: Range<usize>,
+        fits: impl Fn(&Member<A>) -> bool,
+    ) -> Option<NodeId> {
+        let zones = self.zones.all().get(numbers).filter(|zones| !zones.is_empty())?;
+        let (_, members) = &zones[rng.below(zones.len())];
+        let first = rng.below(members.len());
+        (first..first + members.len().min(LOOKED_AT)).find_map(|place| {
+            let slot = members.numbers(place % members.len()).next()?;
+            let Slot { member, .. } = self.slot(slot);
+            (slot != LOCAL && member.status().is_healthy() && fits(member)).then_some(member.id)
+        })
+    }
+
+    /// Lists a member in its zone, after a change. The first one that has a zone gets all members listed.
+    pub(super) fn relist(&mut self, slot: u32) {
+        let slots = if self.zones.is_used() {
+            slot..slot + 1
+        } else if self.label(&self.slot(slot).member) != Zone::NONE {
+            0..self.records.slots() as u32
+        } else {
+            return;
+        };
+        for slot in slots {
+            let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
+            let place = match member.status().is_live() {
+                true if member.claim.knows_zones() => Place::In(self.label(member)),
+                true => Place::Unlisted,
+                false => Place::Absent,
+            };
+            self.zones.set(slot, *short, place);
+        }
+    }
+}

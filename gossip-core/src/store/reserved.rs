@@ -1,0 +1,11 @@
+//! The keys that nodes use themselves. Applications neither see nor set them.
+
+/// The key in which a member announces the keys of its seal.
+pub(crate) const ANNOUNCED: &[u8] = b"\0seal";
+
+/// The key in which a member tells the round trips from its region.
+pub(crate) const ROUND_TRIPS: &[u8] = b"\0zones";
+
+pub(super) fn is_reserved(key: &[u8]) -> bool {
+    key == ANNOUNCED || key == ROUND_TRIPS
+}

@@ -1,0 +1,132 @@
+//! The live members by zone.
+
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use super::label::{Region, Zone};
+use crate::id::ShortId;
+use crate::replica::{Trie, grow};
+
+/// Number of zones that a node tells apart.
+const MAX_ZONES: usize = 1_024;
+
+/// The place of a member in the index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// It is not live.
+    Absent,
+    /// It is of a version without zones, or its zone was one too many.
+    Unlisted,
+    In(Zone),
+}
+
+/// The slots of the live members, this node included, in the order of zones and then of short ids. It stays empty until
+/// a member has a zone.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Zones {
+    /// The zones that have members, in order.
+    zones: Vec<(Zone, Trie)>,
+    /// The places by slot.
+    places: Vec<Place>,
+    unlisted: u32,
+}
+
+impl Zones {
+    /// Returns whether any member has had a zone.
+    pub(crate) fn is_used(&self) -> bool {
+        !self.places.is_empty()
+    }
+
+    /// Returns whether all live members are listed, and so understand zones.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.unlisted == 0
+    }
+
+    /// Returns whether messages go by zones.
+    pub(crate) fn is_divided(&self) -> bool {
+        self.zones.len() > 1 && self.is_complete()
+    }
+
+    /// Returns the zones with their members, in order.
+    pub(crate) fn all(&self) -> &[(Zone, Trie)] {
+        &self.zones
+    }
+
+    /// Returns the number of zones before one.
+    pub(crate) fn before(&self, zone: Zone) -> usize {
+        self.zones.partition_point(|(other, _)| *other < zone)
+    }
+
+    /// Returns the number of a zone in their order, if it has members.
+    pub(crate) fn number(&self, zone: Zone) -> Option<usize> {
+        Some(self.before(zone)).filter(|&at| self.zones.get(at).is_some_and(|(it, _)| *it == zone))
+    }
+
+    /// Returns the number of members of a zone.
+    pub(crate) fn size(&self, zone: Zone) -> usize {
+        self.number(zone).map_or(0, |number| self.zones[number].1.len())
+    }
+
+    /// Returns the numbers of the zones from `first` to `last`.
+    pub(crate) fn between(&self, first: Zone, last: Zone) -> Range<usize> {
+        self.before(first)..self.zones.partition_point(|(zone, _)| *zone <= last)
+    }
+
+    /// Returns the numbers of the zones of a region.
+    pub(crate) fn in_region(&self, region: Region) -> Range<usize> {
+        let first = u32::from(region) << 16;
+        self.between(Zone(first), Zone(first | 0xffff))
+    }
+
+    /// Returns the zone of the member in a slot, if it is listed, and else none.
+    pub(crate) fn of(&self, slot: u32) -> Zone {
+        match self.places.get(slot as usize) {
+            Some(Place::In(zone)) => *zone,
+            _ => Zone::NONE,
+        }
+    }
+
+    /// Moves the member in a slot.
+    pub(crate) fn set(&mut self, slot: u32, short: ShortId, place: Place) {
+        while self.places.len() <= slot as usize {
+            grow(&mut self.places);
+            self.places.push(Place::Absent);
+        }
+        let before = self.places[slot as usize];
+        if before != place {
+            self.remove(slot, short, before);
+            self.places[slot as usize] = self.insert(slot, short, place);
+        }
+    }
+
+    fn remove(&mut self, slot: u32, short: ShortId, place: Place) {
+        self.unlisted -= u32::from(place == Place::Unlisted);
+        let Place::In(zone) = place else { return };
+        let number = self.before(zone);
+        let (_, members) = &mut self.zones[number];
+        members.remove(short, slot, no_share);
+        if members.len() == 0 {
+            self.zones.remove(number);
+        }
+    }
+
+    /// Returns the place that the member has got.
+    fn insert(&mut self, slot: u32, short: ShortId, mut place: Place) -> Place {
+        if let Place::In(zone) = place {
+            if self.number(zone).is_none() && self.zones.len() < MAX_ZONES {
+                self.zones.insert(self.before(zone), (zone, Trie::new()));
+            }
+            match self.number(zone) {
+                Some(number) => self.zones[number].1.insert(short, slot, no_share),
+                None => place = Place::Unlisted,
+            }
+        }
+        self.unlisted += u32::from(place == Place::Unlisted);
+        place
+    }
+}
+
+/// Nobody compares the fingerprints of zones.
+fn no_share(_: u32) -> u64 {
+    0
+}
