@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Verdict};
 
@@ -10,7 +11,7 @@ use crate::address::advertisable;
 use crate::engine::{State, members};
 use crate::metrics::Metric;
 use crate::{
-    ConnectionStats, Engine, Error, Events, Keys, Member, Node, Pending, Seal, SeedOutcome,
+    ConnectionStats, Engine, Error, Events, Keys, Member, Node, Owners, Pending, Seal, SeedOutcome,
     SetAddressError, SnapshotError, TopicHandle, Watch,
 };
 
@@ -104,6 +105,34 @@ impl Gossip {
     #[must_use]
     pub fn owners_of(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<Member> {
         self.read(|node| node.owners_of(key, count).into_iter().cloned().collect())
+    }
+
+    /// Begins a choice of the owners of a key by their properties.
+    ///
+    /// ```no_run
+    /// # fn run(gossip: gossip_driver::Gossip) {
+    /// let caches = gossip.owners("user 7").among(|member| member.tag("role") == Some("cache"));
+    /// for replica in caches.apart("zone").take(3) {
+    ///     println!("{replica}");
+    /// }
+    /// # }
+    /// ```
+    pub fn owners(&self, key: impl AsRef<[u8]>) -> Owners<'_> {
+        Owners::new(self.engine(), key.as_ref())
+    }
+
+    /// Returns the round-trip time between any two members, as probes have measured it, or else that between their
+    /// zones; see [`Node::rtt`](gossip_core::Node::rtt).
+    #[must_use]
+    pub fn rtt(&self, one: &NodeId, other: &NodeId) -> Option<Duration> {
+        self.read(|node| node.rtt(one, other))
+    }
+
+    /// Returns the members that are up and fit, the nearest first, which is this node if it fits; see
+    /// [`Node::nearest`](gossip_core::Node::nearest). `fits` runs like a closure of [`read`](Self::read).
+    #[must_use]
+    pub fn nearest(&self, fits: impl FnMut(&Member) -> bool) -> Vec<Member> {
+        self.read(|node| node.nearest(fits).into_iter().cloned().collect())
     }
 
     /// Returns one member, if this node knows it.

@@ -58,6 +58,7 @@ mod listener;
 mod logged;
 pub mod metrics;
 mod node;
+mod owners;
 pub mod prelude;
 mod prepare;
 pub mod queries;
@@ -85,6 +86,7 @@ pub mod members {
     };
 
     pub use crate::node::{Member, Node};
+    pub use crate::owners::Owners;
 }
 
 /// The settings of the protocol: [`Config`] holds the others.

@@ -229,6 +229,9 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Detector(DetectorEvent::ClockAgrees { id: who }) => {
             info!(%node, member = %who, name, "the clock of a member agrees with ours again");
         }
+        Event::Detector(DetectorEvent::ZoneDiffers { id: who, measured, expected }) => {
+            warn!(%node, member = %who, name, ?measured, ?expected, "round trips do not fit the zones");
+        }
         Event::Member(MemberEvent::TableFull) => warn!(%node, "the member table is full"),
         Event::Local(LocalEvent::Conflict { address }) => {
             warn!(%node, %address, "another process has our id and the better claim to it");

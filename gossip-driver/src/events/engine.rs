@@ -117,6 +117,7 @@ fn named(event: &Event) -> Option<&NodeId> {
         Event::Detector(
             DetectorEvent::DatagramsBlocked { id }
             | DetectorEvent::ClockDiffers { id, .. }
+            | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
         ) => Some(id),
         _ => None,

@@ -119,6 +119,10 @@ pub(super) fn nodes_agree_on_tags_and_owners(adapter: Adapter) {
         for node in &nodes {
             assert_eq!(node.owner_of([key]).as_ref(), owners.first());
             assert_eq!(node.owners_of([key], 3), owners);
+            let with_port = node.owners([key]).among(|member| member.tag("port").is_some());
+            assert_eq!(with_port.take(3), [tagged.local()]);
+            let apart = node.owners([key]).weighted("none").apart("port").take(2);
+            assert!(apart[0] == owners[0] && apart.contains(&tagged.local()));
         }
     }
 
