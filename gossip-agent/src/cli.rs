@@ -66,8 +66,12 @@ pub(crate) enum Command {
     Keys(Seal),
     /// Show which members cannot reach each other
     Reachability(Ask),
-    /// Measure the round-trip times to members
+    /// Measure the round-trip times to members, or tell that between two
     Rtt(RoundTrips),
+    /// List the members that are up, the nearest first
+    Nearest(Nearest),
+    /// Show which members own a key: the same ones on every node
+    Owners(Owners),
     /// Watch the cluster live in the terminal
     Top(Ask),
     /// Explain captured datagrams field by field
@@ -142,7 +146,45 @@ pub(crate) struct Events {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RoundTrips {
     /// Name or id of a member, instead of all
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) member: Option<String>,
+    /// A second member: tell the round trip between the two, by their tags `zone`
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) other: Option<String>,
+    #[command(flatten)]
+    pub(crate) ask: Ask,
+}
+
+/// The members to list by distance.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Nearest {
+    /// Only members with this tag. Repeatable
+    #[arg(long = "tag", value_name = "KEY=VALUE")]
+    pub(crate) tags: Vec<String>,
+    /// Only this many members
+    #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
+    pub(crate) count: Option<u32>,
+    #[command(flatten)]
+    pub(crate) ask: Ask,
+}
+
+/// A key, and the members that may own it.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Owners {
+    /// Any text that names the work or the data
+    pub(crate) key: String,
+    /// Number of owners, for replicas
+    #[arg(long, default_value_t = 1, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
+    pub(crate) count: u32,
+    /// Only members with this tag. Repeatable
+    #[arg(long = "tag", value_name = "KEY=VALUE")]
+    pub(crate) tags: Vec<String>,
+    /// Choose owners that differ in this tag, such as `zone`, as far as there are any
+    #[arg(long, value_name = "KEY")]
+    pub(crate) apart: Option<String>,
+    /// Share keys out by the number in this tag, which is 1 for members without it
+    #[arg(long, value_name = "KEY")]
+    pub(crate) weight: Option<String>,
     #[command(flatten)]
     pub(crate) ask: Ask,
 }

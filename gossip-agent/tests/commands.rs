@@ -324,3 +324,35 @@ fn decode_explains_capture_and_counts_rest() {
     let [json, _] = decode(&["--json"]);
     assert!(json.ends_with("{\"explained\":1,\"skipped\":{\"foreign\":1}}\n"), "{json}");
 }
+
+#[test]
+fn members_are_chosen_by_key_and_by_distance() {
+    let start = |name, zone: &str, role: &str, seeds: &[&str]| {
+        let tags = [format!("zone={zone}"), format!("role={role}")];
+        Agent::start(name, &[&["--tag", &tags[0], "--tag", &tags[1]], seeds].concat())
+    };
+    let a = start("a", "eu/1", "web & more", &[]);
+    let others = [("b", "eu/1"), ("c", "us/1"), ("d", "eu/2")]
+        .map(|(name, zone)| start(name, zone, "cache=1", &["--join", &a.address]));
+    others.iter().chain([&a]).for_each(|agent| agent.meet(4));
+    let names = |agent: &Agent, arguments: &[&str]| -> String {
+        let list = agent.json(arguments);
+        list["members"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
+    };
+    assert_eq!(names(&a, &["nearest"]), "abdc");
+    assert_eq!(names(&a, &["nearest", "--tag", "role=cache=1", "--count", "2"]), "bd");
+    assert_eq!(names(&others[1], &["owners", "a/b?c", "--tag", "role=web & more"]), "a");
+    for key in ["1", "2", "3", "4"] {
+        let arguments = ["owners", key, "--count", "3", "--apart", "zone", "--weight", "size"];
+        let owners = names(&a, &arguments);
+        assert!(owners.len() == 3 && owners.contains('c') && owners.contains('d'), "{owners}");
+        assert_eq!(names(&others[2], &arguments), owners);
+    }
+    let begun = Instant::now();
+    while !a.run(&["rtt", "c", "d"]).status.success() {
+        assert!(begun.elapsed() < LIMIT, "{:?}", a.fault(&["rtt", "c", "d"]));
+    }
+    assert!(a.text(&["rtt", "c", "d"]).ends_with("s between c and d\n"));
+    assert!(a.fault(&["rtt", "c", "e"]).1.contains("no member is called e"));
+    assert!(a.fault(&["nearest", "--tag", "role"]).1.contains("KEY=VALUE"));
+}

@@ -103,6 +103,7 @@ fn describe(agent: &Agent, update: &Update) -> types::Event {
         Update::Event(Event::Detector(
             DetectorEvent::DatagramsBlocked { id }
             | DetectorEvent::ClockDiffers { id, .. }
+            | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
         )) => told.text = with_name(agent, told.text, id),
         Update::Event(Event::Key(event)) => {
@@ -150,7 +151,9 @@ fn kind(update: &Update) -> &'static str {
             Event::Member(MemberEvent::TableFull)
             | Event::Key(KeyEvent::StoreFull)
             | Event::Detector(
-                DetectorEvent::DatagramsBlocked { .. } | DetectorEvent::ClockDiffers { .. },
+                DetectorEvent::DatagramsBlocked { .. }
+                | DetectorEvent::ClockDiffers { .. }
+                | DetectorEvent::ZoneDiffers { .. },
             ),
         ) => "warning",
         Update::Event(Event::Member(event)) => match event {

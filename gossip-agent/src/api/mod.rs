@@ -1,6 +1,7 @@
 //! The control API: HTTP and JSON, on a Unix socket and on TCP.
 
 mod access;
+mod choice;
 mod error;
 mod input;
 mod keys;
@@ -54,6 +55,9 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(members::leave),
         routes!(members::round_trips),
         routes!(members::reachability),
+        routes!(choice::owners),
+        routes!(choice::nearest),
+        routes!(choice::distance),
         routes!(members::tags, members::change_tags),
         routes!(keys::list),
         routes!(keys::get, keys::set, keys::remove),

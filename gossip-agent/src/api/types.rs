@@ -97,6 +97,15 @@ pub(crate) struct Member {
     pub(crate) rtt_ms: Option<f64>,
 }
 
+/// The round trip between two members.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct Distance {
+    /// The names of the members.
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) rtt_ms: f64,
+}
+
 /// Why a member is suspect or dead.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Why {

@@ -26,7 +26,11 @@ pub(super) async fn list(options: Members) -> Result<(), Fault> {
         members.retain(|member| filter.matches(member));
         let outline = Some(members.iter().map(outline).collect::<Vec<_>>());
         if outline != shown {
-            print(&members, &namesakes, &options)?;
+            let terminal = console::Term::stdout();
+            if options.watch && !options.ask.json && terminal.is_term() {
+                terminal.clear_screen()?;
+            }
+            print(&members, &namesakes, &options.ask)?;
         }
         shown = outline;
         let Some(events) = &mut events else { return Ok(()) };
@@ -47,13 +51,13 @@ pub(crate) fn namesakes(members: &[Member]) -> BTreeSet<String> {
     members.iter().map(|it| &it.name).filter(|name| !names.insert(*name)).cloned().collect()
 }
 
-fn print(members: &[Member], namesakes: &BTreeSet<String>, options: &Members) -> Result<(), Fault> {
-    if options.ask.json {
+pub(super) fn print(
+    members: &[Member],
+    namesakes: &BTreeSet<String>,
+    ask: &Ask,
+) -> Result<(), Fault> {
+    if ask.json {
         return say_list("members", members);
-    }
-    let terminal = console::Term::stdout();
-    if options.watch && terminal.is_term() {
-        terminal.clear_screen()?;
     }
     if members.is_empty() {
         return say("no member matches");
@@ -125,7 +129,7 @@ fn status_of(word: &str) -> &str {
 
 /// Asks all live members, and prints their round trips: the shortest first, the silent last.
 pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), Fault> {
-    let RoundTrips { member, ask } = options;
+    let RoundTrips { member, ask, .. } = options;
     let mut trips: Vec<RoundTrip> = Client::new(ask)?.get("/v1/rtt").await?;
     if let Some(member) = member {
         choose(&mut trips, member, |trip| [&trip.name, &trip.member]);

@@ -1,5 +1,6 @@
 //! The commands that ask an agent, or none.
 
+mod choice;
 mod cluster;
 mod decode;
 mod help;
@@ -13,7 +14,7 @@ use std::process::ExitCode;
 
 use console::style;
 
-use crate::cli::{Ask, Command};
+use crate::cli::{Ask, Command, RoundTrips};
 use crate::client::{Client, Fault};
 use crate::top;
 
@@ -39,6 +40,11 @@ pub(crate) fn run(command: Command) -> ExitCode {
 async fn execute(command: Command) -> Result<(), Fault> {
     match command {
         Command::Members(options) => members::list(options).await,
+        Command::Rtt(RoundTrips { member: Some(one), other: Some(other), ask }) => {
+            choice::distance(&one, &other, &ask).await
+        }
+        Command::Nearest(options) => choice::nearest(&options).await,
+        Command::Owners(options) => choice::owners(&options).await,
         Command::Rtt(options) => members::round_trips(&options).await,
         Command::Reachability(ask) => members::reachability(&ask).await,
         Command::Info(ask) => cluster::info(&ask).await,
