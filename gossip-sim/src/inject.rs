@@ -167,6 +167,12 @@ impl Sim {
         self.links.set_network(network);
     }
 
+    /// Places the nodes apart, as in zones: each packet from one node to another takes this time, besides the latency of
+    /// the network. That is no fault, so [`end_faults`](Self::end_faults) leaves it.
+    pub fn set_distances(&mut self, one_way: impl Fn(usize, usize) -> Duration + Send + 'static) {
+        self.links.distances = Some(Box::new(one_way));
+    }
+
     /// Sets the loss of one node in each direction, besides the network's loss.
     pub fn set_node_loss(&mut self, index: usize, inwards: f64, outwards: f64) {
         self.links.set_node_loss(index, inwards, outwards);

@@ -117,6 +117,9 @@ impl Parcel {
 /// A cut: whether the network drops a parcel from one node to another.
 pub(crate) type Cut = Box<dyn Fn(usize, usize, Parcel) -> bool + Send>;
 
+/// The distances of a network: the time from one node to another, besides its latency.
+pub(crate) type Distances = Box<dyn Fn(usize, usize) -> Duration + Send>;
+
 /// The journey of a datagram that is not lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Passage {
@@ -138,6 +141,7 @@ pub struct Links {
     links: BTreeMap<(usize, usize), Chance>,
     /// Further latency in microseconds, by link.
     slow: BTreeMap<(usize, usize), u64>,
+    pub(crate) distances: Option<Distances>,
     cuts: Vec<Cut>,
 }
 
@@ -159,6 +163,7 @@ impl Links {
             nodes: Vec::new(),
             links: BTreeMap::new(),
             slow: BTreeMap::new(),
+            distances: None,
             cuts: Vec::new(),
         };
         links.set_network(network);
@@ -231,7 +236,8 @@ impl Links {
 
     /// Draws the latency of a packet, in microseconds.
     pub(crate) fn delay(&mut self, parcel: Parcel, from: usize, to: usize) -> u64 {
-        let more = self.slow.get(&(from, to)).copied().unwrap_or(0);
+        let distance = self.distances.as_ref().map_or(0, |distance| micros(distance(from, to)));
+        let more = self.slow.get(&(from, to)).copied().unwrap_or(0).saturating_add(distance);
         self.network.latency.draw(&mut self.random[parcel.stream()]).saturating_add(more)
     }
 

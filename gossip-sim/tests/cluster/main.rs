@@ -38,3 +38,4 @@ mod signed;
 mod silence;
 mod swarm;
 mod topics;
+mod zones;
