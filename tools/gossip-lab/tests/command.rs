@@ -22,6 +22,10 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "copies datagrams bytes summary_bytes_per_s last_hop_max median_s p99_s all_s missed",
         ),
         ("broadcast --nodes 20 --crash 0.5", "nodes messages copies missed"),
+        (
+            "zones --nodes 20 --zones 4 --regions 2 --messages 2",
+            "crossing plain_crossing all_s plain_all_s missed rtt_error rtt_error_p90",
+        ),
         ("query --nodes 20 --dead 2 --loss 0.1", "all_answers_s ended_s answered silent"),
         ("broadcast --nodes 20 --join 5", "nodes messages copies missed"),
         (

@@ -145,5 +145,6 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Seal(_) => "seal",
         Scenario::Liar(_) => "liar",
         Scenario::Swarm(_) => "swarm",
+        Scenario::Zones(_) => "zones",
     }
 }

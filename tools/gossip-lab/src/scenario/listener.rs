@@ -42,7 +42,7 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    fn new(cx: &mut Cx<'_>) -> Self {
+    pub(super) fn new(cx: &mut Cx<'_>) -> Self {
         cx.subscribe(topic());
         Self::default()
     }

@@ -37,6 +37,7 @@ pub mod swarm;
 mod tally;
 pub mod trace;
 pub mod zombie;
+pub mod zones;
 
 pub use conditions::{Conditions, OnOff, Preset};
 use conditions::{nodes, percent, probability};
@@ -51,6 +52,11 @@ pub enum Scenario {
     Spread(spread::Spread),
     /// Messages reach all nodes, each from a random one.
     Broadcast(broadcast::Broadcast),
+    /// Members in zones: the copies that cross between them, and how well they know their round trips.
+    ///
+    /// The cluster runs twice on the same network, with the tag `zone` and without. The figures of the second run begin
+    /// with `plain_`.
+    Zones(zones::Zones),
     /// Lets a node ask all others, some of which may be dead.
     Query(query::Query),
     /// Many messages each second reach all nodes, in order.
@@ -149,6 +155,7 @@ impl Scenario {
             Self::Join(scenario) => scenario.run(seed),
             Self::Spread(scenario) => scenario.run(seed),
             Self::Broadcast(scenario) => scenario.run(seed),
+            Self::Zones(scenario) => scenario.run(seed),
             Self::Query(scenario) => scenario.run(seed),
             Self::Stream(scenario) => scenario.run(seed),
             Self::Flow(scenario) => scenario.run(seed),
