@@ -152,8 +152,9 @@ pub struct DetectorConfig {
     pub indirect_probes: u8,
     /// Minimum suspicion timeout in a cluster of ten; 1 ms to 1 h. It grows with log10 of the
     /// cluster's size. Larger values give fewer false verdicts and later ones. In Lifeguard's terms
-    /// it is alpha times `probe_interval`. With [`DetectorKind::Rings`] a suspicion lasts for three
-    /// probes at least: three times `probe_timeout` at short round trips, and six times at long ones.
+    /// it is alpha times `probe_interval`. A suspicion lasts for three probes at least: three times
+    /// `probe_timeout`, and with [`DetectorKind::Rings`] up to six times at long round trips. A member
+    /// survives a pause that is as long.
     /// Presets: LAN 750 ms, WAN 7.5 s, local 1 s.
     pub suspicion_timeout: Duration,
     /// Factor by which the timeout of an unconfirmed suspicion exceeds the minimum; 1 to 100

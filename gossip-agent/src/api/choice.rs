@@ -147,7 +147,10 @@ pub(super) async fn distance(
     }
     let reason = match ends.iter().find(|member| member.tag("zone").is_none_or(str::is_empty)) {
         Some(member) => format!("{} has no tag `zone`", name_of(member)),
-        None => "zones are measured some seconds after they appear, if no member is of the first release".into(),
+        None => {
+            "zones are measured some seconds after a change, if no member is of the first release"
+                .into()
+        }
     };
     let text = format!("the round trip between {from} and {to} is unknown: {reason}");
     Err(Refusal::new(StatusCode::NOT_FOUND, text))

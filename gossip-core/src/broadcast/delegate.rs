@@ -158,10 +158,10 @@ impl Delegations {
         if zones[0] == zones[1] && near.is_some() {
             return bounded(cx, near);
         }
-        let timeout = cx.config.detector.probe_timeout;
         let Some(rtt) = round_trips::between(cx.table, cx.store, zones) else {
-            return if zones[0] == zones[1] { Self::patience(cx) } else { timeout };
+            return Self::patience(cx);
         };
+        let timeout = cx.config.detector.probe_timeout;
         // The queues of busy members show nearby.
         bounded(cx, near.or(Some(Duration::ZERO)))
             + cx.paths.backed_off(rtt * 3 / 2).min(2 * timeout)

@@ -146,11 +146,7 @@ impl Broadcast {
         if let Part::Span(span) = copy.part {
             self.pass_on(cx, forward, span);
         }
-        // A member that has just changed its zone takes a span for another one than was meant.
-        let is_in_zone = matches!(copy.part, Part::Span(Span::InZone(_)));
-        let is_astray =
-            is_in_zone && from.is_some_and(|id| cx.table.zone(&id) != cx.table.own_zone());
-        if is_astray || cx.paths.lose_much() {
+        if is_astray(cx.table, copy.part, from) || cx.paths.lose_much() {
             self.doubt(cx, id);
         }
         if may_release {
@@ -171,6 +167,9 @@ impl Broadcast {
             kept.duty = Duty::Done;
             let forward = forward(id, copy.origin, kept, 0);
             self.pass_on(cx, forward, span);
+        } else if matches!(copy.part, Part::Span(Span::InZone(_) | Span::Zones(..))) {
+            // A member that moves may get a span in each of its zones.
+            self.doubt(cx, id);
         }
     }
 
@@ -273,6 +272,16 @@ impl<A> Host<NodeId> for Context<'_, A> {
 
     fn report_gap(&mut self, origin: NodeId, topic: Topic, (first, last): (u64, u64)) {
         self.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
+    }
+}
+
+/// Returns whether a copy shows that its sender and this node disagree about a zone, as while a member moves. Some may
+/// be left out then.
+fn is_astray<A: Address>(table: &Table<A>, part: Part, from: Option<NodeId>) -> bool {
+    match part {
+        Part::Span(Span::InZone(_)) => from.is_some_and(|id| table.zone(&id) != table.own_zone()),
+        Part::Span(Span::Zones(first, last)) => !(first..=last).contains(&table.own_zone()),
+        _ => false,
     }
 }
 

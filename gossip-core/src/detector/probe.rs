@@ -18,6 +18,7 @@ use crate::node::effect::Effect;
 use crate::node::outbox::RequestKind;
 use crate::rtt::Rtt;
 use crate::zone::label::Zone;
+use crate::zone::round_trips;
 use crate::{Address, DetectorEvent, Incarnation, Instant, NodeId, Status};
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
@@ -183,8 +184,12 @@ impl FailureDetector {
         let target = probe.target.id;
         let count = usize::from(cx.config.detector.indirect_probes);
         let mut relays = self.relays_for(cx, target, count);
+        let left = probe.end.saturating_duration_since(cx.now);
         // The last round is left to all members: the way to the whole zone may be broken.
-        if probe.remaining.rounds > 1 && self.add_relay_in_zone(cx, target, &mut relays) {
+        if probe.remaining.rounds > 1
+            && self.add_relay_in_zone(cx, target, &mut relays)
+            && left >= cx.rules.nack_after + zone_time(cx, probe.target)
+        {
             probe.zone_answered.get_or_insert(false);
         }
         for &relay in &relays {
@@ -195,7 +200,6 @@ impl FailureDetector {
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
         }
         probe.relays += relays.len() as u8;
-        let left = probe.end.saturating_duration_since(cx.now);
         // A nack would come too late in the last of several rounds, or from far away.
         let is_in_time = left >= cx.rules.nack_after + answer_time(cx, Rtt::UNKNOWN);
         if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
@@ -245,8 +249,7 @@ impl FailureDetector {
             return zone != Zone::NONE;
         }
         let Some(relay) = relays.first_mut() else { return false };
-        let numbers = cx.table.zones.between(zone, zone);
-        let near = cx.table.sample_in(&mut self.rng, numbers, |member| member.id != target);
+        let near = cx.table.sample_in(&mut self.rng, cx.table.zones.before(zone), Some(target));
         *relay = near.unwrap_or(*relay);
         cx.table.zones.size(zone) > 1 + usize::from(zone == cx.table.own_zone())
     }
@@ -314,8 +317,9 @@ impl FailureDetector {
     pub(crate) fn on_nack<A: Address>(&mut self, table: &Table<A>, relay: NodeId, nonce: u32) {
         if let Some(probe) = self.probes.get_mut(&relayed(table, &relay, nonce)) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.relays);
-            if let Some(answered) = &mut probe.zone_answered {
-                *answered |= table.zone(&relay) == table.zone(&probe.target.id);
+            let zone = table.zone(&probe.target.id);
+            if zone != Zone::NONE && zone == table.zone(&relay) {
+                probe.zone_answered = Some(true);
             }
         }
     }
@@ -351,4 +355,11 @@ impl FailureDetector {
             self.keep_probing(cx, &probe.target.id, probe.connectivity);
         }
     }
+}
+
+/// Returns the time in which a member in the zone of a target usually answers.
+fn zone_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
+    let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
+    let told = round_trips::between(cx.table, cx.store, zones);
+    told.map_or(answer_time(cx, target.rtt), |rtt| rtt * 5 / 4)
 }

@@ -194,7 +194,7 @@ impl Rings {
         })
     }
 
-    /// Handles the ack of a watched member, `rtt` after the only ping that was sent. The next slot is
+    /// Handles the ack of a watched member, `rtt` after the first ping if it answers that one. The next slot is
     /// in `appointment`. Returns whether the member now answers requests alone.
     pub(super) fn on_ack<A>(
         &mut self,

@@ -157,7 +157,11 @@ impl FailureDetector {
             suspicion
         });
         let is_over = suspicion.expires_at <= cx.now;
-        let is_first = suspicion.evidence.replace(probe.evidence(cx)).is_none();
+        let mut evidence = probe.evidence(cx);
+        // Only the first probe may have had the time for a word from a far zone.
+        evidence.zone_answered =
+            evidence.zone_answered.or_else(|| suspicion.evidence?.zone_answered);
+        let is_first = suspicion.evidence.replace(evidence).is_none();
         let is_private = suspicion.private_until.is_some();
         let judgement = self.judge(cx, &suspicion, is_current);
         self.reschedule(cx, suspicion);

@@ -48,9 +48,9 @@ pub(super) fn shortest<A: Address>(cx: &Context<'_, A>) -> Duration {
 }
 
 /// Returns the time that a suspicion needs where a probe takes so long: for private pings, the probes of the other
-/// watchers, and the last probe.
+/// watchers, and the last probe. SWIM has none of these, and takes the shortest probe.
 fn least<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
-    if cx.rules.adapts_to_rtt { probe * 3 } else { Duration::ZERO }
+    3 * if cx.rules.adapts_to_rtt { probe } else { cx.config.detector.probe_timeout }
 }
 
 /// Returns how long a probe of a suspect takes, by the round trips to all members.

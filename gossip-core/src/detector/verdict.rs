@@ -68,8 +68,9 @@ pub struct FailedProbe {
     pub by_request: bool,
     /// The smoothed round-trip time until then, if this node watched the member and measured one.
     pub rtt: Option<Duration>,
-    /// Whether a relay in the member's zone reported no answer; `None` if it has no other live member there. If so, the member itself is silent.
-    /// If not, its whole zone may be, or the link to it broken.
+    /// `true` if a relay in the member's zone reported no answer: the member itself is silent. `false` if no word came
+    /// from there: the whole zone may be down, or the link to it. `None` if the member has no zone or is alone in it,
+    /// or if no word could have come in time.
     pub zone_answered: Option<bool>,
 }
 

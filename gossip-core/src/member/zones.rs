@@ -1,7 +1,5 @@
 //! The zones of the members in the table.
 
-use core::ops::Range;
-
 use super::table::LOCAL;
 use super::{Member, Slot, Table};
 use crate::rng::Rng;
@@ -9,7 +7,7 @@ use crate::zone::index::Place;
 use crate::zone::label::Zone;
 use crate::{Address, NodeId};
 
-/// Number of members that a draw from some zones looks at.
+/// Number of members that a draw from a zone looks at.
 const LOOKED_AT: usize = 16;
 
 impl<A: Address> Table<A> {
@@ -27,20 +25,20 @@ impl<A: Address> Table<A> {
         self.zones.of(LOCAL)
     }
 
-    /// Draws one of the zones with these numbers, and in it another healthy member that fits.
+    /// Draws a healthy member of the zone with this number, besides this node and perhaps another one.
     pub(crate) fn sample_in(
         &self,
         rng: &mut Rng,
-        numbers: Range<usize>,
-        fits: impl Fn(&Member<A>) -> bool,
+        number: usize,
+        besides: Option<NodeId>,
     ) -> Option<NodeId> {
-        let zones = self.zones.all().get(numbers).filter(|zones| !zones.is_empty())?;
-        let (_, members) = &zones[rng.below(zones.len())];
+        let (_, members) = self.zones.all().get(number)?;
         let first = rng.below(members.len());
         (first..first + members.len().min(LOOKED_AT)).find_map(|place| {
             let slot = members.numbers(place % members.len()).next()?;
             let Slot { member, .. } = self.slot(slot);
-            (slot != LOCAL && member.status().is_healthy() && fits(member)).then_some(member.id)
+            (slot != LOCAL && member.status().is_healthy() && Some(member.id) != besides)
+                .then_some(member.id)
         })
     }
 

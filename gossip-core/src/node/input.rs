@@ -186,7 +186,7 @@ impl<A: Address> Node<A> {
     }
 
     /// Handles the deadline that [`poll_timeout`](Self::poll_timeout) returned. A call before the
-    /// deadline changes nothing.
+    /// deadline does no harm.
     pub fn handle_timeout(&mut self, now: Instant) {
         self.advance(now);
         if self.stopped {

@@ -20,7 +20,8 @@ impl<A: Address> Node<A> {
     /// other region, once a minute.
     ///
     /// Returns `None` for an unknown member, for one without a zone that this node does not watch, and in the seconds
-    /// until a new region is measured.
+    /// until a new region is measured. Within a region it does so for some seconds, too, when another member begins to
+    /// measure there.
     #[must_use]
     pub fn rtt(&self, one: &NodeId, other: &NodeId) -> Option<Duration> {
         let members = [self.member(one)?, self.member(other)?];
@@ -69,8 +70,8 @@ impl<A: Address> Node<A> {
         between(&self.state.table, &self.state.store, zones)
     }
 
-    /// Goes on with the survey if this node is the surveyor of its region, and else removes what it has told. There is
-    /// none beside members of minor version 0, which would show the key to their applications.
+    /// Goes on with the survey if this node is the surveyor of its region, and else removes what it has told. It
+    /// pauses while there are members of minor version 0, which would show the key to their applications.
     pub(crate) fn survey_zones(&mut self) {
         if !self.state.table.zones.is_used() {
             return;

@@ -15,7 +15,7 @@ const MAX_ZONES: usize = 1_024;
 pub(crate) enum Place {
     /// It is not live.
     Absent,
-    /// It is of a version without zones, or its zone was one too many.
+    /// It is of a version without zones, or its zone was one too many when its record last changed.
     Unlisted,
     In(Zone),
 }

@@ -10,6 +10,7 @@ const TAG: &str = "zone";
 pub(crate) type Region = u16;
 
 /// A zone: the hash of its region, and then one of its whole path. So the zones of a region are neighbours in order.
+/// Two names with one hash count as one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Zone(pub(crate) u32);
 

@@ -15,9 +15,10 @@ use crate::wire::Reader;
 /// The destination that stands for members of the same zone.
 pub(super) const OWN_ZONE: Region = 0;
 
-/// Returns the surveyor of a region: the first member of its first zone.
+/// Returns the surveyor of a region: the first member of its first zone with several, or else of its first zone.
 pub(super) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&Slot<A>> {
-    let (_, members) = table.zones.all()[table.zones.in_region(region)].first()?;
+    let zones = &table.zones.all()[table.zones.in_region(region)];
+    let (_, members) = zones.iter().find(|(_, members)| members.len() > 1).or(zones.first())?;
     table.records.get(members.numbers(0).next()?)
 }
 
@@ -45,7 +46,10 @@ pub(crate) fn between<A: Address>(
         read(store.hidden(surveyor, ROUND_TRIPS)?, destination)
     };
     let (from, to) = (one.region(), other.region());
-    let first = if one == other { OWN_ZONE } else { to };
-    let micros = (one != Zone::NONE).then(|| told(from, first).or_else(|| told(to, from)))??;
-    Some(Duration::from_micros(micros.into()))
+    let micros = match one {
+        Zone::NONE => None,
+        _ if one == other => told(from, OWN_ZONE),
+        _ => told(from, to).or_else(|| told(to, from)),
+    };
+    micros.map(|micros| Duration::from_micros(micros.into()))
 }

@@ -178,15 +178,14 @@ impl Destination {
             return;
         }
         let (zones, own) = (&cx.table.zones, cx.table.own_zone());
-        // The surveyor's zone is the first of its region.
-        let numbers = match self.region {
-            OWN_ZONE => zones.between(own, own),
-            region if region == own.region() => {
-                zones.between(own, own).end..zones.in_region(region).end
-            }
-            region => zones.in_region(region),
+        let own = zones.before(own);
+        let number = if self.region == OWN_ZONE {
+            Some(own)
+        } else {
+            let others = zones.in_region(self.region).filter(|number| *number != own);
+            others.clone().nth(rng.below(others.count().max(1)))
         };
-        if let Some(to) = cx.table.sample_in(rng, numbers, |_| true) {
+        if let Some(to) = number.and_then(|number| cx.table.sample_in(rng, number, None)) {
             let nonce = rng.next_u32();
             self.ping = Some(Ping { to, nonce, sent: cx.now });
             cx.push(Effect::Ping { to, nonce, attach: None, ring: None });

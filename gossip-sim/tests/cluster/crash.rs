@@ -45,6 +45,19 @@ fn one_configuration_serves_near_and_far_members() {
 }
 
 #[test]
+fn pause_below_two_seconds_is_no_crash() {
+    let mut sim = Sim::formed_cluster(100, SimConfig::new(4), &Config::default());
+    for node in 0..30 {
+        sim.run_for(Duration::from_millis(5_137));
+        sim.pause(node);
+        sim.run_for(Duration::from_millis(1_900));
+        sim.resume(node);
+    }
+    sim.run_for(Duration::from_secs(5));
+    assert!((0..100).all(|node| sim.node(node).stats().detector.deaths_declared == 0));
+}
+
+#[test]
 fn a_killed_process_on_a_live_host_is_noticed_as_well() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(9), &Config::lan());
     sim.exit(5);

@@ -96,11 +96,41 @@ fn each_node_knows_the_round_trip_of_each_pair_from_a_key_per_region() {
 #[test]
 fn round_trips_outlive_those_that_measured_them() {
     let mut sim = cluster(2);
-    for node in 8..NODES {
-        if node % 3 == 0 { sim.leave(node) } else { sim.crash(node) }
+    // One member after the other goes, and so does each that measures.
+    for node in 0..NODES - 8 {
+        if node % 3 == 0 {
+            sim.leave(node)
+        } else {
+            sim.crash(node)
+        }
+        sim.run_for(25 * SECOND);
+        assert_all_round_trips(&sim);
     }
-    sim.run_for(90 * SECOND);
-    assert_all_round_trips(&sim);
+    assert!(sim.node(NODES - 1).keys().records() > 3, "the keys of the dead stay");
+}
+
+#[test]
+fn member_that_is_alone_in_its_zone_does_not_measure_for_its_region() {
+    for [lone, other] in [["eu/a", "eu/b"], ["eu/b", "eu/a"]] {
+        let sim = tagged(10, |index| match index % 4 {
+            0 => Some(other),
+            _ => (index == 1).then_some(lone),
+        });
+        assert_eq!([4, 1].map(|to| rtt(&sim, 2, 0, to)), [4, 1].map(|to| Some(round_trip(0, to))));
+    }
+}
+
+#[test]
+fn lost_copy_for_the_members_without_a_zone_is_soon_repeated() {
+    let mut sim = tagged(11, |index| (index == 0).then_some("eu/a"));
+    sim.set_distances(|_, _| Duration::ZERO);
+    sim.run_for(120 * SECOND);
+    sim.set_node_loss(0, 0.0, 1.0);
+    publish(&mut sim, 0, &MARK);
+    sim.run_for(MILLI);
+    sim.set_node_loss(0, 0.0, 0.0);
+    sim.run_for(50 * MILLI);
+    assert_eq!(sim.check_deliveries(), Ok(NODES - 1));
 }
 
 #[test]
@@ -186,8 +216,10 @@ fn messages_arrive_despite_loss_moves_and_the_fall_of_a_zone() {
 
 #[test]
 fn verdict_tells_a_dead_member_from_a_broken_link() {
-    let evidence = |fault: Fault| {
+    let evidence = |fault: Fault, stretch: u32| {
         let mut sim = cluster(8);
+        sim.set_distances(move |from, to| distance(from, to) * stretch);
+        sim.run_for(200 * SECOND);
         sim.record(|told| told.failed().is_some_and(|member| *member.address() == 6));
         sim.apply(&fault);
         sim.run_for(60 * SECOND);
@@ -199,8 +231,10 @@ fn verdict_tells_a_dead_member_from_a_broken_link() {
         answers.dedup();
         answers
     };
-    assert_eq!(evidence(Fault::Crash(6)), [true]);
-    assert_eq!(evidence(Fault::Partition((2..NODES).step_by(4).collect())), [false]);
+    for stretch in [1, 3] {
+        assert_eq!(evidence(Fault::Crash(6), stretch), [true]);
+        assert_eq!(evidence(Fault::Partition((2..NODES).step_by(4).collect()), stretch), [false]);
+    }
 }
 
 #[test]
