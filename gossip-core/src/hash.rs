@@ -49,6 +49,17 @@ impl Key {
         SipHasher13::new_with_keys(self.0, self.1).hash(bytes)
     }
 
+    /// Returns the [hash](Self::hash) of an id. Whole words take half the time.
+    #[inline]
+    pub(crate) fn hash_id(self, id: &NodeId) -> u64 {
+        let mut hasher = SipHasher13::new_with_keys(self.0, self.1);
+        for word in id.as_bytes().as_chunks().0 {
+            // A hasher takes the bytes of a number as they are in memory.
+            hasher.write_u64(u64::from_ne_bytes(*word));
+        }
+        hasher.finish()
+    }
+
     /// Returns the hash of a short id for hash tables.
     pub(crate) fn table_hash(self, short: ShortId) -> u64 {
         self.hash_one(short)

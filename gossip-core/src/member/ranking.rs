@@ -6,8 +6,11 @@ use core::cmp::Reverse;
 use crate::hash::Key;
 use crate::{Member, NodeId};
 
-/// Number of members that are put in order first. Each further batch is four times as large.
-const BATCH: usize = 32;
+/// Usual number of members that are put in order first. Each further batch is twice as large.
+const BATCH: usize = 24;
+
+/// The ranks of the first eighth of all members, without weights. Most choices end among these.
+const EARLY: u64 = u64::MAX / 8;
 
 /// The scores of all members for one key.
 #[derive(Clone, Copy)]
@@ -19,8 +22,9 @@ impl Scores {
     }
 
     /// Returns the score of a member. The greatest comes first.
+    #[inline]
     pub(crate) fn get(self, id: &NodeId) -> u64 {
-        self.0.hash(id.as_bytes())
+        self.0.hash_id(id)
     }
 }
 
@@ -29,7 +33,9 @@ pub(super) struct Ranking<'a, A> {
     scores: Scores,
     /// The members that are left, each with its rank. The smallest comes first, from the end.
     rest: Vec<(u64, &'a Member<A>)>,
-    /// Number of those at the end that are in order.
+    /// Those with ranks above [`EARLY`], until no others are left.
+    later: Vec<(u64, &'a Member<A>)>,
+    /// Number of members at the end of `rest` that are in order.
     sorted: usize,
     batch: usize,
 }
@@ -41,28 +47,40 @@ impl<'a, A> Ranking<'a, A> {
         scores: Scores,
         weight: Option<&str>,
     ) -> Self {
-        let mut rest = Vec::with_capacity(members.size_hint().1.unwrap_or(0));
-        members.for_each(|member| {
+        let count = members.size_hint().1.unwrap_or(0);
+        let (mut rest, mut later) = (Vec::with_capacity(count / 4), Vec::with_capacity(count));
+        for member in members {
             let score = scores.get(&member.id);
-            let rank = weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag)));
-            rest.extend(rank.map(|rank| (rank, member)));
-        });
-        Self { scores, rest, sorted: 0, batch: BATCH }
+            match weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag))) {
+                Some(rank @ ..=EARLY) => rest.push((rank, member)),
+                Some(rank) => later.push((rank, member)),
+                None => {}
+            }
+        }
+        Self { scores, rest, later, sorted: 0, batch: BATCH }
     }
 
+    /// Moves the next members to the end, and sorts them. Ranks are random, so of all that are left about a batch are as
+    /// small as the smallest in a sample of one per batch.
     fn sort_batch(&mut self) {
-        let scores = self.scores;
-        let tie = |member: &Member<A>| (Reverse(scores.get(&member.id)), member.id);
-        let order = |a: &(u64, &Member<A>), b: &(u64, &Member<A>)| {
-            b.0.cmp(&a.0).then_with(|| tie(b.1).cmp(&tie(a.1)))
-        };
-        self.sorted = self.batch.min(self.rest.len());
-        self.batch = self.batch.saturating_mul(4);
-        let first = self.rest.len() - self.sorted;
-        if first > 0 {
-            self.rest.select_nth_unstable_by(first, order);
+        if self.rest.is_empty() {
+            self.rest = core::mem::take(&mut self.later);
         }
-        self.rest[first..].sort_unstable_by(order);
+        let sample = &self.rest[..self.rest.len() / self.batch];
+        let limit = sample.iter().map(|(rank, _)| *rank).min().unwrap_or(u64::MAX);
+        let mut first = self.rest.len();
+        for place in (0..first).rev() {
+            if self.rest[place].0 <= limit {
+                first -= 1;
+                self.rest.swap(place, first);
+            }
+        }
+        let (scores, batch) = (self.scores, &mut self.rest[first..]);
+        batch.sort_unstable_by_key(|(rank, _)| Reverse(*rank));
+        for tie in batch.chunk_by_mut(|one, next| one.0 == next.0) {
+            tie.sort_unstable_by_key(|(_, member)| (scores.get(&member.id), Reverse(member.id)));
+        }
+        (self.sorted, self.batch) = (batch.len(), self.batch.saturating_mul(2));
     }
 }
 
