@@ -15,7 +15,6 @@ pub(crate) mod stats;
 #[cfg(test)]
 mod tests;
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -65,7 +64,7 @@ pub enum Targets {
 #[derive(Clone, Debug)]
 pub(crate) struct Queries {
     rng: Rng,
-    open: BTreeMap<u32, Open>,
+    open: Vec<Open>,
     asked: Questions,
     /// The topics on which the application answers.
     topics: Vec<Topic>,
@@ -86,7 +85,7 @@ impl Queries {
     pub(crate) fn new(entropy: &[u8; 32], secret: Key) -> Self {
         Self {
             rng: Rng::new(entropy, "query"),
-            open: BTreeMap::new(),
+            open: Vec::new(),
             asked: Questions::new(secret),
             topics: Vec::new(),
         }
@@ -122,7 +121,7 @@ impl Queries {
         }
         let members = self.members(cx, targets);
         let mut id = self.rng.next_u32();
-        while self.open.contains_key(&id) {
+        while self.get(id).is_some() {
             id = id.wrapping_add(1);
         }
         cx.stats.query.asked += 1;
@@ -132,12 +131,12 @@ impl Queries {
         let spread = each * u32::try_from(members.len()).unwrap_or(u32::MAX);
         let (is_to_all, spread) = (is_large && *targets == Targets::All, spread.min(timeout / 2));
         let plan = Plan { topic, payload: payload.into(), is_to_all, timeout, spread, patience };
-        self.open.insert(id, Open::new(cx.now, id, members, plan));
-        self.finish(cx, id);
-        let Some(open) = self.open.get(&id) else { return Ok(QueryId(id)) };
+        self.open.push(Open::new(cx.now, id, members, plan));
+        self.finish(cx);
+        let Some(open) = self.get(id) else { return Ok(QueryId(id)) };
         open.ask(cx);
         let own = cx.table.local().member.id;
-        if open.pending.contains(&own) {
+        if open.pending(&own).is_some() {
             let question = Question { spread: 0, payload, ..open.question(cx.now) };
             self.on_question(cx, own, question);
         }
@@ -169,19 +168,19 @@ impl Queries {
 
     /// Ends a query before its time, and tells the members that have not answered.
     pub(crate) fn cancel<A: Address>(&mut self, cx: &mut Context<'_, A>, id: QueryId) {
-        let Some(open) = self.open.remove(&id.0) else { return };
-        open.call_off(cx);
+        let Some(place) = self.open.iter().position(|open| open.id == id.0) else { return };
+        self.open.remove(place).call_off(cx);
         self.on_question(cx, cx.table.local().member.id, Question::over(id.0));
     }
 
     /// Returns the question of a query, or the one that calls it off if it has ended.
     pub(crate) fn question(&self, now: Instant, id: u32) -> Question<'_> {
-        self.open.get(&id).map_or(Question::over(id), |open| open.question(now))
+        self.get(id).map_or(Question::over(id), |open| open.question(now))
     }
 
     /// Ends all queries: this node stops. Returns the reports of their ends.
     pub(crate) fn stop(&mut self) -> impl Iterator<Item = QueryEvent> + use<> {
-        core::mem::take(&mut self.open).into_values().map(Open::finish)
+        core::mem::take(&mut self.open).into_iter().map(Open::finish)
     }
 
     /// Handles a question of a member, or of this node itself.
@@ -277,7 +276,7 @@ impl Queries {
         answer: Answer<'_>,
     ) {
         let Answer { id, declined, payload } = answer;
-        let due = self.open.get_mut(&id).is_some_and(|open| open.on_answer(&from, declined));
+        let due = self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
         if !due {
             cx.stats.query.unexpected += 1;
             return;
@@ -286,34 +285,31 @@ impl Queries {
             let (id, payload) = (QueryId(id), payload.into());
             cx.emit(Event::Query(QueryEvent::Answered { id, from, payload }));
         }
-        self.finish(cx, id);
+        self.finish(cx);
     }
 
     /// Handles the end of a member: it will not answer, and waits for no answers.
     pub(crate) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
         self.asked.on_gone(cx.now, member);
-        let ids: Vec<u32> = self.open.keys().copied().collect();
-        for id in ids {
-            if let Some(open) = self.open.get_mut(&id) {
-                open.on_gone(member);
-            }
-            self.finish(cx, id);
-        }
+        self.open.iter_mut().for_each(|open| open.on_gone(member));
+        self.finish(cx);
     }
 
-    /// Reports the end of a query if it has come.
-    fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>, id: u32) {
-        if self.open.get(&id).is_some_and(|open| open.has_ended(cx.now))
-            && let Some(open) = self.open.remove(&id)
-        {
-            cx.emit(Event::Query(open.finish()));
+    fn get(&self, id: u32) -> Option<&Open> {
+        self.open.iter().find(|open| open.id == id)
+    }
+
+    /// Reports the ends of queries that have come.
+    fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some(place) = self.open.iter().position(|open| open.has_ended(cx.now)) {
+            cx.emit(Event::Query(self.open.remove(place).finish()));
         }
     }
 }
 
 impl<A: Address> Machine<A> for Queries {
     fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        let open = self.open.values().map(Open::next_timeout).min();
+        let open = self.open.iter().map(Open::next_timeout).min();
         time::earliest([open, self.asked.next_timeout()])
     }
 
@@ -323,13 +319,8 @@ impl<A: Address> Machine<A> for Queries {
             self.send_answer(cx, question);
         }
         self.asked.expire(cx.now);
-        let ids: Vec<u32> = self.open.keys().copied().collect();
-        for id in ids {
-            if let Some(open) = self.open.get_mut(&id) {
-                open.repeat(cx);
-            }
-            self.finish(cx, id);
-        }
+        self.open.iter_mut().for_each(|open| open.repeat(cx));
+        self.finish(cx);
     }
 
     // The application waits for the end of a query.

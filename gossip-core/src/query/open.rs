@@ -1,7 +1,7 @@
 //! A query of this node that has not ended.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -39,11 +39,12 @@ pub(super) struct Plan {
 /// A query, and the members that have not answered.
 #[derive(Clone, Debug)]
 pub(super) struct Open {
-    id: u32,
+    pub(super) id: u32,
     plan: Plan,
-    pub(super) pending: BTreeSet<NodeId>,
-    /// The members that died or left before they answered.
-    gone: Vec<NodeId>,
+    /// The members that were asked, in the order of their ids.
+    members: Vec<(NodeId, Progress)>,
+    /// Number of those that are pending.
+    pending: usize,
     answered: usize,
     declined: usize,
     begun: Instant,
@@ -52,15 +53,27 @@ pub(super) struct Open {
     pause: Duration,
 }
 
+/// What has become of a member that was asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Progress {
+    Pending,
+    Heard,
+    /// It died or left before it answered.
+    Gone,
+}
+
 impl Open {
     pub(super) fn new(now: Instant, id: u32, members: Vec<NodeId>, plan: Plan) -> Self {
         // The first question to many members takes several hops.
         let (pause, first_pause) = (plan.patience, plan.spread + 2 * plan.patience);
+        // A heap sorts with far less code, which counts on a microcontroller.
+        let mut members = BinaryHeap::from(members).into_sorted_vec();
+        members.dedup();
         let mut open = Self {
             id,
             plan,
-            pending: members.into_iter().collect(),
-            gone: Vec::new(),
+            pending: members.len(),
+            members: members.into_iter().map(|member| (member, Progress::Pending)).collect(),
             answered: 0,
             declined: 0,
             begun: now,
@@ -96,7 +109,7 @@ impl Open {
     /// Tells the members that have not answered that the query is over. Those of minor version 0 would take
     /// that for a question, and all answer at once.
     pub(super) fn call_off<A: Address>(&self, cx: &mut Context<'_, A>) {
-        let is_to_all = self.plan.is_to_all && self.pending.len() > FEW;
+        let is_to_all = self.plan.is_to_all && self.pending > FEW;
         if is_to_all && cx.table.live().all(remembers) {
             cx.push(Effect::AskAll { id: self.id });
         } else {
@@ -107,8 +120,8 @@ impl Open {
     /// Asks the silent members for which `is_meant` holds.
     fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_meant: impl Fn(&Slot<A>) -> bool) {
         let (table, own) = (cx.table, cx.table.local().member.id);
-        for &to in self.pending.iter().filter(|member| **member != own) {
-            if table.get(&to).is_some_and(&is_meant) {
+        for &(to, progress) in &self.members {
+            if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_meant) {
                 cx.send(to, Draft::Question { id: self.id });
             }
         }
@@ -138,7 +151,7 @@ impl Open {
 
     /// Notes an answer. Returns whether it was due.
     pub(super) fn on_answer(&mut self, from: &NodeId, declined: bool) -> bool {
-        let was_due = self.pending.remove(from);
+        let was_due = self.settle(from, Progress::Heard);
         self.answered += usize::from(was_due && !declined);
         self.declined += usize::from(was_due && declined);
         was_due
@@ -146,20 +159,32 @@ impl Open {
 
     /// Notes that a member will not answer any more.
     pub(super) fn on_gone(&mut self, id: NodeId) {
-        if self.pending.remove(&id) {
-            self.gone.push(id);
-        }
+        self.settle(&id, Progress::Gone);
+    }
+
+    /// Returns the place of a member, if it is pending.
+    pub(super) fn pending(&self, member: &NodeId) -> Option<usize> {
+        let place = self.members.binary_search_by_key(member, |(id, _)| *id).ok();
+        place.filter(|&place| self.members[place].1 == Progress::Pending)
+    }
+
+    /// Waits no longer for a member. Returns whether it was pending.
+    fn settle(&mut self, member: &NodeId, progress: Progress) -> bool {
+        let Some(place) = self.pending(member) else { return false };
+        self.members[place].1 = progress;
+        self.pending -= 1;
+        true
     }
 
     pub(super) fn has_ended(&self, now: Instant) -> bool {
-        self.pending.is_empty() || self.deadline() <= now
+        self.pending == 0 || self.deadline() <= now
     }
 
     /// Returns the report of the end.
     pub(super) fn finish(self) -> QueryEvent {
-        let Self { id, answered, declined, mut pending, gone, .. } = self;
-        pending.extend(gone);
-        let silent = pending.into_iter().collect();
+        let Self { id, answered, declined, members, .. } = self;
+        let silent = members.iter().filter(|(_, progress)| *progress != Progress::Heard);
+        let silent = silent.map(|(member, _)| *member).collect();
         QueryEvent::Finished { id: QueryId(id), answered, declined, silent }
     }
 }
