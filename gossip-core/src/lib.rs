@@ -118,6 +118,7 @@ mod join;
 mod journal;
 mod member;
 mod node;
+mod oldest;
 mod paths;
 // Without the feature no value of an identity exists, and most of this is unreachable.
 #[cfg_attr(not(feature = "signed"), allow(dead_code, unreachable_pub))]

@@ -6,6 +6,7 @@ use hashbrown::HashMap;
 
 use crate::Instant;
 use crate::hash::Key;
+use crate::oldest::nth_time;
 
 /// The last numbers of one session, a bit each, as a ring of `WORDS` words (RFC 6479).
 #[derive(Clone, Debug)]
@@ -94,9 +95,8 @@ impl<const WORDS: usize> Windows<WORDS> {
 
     /// Takes their windows from the sessions heard least recently: about half of all.
     fn close_half(&mut self) {
-        let mut heard: Vec<_> = self.windows.values().map(|window| window.heard).collect();
-        let middle = heard.len() / 2;
-        let (_, &mut median, _) = heard.select_nth_unstable(middle);
+        let heard: Vec<_> = self.windows.values().map(|window| window.heard).collect();
+        let median = nth_time(&heard, heard.len() / 2);
         for (session, window) in self.windows.extract_if(|_, window| window.heard <= median) {
             if self.closed[0].len() >= self.max_closed {
                 self.closed.swap(0, 1);

@@ -15,6 +15,7 @@ use super::sequence::{KeyWriter, Sequence};
 use crate::Instant;
 use crate::hash::Key;
 use crate::id::ShortId;
+use crate::oldest::nth_time;
 use crate::wire::Reader;
 
 /// A place in a history: a sequence, and a version of it.
@@ -129,12 +130,18 @@ impl History {
 
     /// Drops the eighth of the lines that had no new version for longest.
     fn drop_oldest(&mut self) {
-        let mut ages: Vec<_> = self.lines.iter().map(|(&of, line)| (line.at, of)).collect();
-        let count = ages.len() / 8 + 1;
-        if count < ages.len() {
-            ages.select_nth_unstable(count);
+        let times: Vec<_> = self.lines.values().map(|line| line.at).collect();
+        let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
+        // Of those of the last moment only as many as are needed.
+        let mut room = count - times.iter().filter(|time| **time < last).count();
+        let mut oldest = Vec::with_capacity(count);
+        for (&of, line) in &self.lines {
+            if line.at < last || line.at == last && room > 0 {
+                room -= usize::from(line.at == last);
+                oldest.push(of);
+            }
         }
-        ages.iter().take(count).for_each(|&(_, of)| self.forget(of));
+        oldest.into_iter().for_each(|of| self.forget(of));
     }
 
     /// Appends extracts of all sequences from `place` on that `tells` accepts, as many as fit into `room`

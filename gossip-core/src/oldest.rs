@@ -1,0 +1,40 @@
+//! The choice of what a full table drops.
+
+use crate::Instant;
+
+/// Returns the time that would be at a place if all were in order, or the origin without any.
+///
+/// It halves the span of the times until one is left. That reads them some dozen times, but takes far less
+/// code than a selection by comparisons, which counts on a microcontroller.
+pub(crate) fn nth_time(times: &[Instant], place: usize) -> Instant {
+    let micros = || times.iter().map(|time| time.as_micros());
+    let (mut low, mut high) = (micros().min().unwrap_or(0), micros().max().unwrap_or(0));
+    while low < high {
+        let middle = low.midpoint(high);
+        if micros().filter(|time| *time <= middle).count() > place {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    Instant::from_micros(low)
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn time_is_that_after_sorting(micros in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..40)) {
+            let times: Vec<_> = micros.into_iter().map(Instant::from_micros).collect();
+            let mut sorted = times.clone();
+            sorted.sort_unstable();
+            prop_assert!((0..times.len()).map(|place| nth_time(&times, place)).eq(sorted));
+        }
+    }
+}
