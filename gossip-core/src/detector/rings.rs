@@ -110,7 +110,7 @@ impl Rings {
         let silent = cx.now.saturating_duration_since(self.last_visit[usize::from(ring)]);
         if silent > round * SILENT_ROUNDS {
             self.last_visit[usize::from(ring)] = cx.now;
-            let watcher = nearest(cx, |short| distance(ring, short, cx.table.local().short));
+            let watcher = watcher(cx, ring, cx.table.local().short);
             if let Some((watcher, _)) = watcher.verified.or(watcher.any) {
                 cx.stats.detector.watchers_called += 1;
                 cx.compare(watcher);
@@ -259,6 +259,24 @@ impl WatchedMember {
 /// members come at once, most do not stay the nearest.
 fn soon<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
     cx.now + rng.within(cx.config.detector.probe_interval)
+}
+
+/// Tells the other watchers of a suspect about it.
+pub(super) fn tell_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
+    let (own, short) = (cx.table.local().short, cx.table.short(&suspect));
+    for ring in 0..RINGS {
+        if let Some((to, far)) = watcher(cx, ring, short).any
+            && far < distance(ring, own, short)
+        {
+            cx.greet(to, Some(suspect));
+        }
+    }
+}
+
+/// Returns the other members that come before one in a ring.
+fn watcher<A: Address>(cx: &Context<'_, A>, ring: u8, of: ShortId) -> Nearest {
+    // A member is farthest from itself.
+    nearest(cx, |short| distance(ring, short, of).wrapping_sub(1))
 }
 
 /// The nearest healthy members, each with its distance.

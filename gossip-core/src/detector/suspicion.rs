@@ -20,6 +20,7 @@ use core::time::Duration;
 use super::FailureDetector;
 use super::probe::Probe;
 use super::quorum::{WITNESSES, is_reachable};
+use super::rings::tell_watchers;
 use super::target::ProbeTarget;
 use super::timeout::{announce_delay, flap_delay, time_for};
 use super::timing::{ack_timeout, answer_time, patience};
@@ -27,6 +28,7 @@ use super::verdict::{FailedProbe, KnownVerdict};
 use crate::context::Context;
 use crate::member::{Accusation, Level};
 use crate::node::effect::Effect;
+use crate::rtt::Rtt;
 use crate::{Address, Incarnation, Instant, NodeId};
 
 /// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
@@ -343,6 +345,10 @@ fn accusers<A: Address>(cx: &Context<'_, A>, id: &NodeId, incarnation: Incarnati
 pub(super) fn raise<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
+    // Where a hop is slow, the rumour takes longer to the other watchers than their probes do.
+    if answer_time(cx, Rtt::UNKNOWN) > cx.config.detector.probe_timeout / 2 {
+        tell_watchers(cx, id);
+    }
 }
 
 fn declare<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {

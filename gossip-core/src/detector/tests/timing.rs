@@ -51,3 +51,25 @@ fn member_never_misses_two_visits_in_a_row() {
     }
     assert!((900..1_100).contains(&skipped.iter().filter(|is| **is).count()));
 }
+
+#[test]
+fn far_accuser_tells_the_other_watchers() {
+    let told = |millis| {
+        let mut world = World::new(Config::lan(), 200);
+        world.paths.on_answer(Duration::from_millis(millis));
+        let incarnation = world.table.get(&id(7)).unwrap().member.incarnation();
+        suspicion::raise(&mut world.cx(), id(7), incarnation);
+        let told = world.effects().into_iter().filter_map(|effect| match effect {
+            Effect::Ping { to, attach, .. } => attach.filter(|of| *of == id(7)).and(Some(to)),
+            _ => None,
+        });
+        (told.collect::<Vec<_>>(), world)
+    };
+    assert_eq!(told(2).0, []);
+    let (told, world) = told(600);
+    let short = |index| world.table.short(&id(index));
+    let others = || (0..=200).filter(|index| *index != 7);
+    let watcher = |ring| others().min_by_key(|it| rings::distance(ring, short(*it), short(7)));
+    let watchers = (0..RINGS).filter_map(watcher).filter(|index| *index != 0);
+    assert_eq!(told, watchers.map(id).collect::<Vec<_>>());
+}
