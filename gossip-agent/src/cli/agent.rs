@@ -104,9 +104,9 @@ impl AgentOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Profile {
-    /// One data centre
+    /// From one rack to several continents
     Lan,
-    /// Links across continents
+    /// Thin links, or round trips of seconds
     Wan,
     /// One machine
     Local,

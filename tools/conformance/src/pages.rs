@@ -19,4 +19,5 @@ pages! {
     ownership: "../../../docs/recipes/ownership.md",
     swarm: "../../../docs/recipes/swarm.md",
     testing: "../../../docs/recipes/testing.md",
+    zones: "../../../docs/recipes/zones.md",
 }
