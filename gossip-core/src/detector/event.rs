@@ -62,9 +62,8 @@ impl Display for DetectorEvent {
             }
             Self::ClockAgrees { id } => write!(f, "the clock of {id:.8} agrees with ours again"),
             Self::ZoneDiffers { id, measured, expected } => {
-                let (measured, expected) = (measured.as_millis(), expected.as_millis());
-                write!(f, "round trips do not fit the zones: {measured} ms to {id:.8}, ")?;
-                write!(f, "and {expected} ms to its zone; check the tag `zone` of both")
+                write!(f, "round trips do not fit the zones: {measured:.1?} to {id:.8}, ")?;
+                write!(f, "and {expected:.1?} to its zone; our tag `zone` may be wrong")
             }
         }
     }

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
-/// Difference up to which two round trips agree in any case. Beyond it, one may be twice the other.
-const TOLERANCE: Duration = Duration::from_millis(10);
+/// Difference up to which two round trips agree in any case. A busy machine adds as much. Beyond it, one may be twice
+/// the other.
+const TOLERANCE: Duration = Duration::from_millis(20);
 
 /// Shares of disagreements, in 2^12ths, from which a node reports them, and below which it would do so again. One
 /// neighbour of eight with a wrong tag is not enough.

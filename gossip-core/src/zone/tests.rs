@@ -74,6 +74,9 @@ fn many_disagreements_are_reported_once() {
         measured.filter(|it| agreement.is_broken_by(*it, Duration::from_millis(40))).count()
     };
     assert_eq!([reports(2, 2), reports(8, 79), reports(8, 20)], [0; 3]);
+    let [near, busy] = [1, 15].map(Duration::from_millis);
+    let mut other = Agreement::default();
+    assert!(!(0..400).any(|_| other.is_broken_by(near, busy)));
     assert_eq!([reports(5, 2), reports(8, 81), reports(0, 0), reports(8, 81)], [1, 0, 0, 1]);
 }
 

@@ -99,9 +99,9 @@ fn round_trips_outlive_those_that_measured_them() {
     // One member after the other goes, and so does each that measures.
     for node in 0..NODES - 8 {
         if node % 3 == 0 {
-            sim.leave(node)
+            sim.leave(node);
         } else {
-            sim.crash(node)
+            sim.crash(node);
         }
         sim.run_for(25 * SECOND);
         assert_all_round_trips(&sim);
