@@ -148,7 +148,7 @@ pub(crate) struct RoundTrips {
     /// Name or id of a member, instead of all
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) member: Option<String>,
-    /// A second member: tell the round trip between the two, by their tags `zone`
+    /// A second member: tell the round trip between the two without measuring, as their tags `zone` or earlier probes give it
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) other: Option<String>,
     #[command(flatten)]
@@ -182,7 +182,7 @@ pub(crate) struct Owners {
     /// Choose owners that differ in this tag, such as `zone`, as far as there are any
     #[arg(long, value_name = "KEY")]
     pub(crate) apart: Option<String>,
-    /// Share keys out by the number in this tag, which is 1 for members without it
+    /// Share keys out by the number in this tag, which is 1 for members without a number there
     #[arg(long, value_name = "KEY")]
     pub(crate) weight: Option<String>,
     #[command(flatten)]

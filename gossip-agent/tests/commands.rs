@@ -354,5 +354,9 @@ fn members_are_chosen_by_key_and_by_distance() {
     }
     assert!(a.text(&["rtt", "c", "d"]).ends_with("s between c and d\n"));
     assert!(a.fault(&["rtt", "c", "e"]).1.contains("no member is called e"));
+    assert_eq!(a.fault(&["owners", "1", "--tag", "role=none"]).0, 1);
+    let notes = a.run(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
+    let notes = String::from_utf8(notes).unwrap();
+    assert!(notes.contains("the tag `zoen`") && notes.contains("is no weight"), "{notes}");
     assert!(a.fault(&["nearest", "--tag", "role"]).1.contains("KEY=VALUE"));
 }

@@ -25,7 +25,7 @@ struct Among {
     /// Only members with this tag, as in `role=cache`. Repeatable.
     #[param(required = false)]
     tag: Vec<String>,
-    /// Largest number of members. By default it is one owner, and all of the nearest.
+    /// Largest number of members. Without it, /v1/owners lists one and /v1/nearest all.
     count: Option<usize>,
 }
 
@@ -59,7 +59,8 @@ impl Among {
             "tag" if value.contains('=') => self.tag.push(value),
             "tag" => return Err(Refusal::bad(format!("the tag `{value}` must be KEY=VALUE"))),
             "count" => {
-                let wrong = |_| Refusal::bad(format!("the count `{value}` is no number"));
+                let wrong =
+                    |_| Refusal::bad(format!("the count `{value}` is no number of members"));
                 self.count = Some(value.parse().map_err(wrong)?);
             }
             _ => {
@@ -142,11 +143,15 @@ pub(super) async fn distance(
 ) -> Answer<Json<Distance>> {
     let ends = [find_live(&agent.gossip, &member)?, find_live(&agent.gossip, &other)?];
     let [from, to] = ends.each_ref().map(name_of);
+    if let Some(gone) = ends.iter().find(|member| !member.status().is_live()) {
+        let text = format!("{} is not live: its status is {}", name_of(gone), gone.status());
+        return Err(Refusal::new(StatusCode::NOT_FOUND, text));
+    }
     if let Some(rtt) = agent.gossip.rtt(&ends[0].id(), &ends[1].id()) {
         return Ok(Json(Distance { from, to, rtt_ms: millis(rtt) }));
     }
     let reason = match ends.iter().find(|member| member.tag("zone").is_none_or(str::is_empty)) {
-        Some(member) => format!("{} has no tag `zone`", name_of(member)),
+        Some(member) => format!("{} names no zone in a tag `zone`", name_of(member)),
         None => {
             "zones are measured some seconds after a change, if no member is of the first release"
                 .into()

@@ -100,9 +100,11 @@ pub(crate) struct Member {
 /// The round trip between two members.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Distance {
-    /// The names of the members.
+    /// The name of the first member.
     pub(crate) from: String,
+    /// The name of the second one.
     pub(crate) to: String,
+    /// Milliseconds there and back.
     pub(crate) rtt_ms: f64,
 }
 

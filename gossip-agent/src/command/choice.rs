@@ -1,7 +1,7 @@
 //! Commands that choose members: by key, or by distance.
 
 use super::members::{namesakes, print};
-use super::text::{millis, pairs, plain, say, say_json};
+use super::text::{millis, note, pairs, plain, say, say_json};
 use super::{Ask, Client, Fault};
 use crate::api::types::{Distance, Member};
 use crate::cli::{Nearest, Owners};
@@ -16,28 +16,46 @@ pub(super) async fn owners(options: &Owners) -> Result<(), Fault> {
         ("apart", apart.clone()),
         ("weight", weight.clone()),
     ];
-    list("/v1/owners", options, tags, ask).await
+    let owners = list("/v1/owners", options, tags, ask).await?;
+    // A slip in these names would else change the owners without a word.
+    for key in apart.iter().chain(weight) {
+        if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
+            note(format_args!("note: no owner has the tag `{}`", plain(key)));
+        }
+    }
+    let mut weights = owners.iter().filter_map(|owner| owner.tags.get(weight.as_ref()?));
+    let is_weight =
+        |text: &str| text.trim().parse().is_ok_and(|it: f64| it.is_finite() && it >= 0.0);
+    if let Some(text) = weights.find(|text| !is_weight(text)) {
+        note(format_args!("note: `{}` is no weight, and counts as 1", plain(text)));
+    }
+    Ok(())
 }
 
 /// Prints the members that are up, the nearest first.
 pub(super) async fn nearest(options: &Nearest) -> Result<(), Fault> {
     let Nearest { tags, count, ask } = options;
-    list("/v1/nearest", [("count", count.map(|count| count.to_string()))], tags, ask).await
+    list("/v1/nearest", [("count", count.map(|count| count.to_string()))], tags, ask).await?;
+    Ok(())
 }
 
-/// Prints the members with these tags that a route lists.
+/// Prints the members with these tags that a route lists, and returns them. There must be one.
 async fn list<const N: usize>(
     route: &str,
     options: [(&str, Option<String>); N],
     tags: &[String],
     ask: &Ask,
-) -> Result<(), Fault> {
+) -> Result<Vec<Member>, Fault> {
     let tags = pairs(tags)?.into_iter().map(|(key, value)| ("tag", Some(format!("{key}={value}"))));
     let option = |(name, value): (&str, Option<String>)| Some(format!("{name}={}", part(&value?)));
     let options: Vec<_> = options.into_iter().chain(tags).filter_map(option).collect();
     let members: Vec<Member> =
         Client::new(ask)?.get(&format!("{route}?{}", options.join("&"))).await?;
-    print(&members, &namesakes(&members), ask)
+    if members.is_empty() {
+        return Err(Fault::Refused("no member qualifies: `gossip members` lists all".into()));
+    }
+    print(&members, &namesakes(&members), ask)?;
+    Ok(members)
 }
 
 /// Prints the round trip between two members.
