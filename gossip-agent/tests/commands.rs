@@ -353,7 +353,7 @@ fn members_are_chosen_by_key_and_by_distance() {
         assert!(begun.elapsed() < LIMIT, "{:?}", a.fault(&["rtt", "c", "d"]));
     }
     assert!(a.text(&["rtt", "c", "d"]).ends_with("s between c and d\n"));
-    assert!(a.fault(&["rtt", "c", "e"]).1.contains("no member is called e"));
+    assert!(a.fault(&["rtt", "c", "e"]).1.contains("no live member is called e"));
     assert_eq!(a.fault(&["owners", "1", "--tag", "role=none"]).0, 1);
     let notes = a.run(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
     let notes = String::from_utf8(notes).unwrap();

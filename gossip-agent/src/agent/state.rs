@@ -88,11 +88,10 @@ impl Agent {
     }
 
     /// Returns all known members: this node first, then by name.
-    pub(crate) fn members(&self) -> Vec<types::Member> {
+    pub(crate) fn members(&self) -> Vec<Member> {
         self.was_listed.store(true, Ordering::Relaxed);
-        let members = self.gossip.members();
-        let mut members: Vec<_> = members.iter().map(|member| self.describe(member)).collect();
-        members.sort_by(|a, b| (!a.is_self, &a.name, &a.id).cmp(&(!b.is_self, &b.name, &b.id)));
+        let (mut members, own) = (self.gossip.members(), self.gossip.id());
+        members.sort_by_cached_key(|member| (member.id() != own, name_of(member), member.id()));
         members
     }
 

@@ -1,168 +1,149 @@
-//! The choice of members: the owners of a key, the nearest ones, and how far apart two are.
+//! The list of members: all of them, the owners of a key, or the nearest ones.
 
+use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use gossip_tokio::Member;
-use serde::Deserialize;
+use gossip_tokio::{Member, NodeId};
 use utoipa::IntoParams;
 
 use super::error::{Answer, Refusal};
-use super::input::{Name, Options};
+use super::input::Options;
 use super::members::find_live;
-use super::types::{self, Distance};
-use crate::agent::state::{Agent, millis, name_of};
+use super::types::{self, STATUSES};
+use crate::agent::state::{Agent, millis};
 
-/// The options of a URL in their order. A struct could not take one that is repeated.
-type Pairs = Vec<(String, String)>;
-
-/// The members to choose from.
+/// The members to list, and their order.
 #[derive(Default, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct Among {
+struct Choice {
+    #[param(schema_with = types::status)]
+    status: Option<String>,
     /// Only members with this tag, as in `role=cache`. Repeatable.
     #[param(required = false)]
     tag: Vec<String>,
-    /// Largest number of members. Without it, /v1/owners lists one and /v1/nearest all.
+    /// Largest number of members. Without it there is one owner of a key, and no limit otherwise.
     count: Option<usize>,
-}
-
-/// A key, and how its owners are spread.
-#[derive(Default, IntoParams)]
-#[into_params(parameter_in = Query)]
-struct Placement {
-    /// Any text that names the work or the data.
-    #[param(required = true)]
-    key: Option<String>,
-    /// A tag in which the owners differ as far as they can, such as `zone`.
+    /// List the owners of this key, the first one first. All agents and libraries that know the same members agree.
+    owners: Option<String>,
+    /// With `owners`: a tag in which they differ as far as they can, such as `zone`.
     apart: Option<String>,
-    /// A tag with the weight of each member, which is 1 without it.
+    /// With `owners`: a tag with the weight of each member, which is 1 without a number there.
     weight: Option<String>,
+    /// List the members that are up: this agent, its zone, its region and all others, each by round trip.
+    nearest: Option<bool>,
+    /// Name or id of a live member. `rtt_ms` is then the round trip from there, as far as zones or probes tell it.
+    from: Option<String>,
 }
 
-/// Two members.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
-pub(super) struct Ends {
-    /// Name of a member, its id or the first digits of it.
-    member: String,
-    /// The same of another one.
-    other: String,
-}
-
-impl Among {
-    /// Takes an option. The others of the route have these names.
-    fn take(&mut self, name: &str, value: String, others: &str) -> Answer<()> {
-        match name {
-            "tag" if value.contains('=') => self.tag.push(value),
-            "tag" => return Err(Refusal::bad(format!("the tag `{value}` must be KEY=VALUE"))),
-            "count" => {
-                let wrong =
-                    |_| Refusal::bad(format!("the count `{value}` is no number of members"));
-                self.count = Some(value.parse().map_err(wrong)?);
-            }
-            _ => {
-                let text = format!("`{name}` is no option: choose among {others}tag, count");
-                return Err(Refusal::bad(text));
+impl Choice {
+    /// Reads the options of a URL. Serde could not put one that is repeated into a struct.
+    fn read(options: Vec<(String, String)>) -> Answer<Self> {
+        let mut choice = Self::default();
+        for (name, value) in options {
+            match name.as_str() {
+                "status" => set(&mut choice.status, &name, &value)?,
+                "tag" if value.contains('=') => choice.tag.push(value),
+                "tag" => return Err(Refusal::bad(format!("the tag `{value}` must be KEY=VALUE"))),
+                "count" => set(&mut choice.count, &name, &value)?,
+                "owners" => set(&mut choice.owners, &name, &value)?,
+                "apart" => set(&mut choice.apart, &name, &value)?,
+                "weight" => set(&mut choice.weight, &name, &value)?,
+                "nearest" => set(&mut choice.nearest, &name, &value)?,
+                "from" => set(&mut choice.from, &name, &value)?,
+                _ => {
+                    return Err(Refusal::bad(format!(
+                        "unknown field `{name}`: see /v1/openapi.json"
+                    )));
+                }
             }
         }
-        Ok(())
+        choice.fault().map_or(Ok(choice), |text| Err(Refusal::bad(text)))
+    }
+
+    fn fault(&self) -> Option<String> {
+        match (&self.status, &self.owners) {
+            (Some(status), _) if !STATUSES.contains(&status.as_str()) => {
+                Some(format!("`{status}` is no status: choose among {}", STATUSES.join(", ")))
+            }
+            (_, Some(_)) if self.is_nearest() => {
+                Some("choose `owners` or `nearest`, not both".into())
+            }
+            (_, None) if self.apart.is_some() || self.weight.is_some() => {
+                Some("`apart` and `weight` need a key, as in owners=job-7".into())
+            }
+            _ => None,
+        }
+    }
+
+    fn is_nearest(&self) -> bool {
+        self.nearest == Some(true)
     }
 
     fn fits(&self, member: &Member) -> bool {
         let mut tags = self.tag.iter().filter_map(|tag| tag.split_once('='));
-        tags.all(|(key, value)| member.tag(key) == Some(value))
+        self.status.as_ref().is_none_or(|status| *status == member.status().to_string())
+            && tags.all(|(key, value)| member.tag(key) == Some(value))
     }
-}
 
-/// List the owners of a key
-///
-/// All agents and libraries that know the same members name the same ones, in the same order.
-#[utoipa::path(
-    get,
-    path = "/v1/owners",
-    params(Placement, Among),
-    responses((status = 200, body = [types::Member]))
-)]
-pub(super) async fn owners(
-    State(agent): State<Arc<Agent>>,
-    Options(options): Options<Pairs>,
-) -> Answer<Json<Vec<types::Member>>> {
-    let (mut placement, mut among) = (Placement::default(), Among::default());
-    for (name, value) in options {
-        match name.as_str() {
-            "key" => placement.key = Some(value),
-            "apart" => placement.apart = Some(value),
-            "weight" => placement.weight = Some(value),
-            name => among.take(name, value, "key, apart, weight, ")?,
+    /// Returns the members that fit, in their order.
+    fn members(&self, agent: &Agent) -> Vec<Member> {
+        let fits = |member: &Member| self.fits(member);
+        if let Some(key) = &self.owners {
+            let owners = agent.gossip.owners(key).among(fits);
+            let owners = self.apart.iter().fold(owners, |owners, tag| owners.apart(tag));
+            let owners = self.weight.iter().fold(owners, |owners, tag| owners.weighted(tag));
+            owners.take(self.count.unwrap_or(1))
+        } else if self.is_nearest() {
+            agent.gossip.nearest(fits)
+        } else {
+            agent.members().into_iter().filter(fits).collect()
         }
     }
-    let Placement { key, apart, weight } = placement;
-    let key = key.ok_or_else(|| Refusal::bad("name a key, as in /v1/owners?key=job-7"))?;
-    let owners = agent.gossip.owners(key).among(|member| among.fits(member));
-    let owners = apart.iter().fold(owners, |owners, tag| owners.apart(tag));
-    let owners = weight.iter().fold(owners, |owners, tag| owners.weighted(tag));
-    let owners = owners.take(among.count.unwrap_or(1));
-    Ok(Json(owners.iter().map(|member| describe(&agent, member)).collect()))
 }
 
-/// List the members that are up, the nearest first
+/// Reads an option that may be given once.
+fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> Answer<()> {
+    let wrong = |_| Refusal::bad(format!("`{value}` is no value of `{name}`"));
+    match option.replace(value.parse().map_err(wrong)?) {
+        Some(_) => Err(Refusal::bad(format!("duplicate field `{name}`"))),
+        None => Ok(()),
+    }
+}
+
+/// List the members
 ///
-/// This agent comes first, then its zone, its region and all others, each by round trip. Nothing is sent for it.
+/// With `status`, only those in this state. This agent comes first and the others by name, unless `owners` or `nearest`
+/// asks for another order.
 #[utoipa::path(
     get,
-    path = "/v1/nearest",
-    params(Among),
+    path = "/v1/members",
+    params(Choice),
     responses((status = 200, body = [types::Member]))
 )]
-pub(super) async fn nearest(
+pub(super) async fn members(
     State(agent): State<Arc<Agent>>,
-    Options(options): Options<Pairs>,
+    Options(options): Options<Vec<(String, String)>>,
 ) -> Answer<Json<Vec<types::Member>>> {
-    let mut among = Among::default();
-    options.into_iter().try_for_each(|(name, value)| among.take(&name, value, ""))?;
-    let members = agent.gossip.nearest(|member| among.fits(member));
-    let members = members.iter().take(among.count.unwrap_or(usize::MAX));
-    Ok(Json(members.map(|member| describe(&agent, member)).collect()))
-}
-
-/// Tell the round trip between any two members
-///
-/// It is that between their zones, unless this agent is one of them and watches the other.
-#[utoipa::path(
-    get,
-    path = "/v1/members/{member}/rtt/{other}",
-    params(Ends),
-    responses((status = 200, body = Distance))
-)]
-pub(super) async fn distance(
-    State(agent): State<Arc<Agent>>,
-    Name(Ends { member, other }): Name<Ends>,
-) -> Answer<Json<Distance>> {
-    let ends = [find_live(&agent.gossip, &member)?, find_live(&agent.gossip, &other)?];
-    let [from, to] = ends.each_ref().map(name_of);
-    if let Some(gone) = ends.iter().find(|member| !member.status().is_live()) {
-        let text = format!("{} is not live: its status is {}", name_of(gone), gone.status());
-        return Err(Refusal::new(StatusCode::NOT_FOUND, text));
-    }
-    if let Some(rtt) = agent.gossip.rtt(&ends[0].id(), &ends[1].id()) {
-        return Ok(Json(Distance { from, to, rtt_ms: millis(rtt) }));
-    }
-    let reason = match ends.iter().find(|member| member.tag("zone").is_none_or(str::is_empty)) {
-        Some(member) => format!("{} names no zone in a tag `zone`", name_of(member)),
-        None => {
-            "zones are measured some seconds after a change, if no member is of the first release"
-                .into()
-        }
+    let choice = Choice::read(options)?;
+    // The nearest ones show the round trips by which the node has ranked them.
+    let own = choice.is_nearest().then(|| agent.gossip.id());
+    let from = choice.from.as_deref().map(|name| live(&agent, name)).transpose()?.or(own);
+    let describe = |member: &Member| {
+        let told = agent.describe(member);
+        let rtt = |from| agent.gossip.rtt(&from, &member.id()).map(millis);
+        types::Member { rtt_ms: from.map_or(told.rtt_ms, rtt), ..told }
     };
-    let text = format!("the round trip between {from} and {to} is unknown: {reason}");
-    Err(Refusal::new(StatusCode::NOT_FOUND, text))
+    let members = choice.members(&agent);
+    Ok(Json(members.iter().take(choice.count.unwrap_or(usize::MAX)).map(describe).collect()))
 }
 
-/// Describes a member with the round trip by which the node ranks it.
-fn describe(agent: &Agent, member: &Member) -> types::Member {
-    let rtt = agent.gossip.rtt(&agent.gossip.id(), &member.id());
-    types::Member { rtt_ms: rtt.map(millis), ..agent.describe(member) }
+/// Returns the id of a live member.
+fn live(agent: &Agent, name: &str) -> Answer<NodeId> {
+    let member = find_live(&agent.gossip, name)?;
+    let text = || format!("{name} is not live: its status is {}", member.status());
+    let id = member.status().is_live().then(|| member.id());
+    id.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, text()))
 }

@@ -11,10 +11,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{Answer, Refusal};
-use super::input::{Input, Name, Options};
-use super::types::{
-    self, Info, Join, Joined, Reach, RoundTrip, STATUSES, Spread, TagChange, Tags, Why,
-};
+use super::input::{Input, Name};
+use super::types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
 use crate::agent::state::{Agent, name_of};
 use crate::agent::{inquiry, spread};
 
@@ -61,39 +59,6 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
         clocks: clocks.collect(),
     })
-}
-
-/// The members to list.
-#[derive(Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(super) struct Filter {
-    #[param(schema_with = types::status)]
-    status: Option<String>,
-}
-
-/// List the members
-///
-/// With `status`, only those in this state.
-#[utoipa::path(
-    get,
-    path = "/v1/members",
-    params(Filter),
-    responses((status = 200, body = [types::Member]))
-)]
-pub(super) async fn members(
-    State(agent): State<Arc<Agent>>,
-    Options(Filter { status }): Options<Filter>,
-) -> Answer<Json<Vec<types::Member>>> {
-    let mut members = agent.members();
-    if let Some(status) = status {
-        if !STATUSES.contains(&status.as_str()) {
-            let known = STATUSES.join(", ");
-            return Err(Refusal::bad(format!("`{status}` is no status: choose among {known}")));
-        }
-        members.retain(|member| member.status == status);
-    }
-    Ok(Json(members))
 }
 
 /// Tell why a member is suspect or dead

@@ -97,17 +97,6 @@ pub(crate) struct Member {
     pub(crate) rtt_ms: Option<f64>,
 }
 
-/// The round trip between two members.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct Distance {
-    /// The name of the first member.
-    pub(crate) from: String,
-    /// The name of the second one.
-    pub(crate) to: String,
-    /// Milliseconds there and back.
-    pub(crate) rtt_ms: f64,
-}
-
 /// Why a member is suspect or dead.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Why {

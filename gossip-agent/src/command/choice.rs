@@ -1,9 +1,9 @@
 //! Commands that choose members: by key, or by distance.
 
-use super::members::{namesakes, print};
+use super::members::{choose, namesakes, print};
 use super::text::{millis, note, pairs, plain, say, say_json};
 use super::{Ask, Client, Fault};
-use crate::api::types::{Distance, Member};
+use crate::api::types::Member;
 use crate::cli::{Nearest, Owners};
 use crate::client::part;
 
@@ -11,12 +11,12 @@ use crate::client::part;
 pub(super) async fn owners(options: &Owners) -> Result<(), Fault> {
     let Owners { key, count, tags, apart, weight, ask } = options;
     let options = [
-        ("key", Some(key.clone())),
+        ("owners", Some(key.clone())),
         ("count", Some(count.to_string())),
         ("apart", apart.clone()),
         ("weight", weight.clone()),
     ];
-    let owners = list("/v1/owners", options, tags, ask).await?;
+    let owners = list(options, tags, ask).await?;
     // A slip in these names would else change the owners without a word.
     for key in apart.iter().chain(weight) {
         if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
@@ -35,13 +35,13 @@ pub(super) async fn owners(options: &Owners) -> Result<(), Fault> {
 /// Prints the members that are up, the nearest first.
 pub(super) async fn nearest(options: &Nearest) -> Result<(), Fault> {
     let Nearest { tags, count, ask } = options;
-    list("/v1/nearest", [("count", count.map(|count| count.to_string()))], tags, ask).await?;
+    let count = count.map(|count| count.to_string());
+    list([("nearest", Some("true".into())), ("count", count)], tags, ask).await?;
     Ok(())
 }
 
-/// Prints the members with these tags that a route lists, and returns them. There must be one.
+/// Prints the members with these tags that the options choose, and returns them. There must be one.
 async fn list<const N: usize>(
-    route: &str,
     options: [(&str, Option<String>); N],
     tags: &[String],
     ask: &Ask,
@@ -50,7 +50,7 @@ async fn list<const N: usize>(
     let option = |(name, value): (&str, Option<String>)| Some(format!("{name}={}", part(&value?)));
     let options: Vec<_> = options.into_iter().chain(tags).filter_map(option).collect();
     let members: Vec<Member> =
-        Client::new(ask)?.get(&format!("{route}?{}", options.join("&"))).await?;
+        Client::new(ask)?.get(&format!("/v1/members?{}", options.join("&"))).await?;
     if members.is_empty() {
         return Err(Fault::Refused("no member qualifies: `gossip members` lists all".into()));
     }
@@ -60,11 +60,28 @@ async fn list<const N: usize>(
 
 /// Prints the round trip between two members.
 pub(super) async fn distance(one: &str, other: &str, ask: &Ask) -> Result<(), Fault> {
-    let path = format!("/v1/members/{}/rtt/{}", part(one), part(other));
-    let distance: Distance = Client::new(ask)?.get(&path).await?;
-    if ask.json {
-        return say_json(&distance);
-    }
-    let Distance { from, to, rtt_ms } = distance;
-    say(format_args!("{} between {} and {}", millis(rtt_ms), plain(&from), plain(&to)))
+    let path = format!("/v1/members?from={}", part(one));
+    let mut members: Vec<Member> = Client::new(ask)?.get(&path).await?;
+    members.retain(|member| !["dead", "left"].contains(&member.status.as_str()));
+    choose(&mut members, other, |member| [&member.name, &member.id]);
+    let text = match &members[..] {
+        [Member { name, rtt_ms: Some(rtt), .. }] if ask.json => {
+            return say_json(&serde_json::json!({ "from": one, "to": name, "rtt_ms": rtt }));
+        }
+        [Member { name, rtt_ms: Some(rtt), .. }] => {
+            return say(format_args!(
+                "{} between {} and {}",
+                millis(*rtt),
+                plain(one),
+                plain(name)
+            ));
+        }
+        [_] => format!(
+            "the round trip between {one} and {other} is unknown: both need the tag `zone`, and zones are \
+             measured some seconds after a change, if no member is of the first release"
+        ),
+        [] => format!("no live member is called {other}: `gossip members` lists them"),
+        _ => format!("several members fit {other}: choose one by its id"),
+    };
+    Err(Fault::Refused(text))
 }
