@@ -153,7 +153,7 @@ impl Delegations {
 
     /// Returns the time to wait for one member, which depends on its zone.
     pub(super) fn patience_with<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
-        let Some(zones) = zones_of_way(cx, to) else { return Self::patience(cx) };
+        let Some(zones) = end_zones(cx, to) else { return Self::patience(cx) };
         let near = cx.paths.near_patience();
         if zones[0] == zones[1] && near.is_some() {
             return bounded(cx, near);
@@ -327,7 +327,7 @@ impl Delegations {
         self.silent.remove(&from);
         if sent.tries == 0 {
             let round_trip = cx.now.saturating_duration_since(sent.at);
-            match zones_of_way(cx, &from) {
+            match end_zones(cx, &from) {
                 Some([own, other]) if own == other => cx.paths.on_near_answer(round_trip),
                 _ => cx.paths.on_answer(round_trip),
             }
@@ -405,7 +405,7 @@ fn bounded<A>(cx: &Context<'_, A>, patience: Option<Duration>) -> Duration {
 }
 
 /// Returns the zones of this node and of a member, if messages go by zones. The members without one may be anywhere.
-fn zones_of_way<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
+fn end_zones<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
     let zones = cx.table.zones.is_divided().then(|| [cx.table.own_zone(), cx.table.zone(to)]);
     zones.filter(|zones| *zones != [Zone::NONE; 2])
 }

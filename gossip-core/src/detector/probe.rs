@@ -236,8 +236,8 @@ impl FailureDetector {
         cx.table.sample(&mut self.rng, count, is_up)
     }
 
-    /// Sees to it that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target over
-    /// no long link. Returns whether a member could be one, if only it were not suspected.
+    /// Sees to it that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target
+    /// over no long link. Returns whether a member could be one, if only it were not suspected.
     fn add_relay_in_zone<A: Address>(
         &mut self,
         cx: &Context<'_, A>,

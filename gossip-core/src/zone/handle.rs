@@ -31,7 +31,7 @@ impl<A: Address> Node<A> {
             [_, true] => self.detector.rtt(one),
             _ => None,
         };
-        measured.or_else(|| self.zone_rtt(members.map(|member| self.zone(member))))
+        measured.or_else(|| self.zone_rtt(members.map(|member| self.state.table.label(member))))
     }
 
     /// Returns the members that are up and fit, the nearest first: this node, the others of its zone, those of its
@@ -47,12 +47,12 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
-        let (own, here) = (self.local().id, self.zone(self.local()));
+        let (own, here) = (self.local().id, self.state.table.label(self.local()));
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();
         members.sort_by_cached_key(|member| {
-            let zone = self.zone(member);
+            let zone = self.state.table.label(member);
             let shares = |is_same: bool| is_same && here != Zone::NONE;
             let group =
                 [member.id == own, shares(zone == here), shares(zone.region() == here.region())];
@@ -60,10 +60,6 @@ impl<A: Address> Node<A> {
             (group.map(|is_in| !is_in), rtt.unwrap_or(Duration::MAX), scores.get(&member.id))
         });
         members
-    }
-
-    fn zone(&self, member: &Member<A>) -> Zone {
-        self.state.table.label(member)
     }
 
     fn zone_rtt(&self, zones: [Zone; 2]) -> Option<Duration> {
