@@ -71,9 +71,12 @@ pub(crate) struct Queries {
 }
 
 /// Returns the largest payload of a question.
+///
+/// Programs rely on this limit, so it does not follow the overhead of a broadcast. A question to all members that
+/// exceeds one copy travels in fragments.
 pub(crate) fn max_question(config: &Config) -> usize {
-    use crate::broadcast::message::Copy;
-    config.datagram_budget - SEAL - ENVELOPE - HEADER - Copy::OVERHEAD - Question::OVERHEAD
+    const RESERVED: usize = 72;
+    config.datagram_budget - SEAL - ENVELOPE - HEADER - RESERVED - Question::OVERHEAD
 }
 
 /// Returns the largest answer that fits into a datagram.

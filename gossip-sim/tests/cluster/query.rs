@@ -123,3 +123,20 @@ fn many_short_queries_in_turn_are_all_answered() {
         assert_eq!((answers.len(), silent), (5, vec![]));
     }
 }
+
+#[test]
+fn largest_question_reaches_each_member_directly_and_by_broadcast() {
+    for nodes in [3, 80] {
+        let mut sim = cluster(nodes, 1, 0.0);
+        let mut ask = |payload: &[u8]| {
+            sim.command(0, |node, now| node.query(now, topic(), payload, &Targets::All, 5 * SECOND))
+        };
+        assert_eq!(ask(&[7; 1_051]), Err(CommandError::TooLarge { limit: 1_050 }));
+        ask(&[7; 1_050]).unwrap();
+        sim.run_for(SECOND / 10);
+        let whole = sim.take_log().into_iter().filter(|told| {
+            matches!(&told.event, Event::Query(QueryEvent::Asked { payload, .. }) if *payload == [7; 1_050])
+        });
+        assert_eq!(whole.count(), nodes);
+    }
+}
