@@ -283,8 +283,8 @@ impl Gossip {
     }
 
     /// Waits until the cluster has settled as far as this node can see: the last few members that it
-    /// heard from had the same member table, no join is in progress, and the wall clock of this node
-    /// [is not wrong](Node::is_clock_wrong). Completes with `false` if the node stopped before.
+    /// heard from had the same member table, and no join is in progress. Completes with `false` if the
+    /// node stopped before.
     ///
     /// **A node that found no seed has settled, too.** It is alone after
     /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout), if its network is cut at the start for

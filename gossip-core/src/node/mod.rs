@@ -426,14 +426,14 @@ impl<A: Address> Node<A> {
         self.state.table.records.fingerprint()
     }
 
-    /// Returns whether the last few members that this node heard from had the same table, no join, rumour or
-    /// catch-up is in progress here, and the wall clock of this node [is not wrong](Self::is_clock_wrong). A node
-    /// without members and joins is settled.
+    /// Returns whether the last few members that this node heard from had the same table, and no join, rumour or
+    /// catch-up is in progress here. A node without members and joins is settled. The wall clock plays no part:
+    /// see [`is_clock_wrong`](Self::is_clock_wrong).
     #[must_use]
     pub fn is_settled(&self) -> bool {
         let peers = self.live_peer_count();
         let settled = self.rumors.members.is_idle() && self.reconcilers.members.is_settled(peers);
-        settled && self.seeds.is_idle() && !self.is_clock_wrong()
+        settled && self.seeds.is_idle()
     }
 
     /// Returns whether this node has left, or stopped after a conflict. Once its outputs are
