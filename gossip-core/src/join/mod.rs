@@ -100,9 +100,19 @@ impl<A: Address> Seeds<A> {
         }
     }
 
-    /// Replaces the addresses that the node contacts as long as no live member is there.
-    pub(crate) fn set(&mut self, addresses: Vec<A>) {
-        self.fixed = addresses;
+    /// Replaces the addresses that the node contacts as long as no live member is there. A node without a live peer
+    /// contacts the new ones at once, unless a join does.
+    pub(crate) fn set(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) {
+        let known = core::mem::replace(&mut self.fixed, addresses);
+        if cx.table.live().len() > 0 {
+            return;
+        }
+        let (own, joining) = (cx.table.local().member.claim.address.clone(), self.unanswered());
+        let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
+        for seed in self.fixed.iter().filter(is_new) {
+            cx.push(ask(seed, self.nonce));
+            self.next = self.next.min(cx.now + retry_interval(cx));
+        }
     }
 
     /// Handles the death of a member.
@@ -238,16 +248,19 @@ impl<A: Address> Machine<A> for Seeds<A> {
         let cx = &mut state.cx();
         self.try_joins(cx);
         if self.next <= cx.now {
-            let alone = cx.table.live().len() == 0;
-            let interval = cx.config.join.reconnect_interval;
-            let pause = if alone { cx.config.detector.probe_interval } else { interval };
-            self.next = cx.now + pause.min(interval);
+            self.next = cx.now + retry_interval(cx);
             self.reconnect(cx);
         }
     }
 
     // The application waits for the end of a join.
     fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}
+
+/// Returns the time between two contacts, which is shorter for a node without a live peer.
+fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
+    let (alone, interval) = (cx.table.live().len() == 0, cx.config.join.reconnect_interval);
+    if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
 }
 
 /// Asks the node at an address to admit this one.

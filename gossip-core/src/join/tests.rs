@@ -136,7 +136,7 @@ fn node_of_another_cluster_is_no_silence() {
 fn reconnect_alternates_between_dead_and_absent_seeds() {
     let mut world = World::new(Config::lan(), 3);
     let mut seeds = seeds(&world);
-    seeds.set([2, 50].into());
+    seeds.set(&mut world.cx(), [2, 50].into());
     world.accuse(1, crate::member::Level::Dead, 9);
     let (mut dead, mut absent) = (0, 0);
     for _ in 0..40 {
@@ -169,8 +169,9 @@ fn silent_seeds_of_joins_are_contacted_later() {
         seeds.on_timeout(&mut world);
         world.effects();
     }
-    seeds.set([200].into());
-    seeds.set([201].into());
+    seeds.set(&mut world.cx(), [200].into());
+    seeds.set(&mut world.cx(), [201].into());
+    world.effects();
     let mut contacted = Vec::new();
     for _ in 0..50 {
         world.now = seeds.next_timeout(&world).unwrap();
@@ -180,6 +181,28 @@ fn silent_seeds_of_joins_are_contacted_later() {
     contacted.sort_unstable();
     // Seed 110 was silent in the first join, and answered in the second.
     assert_eq!(contacted, (101..150).chain([201]).collect::<Vec<_>>());
+}
+
+#[test]
+fn lone_node_contacts_new_seeds_at_once() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    seeds.join(&mut world.cx(), [9].into());
+    world.effects();
+    let mut set = |addresses: &[u32]| {
+        seeds.set(&mut world.cx(), addresses.into());
+        asked(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>()
+    };
+    assert_eq!(set(&[0, 7, 8, 9]), [7, 8], "neither its own address nor the seed of a join");
+    assert_eq!(set(&[6, 7, 8]), [6]);
+    assert!(seeds.next <= world.now + world.config.detector.probe_interval, "it retries soon");
+}
+
+#[test]
+fn node_with_peers_contacts_new_seeds_in_turn() {
+    let mut world = World::new(Config::lan(), 1);
+    seeds(&world).set(&mut world.cx(), [7, 8].into());
+    assert_eq!(asked(&mut world), []);
 }
 
 #[test]

@@ -48,9 +48,11 @@ impl<A: Address> Node<A> {
     /// Replaces the addresses that this node keeps contacting as long as no live member is there:
     /// seeds that start late, or the other half of a partitioned cluster. Silent seeds of a
     /// [`join`](Self::join) stay.
+    ///
+    /// A node without a live peer contacts the new addresses at once.
     pub fn set_seeds(&mut self, now: Instant, seeds: impl IntoIterator<Item = A>) {
         self.advance(now);
-        self.seeds.set(seeds.into_iter().map(A::canonical).collect());
+        self.seeds.set(&mut self.state.cx(), seeds.into_iter().map(A::canonical).collect());
         self.run_effects();
     }
 

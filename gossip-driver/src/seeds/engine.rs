@@ -93,14 +93,17 @@ impl Drop for Waiting {
 }
 
 impl State {
-    /// Tells the node all seeds, and joins through `fresh` addresses at once unless it is about to
-    /// stop.
+    /// Joins through `fresh` addresses at once and tells the node all seeds, unless it is about to stop.
     pub(crate) fn contact(&mut self, now: Instant, fresh: Vec<SocketAddr>) {
         self.find_address(now, true, &[]);
-        self.node.set_seeds(now, self.seeds.addresses());
-        if !fresh.is_empty() && self.driver == DriverState::Running {
+        if self.driver != DriverState::Running {
+            return;
+        }
+        // The join comes first, so that the node does not contact its seeds twice.
+        if !fresh.is_empty() {
             self.begin_join(now, fresh);
         }
+        self.node.set_seeds(now, self.seeds.addresses());
     }
 
     /// Warns of a name that does not resolve, once for each reason.

@@ -112,3 +112,13 @@ fn smallest_queue_suffices_for_large_records() {
     join_at_once(20, 16);
     join_at_once(60, 64);
 }
+
+#[test]
+fn seeds_alone_form_a_cluster_at_once() {
+    for seed in 1..=10 {
+        let mut sim = Sim::cluster(2, SimConfig::new(seed), &Config::lan());
+        sim.set_seeds(1, [0]);
+        let took = sim.run_until_all_know_all(Duration::from_secs(60));
+        assert!(took < Duration::from_millis(100), "seed {seed}: {took:?}");
+    }
+}
