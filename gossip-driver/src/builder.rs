@@ -214,8 +214,8 @@ impl<S> Builder<S> {
     /// [`snapshot`](Self::snapshot) is, so it is whole even after a crash. Each node needs a file of
     /// its own.
     ///
-    /// The node uses the file whatever its age and the wall clock. A damaged file, or one of another cluster, is
-    /// moved aside, to the same name with `.unused` added.
+    /// The node uses the file whatever its age. TTLs run on by the wall clock, if that is later than the file. A
+    /// damaged file, or one of another cluster, is moved aside, to the same name with `.unused` added.
     /// [`Keys::file_error`](crate::Keys::file_error) and a log line report it.
     ///
     /// Own keys are not stored: the application sets them again at each start. They tell what holds in

@@ -18,6 +18,8 @@ const FRESH: u32 = 8;
 pub struct KeysFile {
     /// The time by the node's own clock.
     pub(crate) at: Instant,
+    /// The host's wall clock, in milliseconds since 1970.
+    written_at: u64,
     fingerprint: u64,
     bytes: Vec<u8>,
 }
@@ -54,7 +56,8 @@ impl Sim {
         let now = host.clock.shows(self.now);
         host.keys_due = self.keeps_keys_files.then_some(now);
         let (Some(file), Some(node)) = (&host.keys_file, &mut host.node) else { return };
-        let restored = node.restore_shared_keys(now, &file.bytes, Duration::ZERO);
+        let away = host.wall_clock.shows(self.now).saturating_sub(file.written_at);
+        let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(away));
         while node.poll_event().is_some() {}
         self.check(index, restored.is_ok(), || format!("it refuses its keys file: {restored:?}"));
     }
@@ -75,7 +78,8 @@ impl Sim {
         if !host.keys_file.as_ref().is_some_and(is_fresh) {
             let mut bytes = Vec::new();
             node.export_shared_keys(now, &mut bytes);
-            host.keys_file = Some(KeysFile { at: now, fingerprint, bytes });
+            let written_at = host.wall_clock.shows(self.now);
+            host.keys_file = Some(KeysFile { at: now, written_at, fingerprint, bytes });
         }
     }
 }

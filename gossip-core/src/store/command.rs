@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use super::drift::difference;
 use super::reserved::is_reserved;
+use super::saved::aged;
 use super::{Held, Holder, KeyChange, KeyMerge, Refusal, Saved, Scope, Store, saved};
 use crate::node::Node;
 use crate::proof::Signature;
@@ -267,8 +268,8 @@ impl<A: Address> Node<A> {
     /// Adds the shared keys of an earlier life, and returns how many it added, removed ones included. Call it
     /// after [`set_wall_clock`](Self::set_wall_clock) and before this node joins.
     ///
-    /// The keys age by `away`, so one with a time to live may have ended. A key that another member changed
-    /// or removed meanwhile is repaired after the join, however long ago that was.
+    /// The keys age by `away`, so one with a TTL may have expired; tombstones do not age. A key that another member
+    /// changed or removed meanwhile is repaired after the join, however long ago that was.
     ///
     /// # Errors
     ///
@@ -282,7 +283,7 @@ impl<A: Address> Node<A> {
     ) -> Result<usize, CommandError> {
         self.advance(now);
         self.ensure_running()?;
-        let entries = saved(bytes, away);
+        let entries = saved(bytes);
         if entries.clone().any(|entry| entry.is_none()) {
             return Err(CommandError::Malformed);
         }
@@ -295,7 +296,7 @@ impl<A: Address> Node<A> {
                 continue;
             }
             let holder = Holder::Last(record.writer.short());
-            match self.state.store.merge(self.state.now, holder, &record) {
+            match self.state.store.merge(self.state.now, holder, &aged(record, away)) {
                 KeyMerge::Changed(change) => {
                     restored += 1;
                     self.on_key_change(change, None, None);
@@ -313,7 +314,7 @@ impl<A: Address> Node<A> {
                 self.learn_history(extracts);
             }
         }
-        // Nobody removed these.
+        // Nobody removed these. If one has expired only because the wall clock is wrong, the others still have it.
         refused.iter().for_each(|record| self.state.store.unsee(self.state.now, record));
         self.run_effects();
         Ok(restored)

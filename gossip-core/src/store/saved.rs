@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::history::{Extract, Place};
-use super::message::{KeyRecord, Value};
+use super::message::{KeyRecord, More, Value};
 use super::{Held, Store, millis};
 use crate::Instant;
 use crate::wire::{NOT_A_RUMOR, Reader};
@@ -83,19 +83,15 @@ fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
     bytes.truncate(start + len);
 }
 
-/// Reads entries that were saved `away` ago. Yields `None` in place of the first one that is malformed,
-/// and nothing behind it.
-pub(crate) fn saved(
-    bytes: &[u8],
-    away: Duration,
-) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
+/// Reads entries. Yields `None` in place of the first one that is malformed, and nothing behind it.
+pub(crate) fn saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
     let mut rest = bytes;
     core::iter::from_fn(move || {
         if rest.is_empty() {
             return None;
         }
         let mut reader = Reader(core::mem::take(&mut rest));
-        let entry = read(&mut reader, away);
+        let entry = read(&mut reader);
         if entry.is_some() {
             rest = reader.0;
         }
@@ -103,7 +99,7 @@ pub(crate) fn saved(
     })
 }
 
-fn read<'a>(reader: &mut Reader<'a>, away: Duration) -> Option<Saved<'a>> {
+fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
     let len = reader.fixed32()?;
     let body = reader.slice(usize::try_from(len & !HISTORY).ok()?)?;
     if len & HISTORY != 0 {
@@ -111,9 +107,19 @@ fn read<'a>(reader: &mut Reader<'a>, away: Duration) -> Option<Saved<'a>> {
     }
     let record = KeyRecord::read(body)?;
     let is_whole = matches!(record.value, Value::Whole(_));
-    let age = record.age.saturating_add(millis(away));
-    let record = KeyRecord { age, ..record };
     (record.writer.is_shared() && is_whole).then_some(Saved::Key(record))
+}
+
+/// Returns a record that was saved `away` ago. A tombstone keeps its age: members that were down as well still
+/// need it.
+pub(super) fn aged(record: KeyRecord<'_>, away: Duration) -> KeyRecord<'_> {
+    if record.deleted {
+        return record;
+    }
+    let age = away.saturating_add(Duration::from_millis(record.age.into()));
+    // An age beyond 32 bits shortens the part of the TTL that is beyond them.
+    let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
+    KeyRecord { age: millis(age), more: More(record.more.0.saturating_sub(excess)), ..record }
 }
 
 #[cfg(test)]
@@ -124,7 +130,6 @@ mod tests {
 
     use super::*;
     use crate::id::ShortId;
-    use crate::store::message::More;
     use crate::store::sequence::KeyWriter;
 
     fn record(key: &[u8]) -> KeyRecord<'_> {
@@ -142,18 +147,27 @@ mod tests {
     }
 
     #[test]
-    fn longest_record_is_read_with_its_age() {
+    fn longest_record_is_read() {
         let mut bytes = vec![];
         append(&mut bytes, &record(&[1; 255]));
         append(&mut bytes, &record(&[2]));
-        let older = |key, age| Some(Saved::Key(KeyRecord { age, ..record(key) }));
-        let read: Vec<_> = saved(&bytes, Duration::from_secs(2)).collect();
-        let age = u32::MAX - 3_000;
-        assert_eq!(read, [older(&[1; 255], age), older(&[2], age)]);
-        let read: Vec<_> = saved(&bytes, Duration::MAX).collect();
-        assert_eq!(read, [older(&[1; 255], u32::MAX), older(&[2], u32::MAX)]);
-        let cut = saved(&bytes[..bytes.len() - 1], Duration::ZERO);
+        let read: Vec<_> = saved(&bytes).collect();
+        assert_eq!(read, [&[1; 255][..], &[2]].map(|key| Some(Saved::Key(record(key)))));
+        let cut = saved(&bytes[..bytes.len() - 1]);
         assert_eq!(cut.map(|record| record.is_some()).collect::<Vec<_>>(), [true, false]);
+    }
+
+    #[test]
+    fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
+        let after = |away| {
+            let record = aged(record(b"a"), away);
+            (record.age, record.more)
+        };
+        assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, More(u64::MAX)));
+        assert_eq!(after(Duration::from_secs(7)), (u32::MAX, More(u64::MAX - 2_000)));
+        assert_eq!(after(Duration::MAX), (u32::MAX, More(0)));
+        let tombstone = KeyRecord { deleted: true, ..record(b"a") };
+        assert_eq!(aged(tombstone, Duration::MAX), tombstone);
     }
 
     #[test]
@@ -164,7 +178,7 @@ mod tests {
         ] {
             let mut bytes = vec![];
             append(&mut bytes, &refused);
-            assert_eq!(saved(&bytes, Duration::ZERO).collect::<Vec<_>>(), [None]);
+            assert_eq!(saved(&bytes).collect::<Vec<_>>(), [None]);
         }
     }
 
@@ -177,7 +191,7 @@ mod tests {
             let index = flip.index(whole.len());
             whole[index] = whole[index].wrapping_add(bytes.len() as u8);
             for bytes in [bytes, whole] {
-                let read: Vec<_> = saved(&bytes, Duration::from_secs(1)).collect();
+                let read: Vec<_> = saved(&bytes).collect();
                 prop_assert!(read.len() <= bytes.len() / LENGTH + 1);
                 prop_assert!(read.iter().rev().skip(1).all(Option::is_some));
             }

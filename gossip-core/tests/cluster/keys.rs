@@ -244,8 +244,10 @@ fn restart_restores_shared_keys_and_tombstones() {
     assert_eq!(node.keys().fingerprint(), before);
     assert_eq!(shared(node, "kept"), Some(b"1".to_vec()));
     assert_eq!((node.keys().records(), node.keys().iter().count()), (2, 1));
-    net.pass(seconds(120), true);
-    assert_eq!(net.hosts[0].driven.node.keys().records(), 1, "the tombstone has aged");
+    net.pass(seconds(599), true);
+    assert_eq!(net.hosts[0].driven.node.keys().records(), 2, "only running time ages a tombstone");
+    net.pass(seconds(2), true);
+    assert_eq!(net.hosts[0].driven.node.keys().records(), 1);
     net.apply(0, &set(SHARED, "kept", b"2"));
     assert_eq!(shared(&net.hosts[0].driven.node, "kept"), Some(b"2".to_vec()));
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crc::{CRC_32_ISCSI, Crc, Digest};
 use gossip_core::Config;
@@ -9,7 +10,8 @@ use gossip_core::Config;
 use crate::KeysFileError;
 use crate::files::{beside, read, replace};
 
-/// First byte of a file: the version of its format.
+/// First byte of a file: the version of its format. Version 1 covers files with and without a history; any further
+/// change of the bytes needs a new version.
 const VERSION: u8 = 1;
 
 /// Bytes before the keys: the version, and the time of writing.
@@ -41,7 +43,7 @@ pub struct KeysFile {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SavedKeys {
-    /// The wall clock at the time of writing, in milliseconds since 1970.
+    /// The wall clock at the time of writing, in milliseconds since 1970, or zero if it was unknown.
     pub written_at: u64,
     /// The bytes of [`Node::export_shared_keys`](gossip_core::Node::export_shared_keys).
     pub bytes: Vec<u8>,
@@ -52,6 +54,12 @@ impl SavedKeys {
     #[must_use]
     pub fn new(written_at: u64, bytes: Vec<u8>) -> Self {
         Self { written_at, bytes }
+    }
+
+    /// Returns the age of the file by the wall clock: zero if that is earlier, or either time is unknown.
+    pub(crate) fn age(&self, wall: Option<u64>) -> Duration {
+        let wall = wall.filter(|_| self.written_at > 0).unwrap_or(0);
+        Duration::from_millis(wall.saturating_sub(self.written_at))
     }
 }
 

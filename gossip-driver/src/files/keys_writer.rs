@@ -41,7 +41,7 @@ pub(crate) struct Export {
 }
 
 impl Export {
-    /// Begins. The wall clock in a file is for people: nothing depends on it.
+    /// Begins.
     pub(crate) fn begin(node: &Node, now: Instant, wall: Option<u64>) -> Self {
         let saved = SavedKeys::new(wall.unwrap_or(0), Vec::new());
         Self { saved, fingerprint: node.keys().shared_fingerprint(), at: now, next: Some(0) }
@@ -73,7 +73,7 @@ impl KeysWriter {
     ) -> Result<Self, KeysFileError> {
         let now = clock.now();
         let mut writer = Self { file, written: None, deadline: Some(now + PERIOD), error: None };
-        match writer.restore(node, now) {
+        match writer.restore(clock, node) {
             Ok(restored) => trace::keys_restored(node.local().id(), restored),
             Err(error @ KeysFileError::File { .. }) => return Err(error),
             Err(error) => {
@@ -81,7 +81,7 @@ impl KeysWriter {
                 trace::keys_set_aside(node.local().id(), &writer.file.set_aside()?);
                 writer.error = Some(Arc::new(error));
                 if writer.file.take_back()? {
-                    match writer.restore(node, now) {
+                    match writer.restore(clock, node) {
                         Ok(restored) => trace::keys_restored(node.local().id(), restored),
                         Err(_) => drop(writer.file.set_aside()?),
                     }
@@ -97,11 +97,10 @@ impl KeysWriter {
         Ok(writer)
     }
 
-    /// Restores the keys, however old the file is: the others know which of them were removed. A time to live
-    /// stands still while the node is away, since its clock may be wrong now.
-    fn restore(&self, node: &mut Node, now: Instant) -> Result<usize, KeysFileError> {
+    /// Restores the keys, however old the file is: the others know which of them were removed.
+    fn restore(&self, clock: &Clock, node: &mut Node) -> Result<usize, KeysFileError> {
         let Some(saved) = self.file.load()? else { return Ok(0) };
-        let restored = node.restore_shared_keys(now, &saved.bytes, Duration::ZERO);
+        let restored = node.restore_shared_keys(clock.now(), &saved.bytes, saved.age(clock.wall()));
         restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))
     }
 
@@ -159,8 +158,12 @@ mod tests {
 
     /// Writes a file with one key, this long ago.
     fn write(folder: &Path, clock: &Clock, ago: i64) {
+        write_with_ttl(folder, clock, ago, None);
+    }
+
+    fn write_with_ttl(folder: &Path, clock: &Clock, ago: i64, ttl: Option<Duration>) {
         let mut node = node();
-        node.set_key(Instant::ORIGIN, Scope::Shared, b"a", b"1", None).unwrap();
+        node.set_key(Instant::ORIGIN, Scope::Shared, b"a", b"1", ttl).unwrap();
         let mut bytes = Vec::new();
         node.export_shared_keys(Instant::ORIGIN, &mut bytes);
         let written_at = clock.wall().unwrap().saturating_add_signed(-1_000 * ago);
@@ -177,6 +180,25 @@ mod tests {
             let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
             assert!(writer.error.is_none() && node.poll_event().is_none());
             assert_eq!(node.keys().iter().count(), 1, "{ago} s");
+        }
+    }
+
+    #[test]
+    fn ttl_runs_while_the_node_is_down() {
+        const DAY: i64 = 86_400;
+        let folder = tempfile::tempdir().unwrap();
+        let clock = Clock::new(std::time::Instant::now);
+        for (ttl, ago, keys) in [
+            (100, 10, 1),
+            (100, 101, 0),
+            (100, -DAY, 1),
+            (90 * DAY, 89 * DAY, 1),
+            (90 * DAY, 91 * DAY, 0),
+        ] {
+            write_with_ttl(folder.path(), &clock, ago, Some(Duration::from_secs(ttl as u64)));
+            let mut node = node();
+            KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
+            assert_eq!(node.keys().iter().count(), keys, "a TTL of {ttl} s after {ago} s");
         }
     }
 

@@ -36,6 +36,34 @@ fn shared_keys_outlive_all_processes() {
     sim.run_until_converged(20 * SECOND);
 }
 
+/// Returns a cluster whose files hold a key with a TTL of ten minutes.
+fn cluster_with_ttl(seed: u64) -> Sim {
+    let (mut sim, ttl) = (cluster(seed), Some(600 * SECOND));
+    sim.command(1, |node, now| node.set_key(now, Scope::Shared, b"key", b"on", ttl)).unwrap();
+    sim.run_for(6 * SECOND);
+    sim
+}
+
+#[test]
+fn a_key_expires_while_all_processes_are_down() {
+    let mut sim = cluster_with_ttl(93);
+    (0..3).for_each(|node| sim.crash(node));
+    sim.run_for(600 * SECOND);
+    (0..3).for_each(|node| sim.restart(node));
+    assert!((0..3).all(|node| value(&sim, node).is_none()));
+}
+
+#[test]
+fn a_restart_with_a_clock_far_ahead_removes_no_key_from_the_others() {
+    let mut sim = cluster_with_ttl(94);
+    sim.crash(2);
+    sim.apply(&Fault::WallClock { node: 2, ahead: 86_400 });
+    sim.restart(2);
+    assert_eq!(value(&sim, 2), None);
+    sim.run_for(60 * SECOND);
+    assert!((0..3).all(|node| value(&sim, node) == Some(b"on")));
+}
+
 #[test]
 fn a_file_can_be_lost_or_replaced_by_a_backup() {
     let mut sim = cluster(91);
