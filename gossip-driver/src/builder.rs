@@ -218,6 +218,10 @@ impl<S> Builder<S> {
     /// damaged file, or one of another cluster, is moved aside, to the same name with `.unused` added.
     /// [`Keys::file_error`](crate::Keys::file_error) and a log line report it.
     ///
+    /// The keys of an old file without a history stay local until the node has compared them with the cluster: see
+    /// [`Node::quarantine_shared_keys`](gossip_core::Node::quarantine_shared_keys). A copy of that file is kept with
+    /// `.quarantined` added to its name, and with `.old` afterwards.
+    ///
     /// Own keys are not stored: the application sets them again at each start. They tell what holds in
     /// a life, such as a port that is open, and a restored lie is worse than a short absence.
     pub fn keys_file(mut self, file: impl Into<PathBuf>) -> Self {

@@ -167,6 +167,10 @@ pub(crate) fn keys_set_aside(node: NodeId, file: &Path) {
     warn!(%node, file = %file.display(), "the old keys file is kept here, and used again once the cluster has its name");
 }
 
+pub(crate) fn keys_quarantined(node: NodeId, file: &Path) {
+    info!(%node, file = %file.display(), "the keys of an old keys file stay local until they are compared with the cluster");
+}
+
 pub(crate) fn keys_restored(node: NodeId, restored: usize) {
     debug!(%node, restored, "shared keys of the last life");
 }
@@ -241,6 +245,11 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Seal(event) => info!(%node, "{event}"),
         Event::Local(LocalEvent::Left) => info!(%node, "left"),
         Event::Key(KeyEvent::StoreFull) => warn!(%node, "the store of keys is full"),
+        Event::Key(KeyEvent::Dropped { keys }) => {
+            for key in keys.iter().map(|key| key.escape_ascii()) {
+                warn!(%node, %key, "dropped a key of the old keys file: the cluster has removed it");
+            }
+        }
         Event::Key(KeyEvent::Changed { owner, key }) => key_changed(node, *owner, key, "set"),
         Event::Key(KeyEvent::Removed { owner, key }) => key_changed(node, *owner, key, "removed"),
         Event::Key(KeyEvent::Voided { owner }) => debug!(%node, %owner, "keys are void"),

@@ -17,7 +17,7 @@ pub(crate) trait Entry {
 
     fn set_share(&mut self, share: u64);
 
-    /// Returns whether this node no longer sends, accepts or shows the record.
+    /// Returns whether the record takes no part in comparisons with peers.
     fn is_expired(&self) -> bool;
 
     /// Returns the version of the record in a comparison.
@@ -142,7 +142,12 @@ impl<E: Entry> Records<E> {
 
     /// Returns all visible records, in an arbitrary but reproducible order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
-        self.slots.iter().flatten().filter(|entry| !entry.is_expired())
+        self.all().filter(|entry| !entry.is_expired())
+    }
+
+    /// Returns all records, expired ones included.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &E> {
+        self.slots.iter().flatten()
     }
 
     /// Returns the visible records from short id `first` on, in the order of short ids.

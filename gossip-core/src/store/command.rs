@@ -97,6 +97,12 @@ impl<'a, A: Address> Keys<'a, A> {
         rumors.keys.is_idle() && reconcilers.keys.is_settled(self.0.live_peer_count())
     }
 
+    /// Returns whether this node has yet to decide on the keys of [`Node::quarantine_shared_keys`].
+    #[must_use]
+    pub fn has_quarantine(self) -> bool {
+        self.store().quarantine.is_some()
+    }
+
     fn store(self) -> &'a Store {
         &self.0.state.store
     }
@@ -135,7 +141,7 @@ impl<A: Address> Node<A> {
     /// # Errors
     ///
     /// - [`CommandError::KeyLength`] unless the key has 1 to [`MAX_KEY`] bytes and fits into a datagram, and
-    ///   [`CommandError::KeyReserved`] for the two keys that nodes use themselves.
+    ///   [`CommandError::KeyReserved`] for the keys that nodes use themselves.
     /// - [`CommandError::TooLarge`] if the value does not fit, with the limit.
     /// - [`CommandError::StoreFull`] if the store, or this member's share of it, is full.
     /// - [`CommandError::Stopped`].

@@ -16,9 +16,11 @@ const DELETED: u32 = 1 << 30;
 const SIGNED: u32 = 1 << 29;
 /// Set if this node created the shared key. It is no part of the record.
 const CREATED: u32 = 1 << 28;
+/// Set while the key is in [quarantine](super::quarantine). It is no part of the record either.
+const QUARANTINED: u32 = 1 << 27;
 
 /// The bits of the flags beside the index of the writer. A store has at most 2^24 keys.
-const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED;
+const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED | QUARANTINED;
 
 /// A key with its value, or the tombstone of a key. It is packed, because a store holds very many.
 #[derive(Clone, Debug)]
@@ -51,7 +53,7 @@ impl Held {
         }
         self.data = data.into();
         self.stamp = record.stamp;
-        self.writer &= !(DELETED | SIGNED);
+        self.writer &= !(DELETED | SIGNED | QUARANTINED);
         if record.deleted {
             self.writer = self.writer & !CREATED | DELETED;
         }
@@ -113,6 +115,14 @@ impl Held {
         self.writer |= CREATED;
     }
 
+    pub(super) fn is_quarantined(&self) -> bool {
+        self.writer & QUARANTINED != 0
+    }
+
+    pub(super) fn set_quarantined(&mut self, is_quarantined: bool) {
+        self.writer = self.writer & !QUARANTINED | if is_quarantined { QUARANTINED } else { 0 };
+    }
+
     pub(crate) fn is_shared(&self) -> bool {
         self.writer & SHARED != 0
     }
@@ -158,6 +168,6 @@ impl Entry for Held {
     }
 
     fn is_expired(&self) -> bool {
-        false
+        self.is_quarantined()
     }
 }

@@ -1,6 +1,7 @@
 //! Events of the replicated keys.
 
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::fmt::{self, Display};
 
 use crate::NodeId;
@@ -33,6 +34,13 @@ pub enum KeyEvent {
     },
     /// The store is full, so this node refuses new keys. Reported once until there is room again.
     StoreFull,
+    /// This node has dropped shared keys of an old keys file, because the cluster removed them while it was down:
+    /// see [`Node::quarantine_shared_keys`](crate::Node::quarantine_shared_keys). A [`Removed`](Self::Removed)
+    /// follows for each.
+    Dropped {
+        /// The keys.
+        keys: Vec<Box<[u8]>>,
+    },
 }
 
 /// Writes one line, such as `key service/web of 2f02fd80 changed`.
@@ -43,6 +51,9 @@ impl Display for KeyEvent {
             Self::Removed { owner, key } => (owner, key, "was removed"),
             Self::Voided { owner } => return write!(f, "the keys of {owner:.8} are void"),
             Self::StoreFull => return f.write_str("the store of keys is full"),
+            Self::Dropped { keys } => {
+                return write!(f, "keys of an old keys file were dropped: {}", keys.len());
+            }
         };
         match owner {
             Some(owner) => write!(f, "key {} of {owner:.8} {change}", key.escape_ascii()),

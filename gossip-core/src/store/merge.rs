@@ -78,11 +78,13 @@ impl Store {
         if let Some(slot) = slot {
             match self.order(slot, record) {
                 Ordering::Greater => {
+                    self.confirm(now, slot, false);
                     // The version that is held has replaced it.
                     self.history.add(now, record.writer, record.stamp);
                     return KeyMerge::Known;
                 }
                 Ordering::Equal => {
+                    self.confirm(now, slot, true);
                     self.grow_older(now, slot, record);
                     return KeyMerge::Known;
                 }
@@ -334,7 +336,7 @@ impl Store {
     }
 
     /// Updates a record's share of the fingerprint and its advert. The share is a hash of all that
-    /// becomes equal on all nodes. It is never zero, because zero means that there is no share.
+    /// becomes equal on all nodes. Only a key in quarantine has none, which zero stands for.
     pub(super) fn recount(&mut self, slot: u32) {
         let held = self.records.slot(slot);
         let ttl = self.timed(slot).and_then(|timed| timed.ttl);
@@ -346,10 +348,10 @@ impl Store {
         let whole = (holder, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
         let mut bytes = [0; 64];
         let bytes = postcard::to_slice(&whole, &mut bytes).expect("these are at most 54 bytes");
-        let share = self.cluster.hash(bytes).max(1);
+        let share = if held.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
         if held.is_shared() {
             self.shared = self.shared.wrapping_sub(held.share()).wrapping_add(share);
         }
-        self.records.recount(slot, share, Some((share >> 48) as u16));
+        self.records.recount(slot, share, (share != 0).then_some((share >> 48) as u16));
     }
 }

@@ -21,6 +21,7 @@ pub(crate) mod history;
 mod merge;
 pub(crate) mod message;
 pub(crate) mod pieces;
+mod quarantine;
 pub(crate) mod reserved;
 mod saved;
 mod seen;
@@ -39,6 +40,7 @@ pub(crate) use entry::Held;
 use history::History;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use message::{KeyRecord, More, Value};
+use quarantine::Quarantine;
 pub(crate) use saved::{Saved, saved};
 use sequence::KeyWriter;
 use usage::{Limits, Usage};
@@ -116,6 +118,7 @@ pub(crate) struct Store {
     own: OwnWriter,
     /// The greatest version of this node's own keys.
     counter: u64,
+    quarantine: Option<Quarantine>,
 }
 
 impl Store {
@@ -140,6 +143,7 @@ impl Store {
             linger: config.notice(keys.grace),
             own,
             counter: 0,
+            quarantine: None,
         }
     }
 
@@ -181,7 +185,7 @@ impl Store {
 
     /// Returns all keys that the application sees.
     pub(crate) fn shown(&self) -> impl Iterator<Item = &Held> {
-        self.records.iter().filter(|held| held.is_shown())
+        self.records.all().filter(|held| held.is_shown())
     }
 
     /// Returns those of an owner, in the order of their short ids.

@@ -57,7 +57,8 @@ impl Store {
         let slot = self.find(self.holder(scope), key);
         let is_same = slot.is_some_and(|slot| {
             let held = self.records.slot(slot);
-            held.is_set() && held.value() == value && self.timed.get(&slot).is_none()
+            let lasts = !held.is_quarantined() && self.timed.get(&slot).is_none();
+            held.is_set() && held.value() == value && lasts
         });
         if is_same && ttl.is_none() {
             return Ok(None);

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::keys_writer::Export;
 use crate::engine::Engine;
 use crate::seeds::resolve::on_thread;
 use crate::{Snapshot, trace};
@@ -59,7 +58,7 @@ impl Engine {
             let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
                 return;
             };
-            let export = Export::begin(&state.node, self.link.clock.now(), self.link.clock.wall());
+            let export = writer.export(&state.node, self.link.clock.now(), self.link.clock.wall());
             (writer.file.clone(), export)
         };
         while export.read(&self.lock().node, self.link.clock.now()) {

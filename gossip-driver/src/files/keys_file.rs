@@ -133,6 +133,20 @@ impl KeysFile {
         moved.map(|()| true).map_err(|source| self.failed("take back", source))
     }
 
+    /// Returns the copy of an old file whose keys are in quarantine.
+    pub(crate) fn quarantined(&self) -> Self {
+        Self { path: beside(&self.path, ".quarantined"), ..self.clone() }
+    }
+
+    /// Renames that copy, so that the next start begins no quarantine.
+    pub(crate) fn end_quarantine(&self) -> Result<(), KeysFileError> {
+        let copy = self.quarantined();
+        match std::fs::rename(&copy.path, beside(&self.path, ".old")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            moved => moved.map_err(|source| copy.failed("move aside", source)),
+        }
+    }
+
     /// Iterates over the paths of files that are not used.
     fn aside(&self) -> impl Iterator<Item = PathBuf> {
         let names = (2..).map(|number| format!(".unused.{number}"));

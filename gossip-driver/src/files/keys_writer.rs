@@ -24,6 +24,8 @@ pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
     /// The fingerprint of the keys in the file, and when it was written.
     written: Option<(u64, Instant)>,
+    /// Whether a copy of an old file waits for the end of the quarantine of its keys.
+    has_quarantined_file: bool,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     deadline: Option<Instant>,
     /// The last error.
@@ -36,17 +38,13 @@ pub(crate) struct Export {
     saved: SavedKeys,
     fingerprint: u64,
     at: Instant,
+    /// Whether these are the first keys after the end of a quarantine.
+    ends_quarantine: bool,
     /// Where the next page begins.
     next: Option<usize>,
 }
 
 impl Export {
-    /// Begins.
-    pub(crate) fn begin(node: &Node, now: Instant, wall: Option<u64>) -> Self {
-        let saved = SavedKeys::new(wall.unwrap_or(0), Vec::new());
-        Self { saved, fingerprint: node.keys().shared_fingerprint(), at: now, next: Some(0) }
-    }
-
     /// Reads some more keys, for less than a millisecond. Returns whether there are more.
     pub(crate) fn read(&mut self, node: &Node, now: Instant) -> bool {
         let place = self.next.take();
@@ -56,6 +54,9 @@ impl Export {
 
     pub(crate) fn save(self, file: &KeysFile) -> Result<Self, KeysFileError> {
         file.save(&self.saved)?;
+        if self.ends_quarantine {
+            file.end_quarantine()?;
+        }
         Ok(self)
     }
 }
@@ -72,7 +73,13 @@ impl KeysWriter {
         file: KeysFile,
     ) -> Result<Self, KeysFileError> {
         let now = clock.now();
-        let mut writer = Self { file, written: None, deadline: Some(now + PERIOD), error: None };
+        let mut writer = Self {
+            file,
+            written: None,
+            has_quarantined_file: false,
+            deadline: Some(now + PERIOD),
+            error: None,
+        };
         match writer.restore(clock, node) {
             Ok(restored) => trace::keys_restored(node.local().id(), restored),
             Err(error @ KeysFileError::File { .. }) => return Err(error),
@@ -90,7 +97,7 @@ impl KeysWriter {
         }
         // Their changes are no news to anybody: no subscriber is there yet.
         while node.poll_event().is_some() {}
-        let mut export = Export::begin(node, now, clock.wall());
+        let mut export = writer.export(node, now, clock.wall());
         while export.read(node, now) {}
         let saved = export.save(&writer.file)?;
         writer.done(clock.now(), Duration::ZERO, Ok(saved));
@@ -98,10 +105,48 @@ impl KeysWriter {
     }
 
     /// Restores the keys, however old the file is: the others know which of them were removed.
-    fn restore(&self, clock: &Clock, node: &mut Node) -> Result<usize, KeysFileError> {
+    fn restore(&mut self, clock: &Clock, node: &mut Node) -> Result<usize, KeysFileError> {
         let Some(saved) = self.file.load()? else { return Ok(0) };
         let restored = node.restore_shared_keys(clock.now(), &saved.bytes, saved.age(clock.wall()));
-        restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))
+        let restored = restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))?;
+        self.quarantine(clock.now(), node, &saved)?;
+        Ok(restored)
+    }
+
+    /// Begins the quarantine of an old file without a history, or goes on with that of an earlier start. A copy of
+    /// the file outlives the next write.
+    fn quarantine(
+        &mut self,
+        now: Instant,
+        node: &mut Node,
+        saved: &SavedKeys,
+    ) -> Result<(), KeysFileError> {
+        let copy = self.file.quarantined();
+        if node.quarantine_shared_keys(now, &saved.bytes, saved.written_at) {
+            copy.save(saved)?;
+        } else if let Ok(Some(old)) = copy.load() {
+            node.quarantine_shared_keys(now, &old.bytes, old.written_at);
+        } else {
+            return Ok(());
+        }
+        self.has_quarantined_file = true;
+        trace::keys_quarantined(node.local().id(), copy.path());
+        Ok(())
+    }
+
+    fn ends_quarantine(&self, node: &Node) -> bool {
+        self.has_quarantined_file && !node.keys().has_quarantine()
+    }
+
+    /// Begins to read the keys for a write.
+    pub(crate) fn export(&self, node: &Node, now: Instant, wall: Option<u64>) -> Export {
+        Export {
+            saved: SavedKeys::new(wall.unwrap_or(0), Vec::new()),
+            fingerprint: node.keys().shared_fingerprint(),
+            at: now,
+            ends_quarantine: self.ends_quarantine(node),
+            next: Some(0),
+        }
     }
 
     /// Returns when to call [`is_stale`](Self::is_stale).
@@ -118,6 +163,7 @@ impl KeysWriter {
         let is_stale = self.written.is_none_or(|(fingerprint, at)| {
             now.saturating_duration_since(at) >= fresh
                 || fingerprint != node.keys().shared_fingerprint()
+                || self.ends_quarantine(node)
         });
         self.deadline = (!is_stale).then_some(now + PERIOD);
         is_stale
@@ -132,7 +178,10 @@ impl KeysWriter {
     ) {
         self.deadline = Some(now + PERIOD.max(REST * took));
         match result {
-            Ok(Export { fingerprint, at, .. }) => self.written = Some((fingerprint, at)),
+            Ok(Export { fingerprint, at, ends_quarantine, .. }) => {
+                self.written = Some((fingerprint, at));
+                self.has_quarantined_file &= !ends_quarantine;
+            }
             Err(error) => self.error = Some(Arc::new(error)),
         }
     }
@@ -203,6 +252,36 @@ mod tests {
     }
 
     #[test]
+    fn quarantine_outlives_restarts_and_leaves_the_old_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let old = include_bytes!("../../tests/stored/keys");
+        std::fs::write(folder.path().join("keys"), old).unwrap();
+        let clock = Clock::new(std::time::Instant::now);
+        let start = || {
+            let (mut node, file) =
+                (node(), KeysFile::new(folder.path().join("keys"), "shop", &Config::lan()));
+            node.set_wall_clock(clock.now(), 1_900_000_000_000);
+            KeysWriter::start(&clock, &mut node, file).map(|writer| (node, writer)).unwrap()
+        };
+        let copy = |name| std::fs::read(folder.path().join(name)).ok();
+        for _ in 0..2 {
+            let (node, _) = start();
+            assert!(node.keys().has_quarantine() && node.keys().get_shared(b"text").is_some());
+            assert_eq!((copy("keys.quarantined"), copy("keys.old")), (Some(old.into()), None));
+        }
+
+        // A node without these keys stands for one that has dropped them.
+        let (mut writer, decided) = (start().1, node());
+        let now = writer.deadline().unwrap();
+        assert!(writer.is_stale(now, &decided));
+        let result = writer.export(&decided, now, clock.wall()).save(&writer.file);
+        writer.done(now, Duration::ZERO, result);
+        assert_eq!((copy("keys.quarantined"), copy("keys.old")), (None, Some(old.into())));
+        assert!(!writer.is_stale(writer.deadline().unwrap(), &decided));
+        assert!(!start().0.keys().has_quarantine());
+    }
+
+    #[test]
     fn malformed_keys_are_set_aside() {
         let folder = tempfile::tempdir().unwrap();
         let clock = Clock::new(std::time::Instant::now);
@@ -245,7 +324,7 @@ mod tests {
         assert!(writer.is_stale(now, &node));
         assert_eq!(writer.deadline(), None, "a thread writes it");
 
-        let mut export = Export::begin(&node, now, clock.wall());
+        let mut export = writer.export(&node, now, clock.wall());
         while export.read(&node, now) {}
         let result = export.save(&writer.file);
         writer.done(now, Duration::from_secs(1), result);

@@ -26,6 +26,7 @@ mod metadata;
 mod paced_repair;
 mod partition;
 mod pause;
+mod quarantine;
 mod query;
 mod questions;
 mod random;

@@ -1,0 +1,135 @@
+//! Keys files without a history, as the first release wrote them, bring no removed key back and lose no other.
+
+use std::time::Duration;
+
+use gossip_core::{Config, Event, KeyEvent, Scope};
+use gossip_sim::{Sim, SimConfig};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// The wall clock of the tests, and an hour of it, which is the grace period.
+const NOW: u64 = 1_800_000_000_000;
+const HOUR: u64 = 3_600_000;
+
+fn nodes(count: usize) -> Sim {
+    let mut sim = Sim::cluster(count, SimConfig::new(count as u64), &Config::lan());
+    (0..count).for_each(|node| sim.command(node, |node, now| node.set_wall_clock(now, NOW)));
+    sim.record(|told| matches!(told.event, Event::Key(_)));
+    sim
+}
+
+/// Returns a file without a history. Each letter is a key, which has the same version in all files.
+fn file(keys: &str) -> Vec<u8> {
+    let entry = |key: u8| {
+        let (head, writer, stamp) = ([255, 0, 1], [7; 4], u64::from(key).to_le_bytes());
+        let record = [&head[..], &writer, &stamp, &[1, key], &[1, b'1']].concat();
+        [&(record.len() as u32).to_le_bytes()[..], &record].concat()
+    };
+    keys.bytes().flat_map(entry).collect()
+}
+
+/// Starts a node from a file that is some hours old. Returns whether its keys are in quarantine.
+fn restore(sim: &mut Sim, node: usize, keys: &str, hours: u64) -> bool {
+    let bytes = file(keys);
+    let is_quarantined = sim.command(node, |node, now| {
+        assert_eq!(node.restore_shared_keys(now, &bytes, Duration::ZERO), Ok(keys.len()));
+        node.quarantine_shared_keys(now, &bytes, NOW - hours * HOUR)
+    });
+    assert_eq!(shown(sim, node), keys, "the file opens whole");
+    is_quarantined
+}
+
+fn set(sim: &mut Sim, node: usize, key: &str) {
+    sim.command(node, |node, now| node.set_key(now, Scope::Shared, key.as_bytes(), b"1", None))
+        .unwrap();
+}
+
+fn shown(sim: &Sim, node: usize) -> String {
+    let mut keys: Vec<_> = sim.node(node).keys().iter().map(|value| value.key).collect();
+    keys.sort_unstable();
+    String::from_utf8(keys.concat()).unwrap()
+}
+
+/// Joins some nodes, and checks that all of them end with these keys. Returns the events meanwhile.
+#[track_caller]
+fn join(sim: &mut Sim, nodes: &[usize], keys: &str) -> Vec<(usize, KeyEvent)> {
+    sim.take_log();
+    for &node in &nodes[1..] {
+        sim.join(node, [nodes[0]]);
+    }
+    sim.run_for(MINUTE);
+    for &node in nodes {
+        assert_eq!(shown(sim, node), keys, "node {node}");
+        assert!(sim.node(node).keys().is_settled() && !sim.node(node).keys().has_quarantine());
+    }
+    let events = sim.take_log().into_iter().filter_map(|told| match told.event {
+        Event::Key(event) => Some((told.node, event)),
+        _ => None,
+    });
+    events.collect()
+}
+
+#[test]
+fn removed_key_yields_to_a_running_cluster_which_never_sees_it() {
+    let mut sim = nodes(5);
+    assert!(!restore(&mut sim, 0, "ab", 0));
+    join(&mut sim, &[0, 1, 2, 3], "ab");
+    assert!(restore(&mut sim, 4, "abx", 2));
+    sim.run_for(MINUTE);
+    assert_eq!(shown(&sim, 4), "abx", "it is alone");
+    let dropped = KeyEvent::Dropped { keys: vec![b"x"[..].into()] };
+    let removed = KeyEvent::Removed { owner: None, key: b"x"[..].into() };
+    assert_eq!(join(&mut sim, &[0, 1, 2, 3, 4], "ab"), [(4, dropped), (4, removed)]);
+}
+
+#[test]
+fn no_key_yields_to_a_cluster_that_started_empty() {
+    let mut sim = nodes(3);
+    set(&mut sim, 0, "a");
+    set(&mut sim, 0, "c");
+    assert!(restore(&mut sim, 2, "ab", 2));
+    join(&mut sim, &[0, 1, 2], "abc");
+}
+
+#[test]
+fn latest_of_several_old_files_decides() {
+    for order in [[0, 1, 2], [1, 2, 0], [2, 0, 1]] {
+        let mut sim = nodes(3);
+        restore(&mut sim, 0, "anx", 9);
+        restore(&mut sim, 1, "an", 5);
+        restore(&mut sim, 2, "axy", 30);
+        join(&mut sim, &order, "an");
+    }
+}
+
+#[test]
+fn no_key_yields_to_a_cluster_that_started_from_an_earlier_or_equally_old_file() {
+    for hours in [30, 5] {
+        let mut sim = nodes(3);
+        restore(&mut sim, 0, "a", hours);
+        join(&mut sim, &[0, 1], "a");
+        restore(&mut sim, 2, "an", 5);
+        join(&mut sim, &[1, 2, 0], "an");
+    }
+}
+
+#[test]
+fn key_that_is_set_again_leaves_the_quarantine() {
+    let mut sim = nodes(2);
+    restore(&mut sim, 0, "a", 0);
+    restore(&mut sim, 1, "axy", 2);
+    set(&mut sim, 1, "x");
+    join(&mut sim, &[0, 1], "ax");
+}
+
+#[test]
+fn file_with_a_history_needs_no_quarantine() {
+    let mut sim = nodes(1);
+    set(&mut sim, 0, "a");
+    let is_quarantined = sim.command(0, |node, now| {
+        let mut bytes = Vec::new();
+        node.export_shared_keys(now, &mut bytes);
+        node.quarantine_shared_keys(now, &bytes, NOW - 2 * HOUR)
+    });
+    assert!(!is_quarantined);
+}
