@@ -4,7 +4,7 @@
 //! ```sh
 //! cargo run --example seeds target/corpus
 //! cargo +nightly fuzz run --sanitizer none datagram target/corpus -- -max_total_time=600
-//! cargo +nightly fuzz run --sanitizer none datagram ../gossip-core/tests/corpus/datagram \
+//! cargo +nightly fuzz run --sanitizer none datagram ../tools/testkit/corpus/datagram \
 //!     target/corpus -- -set_cover_merge=1 -use_counters=0
 //! ```
 //!
@@ -13,16 +13,13 @@
 //! have covered the same code. The replay time grows with the number of inputs; a hundred are
 //! enough. The other targets go on from their stored inputs.
 
-#[path = "../../gossip-core/tests/fuzz/mod.rs"]
-mod bodies;
-
 use std::path::PathBuf;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     let into = PathBuf::from(env::args_os().nth(1).expect("the directory to write to"));
     fs::create_dir_all(&into)?;
-    for (number, seed) in bodies::datagram::seeds().enumerate() {
+    for (number, seed) in gossip_fuzz::datagram::seeds().enumerate() {
         fs::write(into.join(format!("seed-{number:03}")), seed)?;
     }
     Ok(())

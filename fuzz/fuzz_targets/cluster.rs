@@ -1,9 +1,6 @@
 //! Arbitrary messages to all members of a few nodes, with losses, crashes, partitions and newcomers.
 #![no_main]
 
-#[path = "../../gossip-core/tests/fuzz/mod.rs"]
-mod bodies;
-
-libfuzzer_sys::fuzz_target!(|plan: bodies::cluster::Plan| {
-    bodies::cluster::cluster(&plan);
+libfuzzer_sys::fuzz_target!(|plan: gossip_fuzz::cluster::Plan| {
+    gossip_fuzz::cluster::cluster(&plan);
 });

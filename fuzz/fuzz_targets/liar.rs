@@ -1,10 +1,7 @@
 //! A liar among honest nodes, which must agree when it falls silent.
 #![no_main]
 
-#[path = "../../gossip-core/tests/fuzz/mod.rs"]
-mod bodies;
-
-use bodies::liar::{Outcome, liar};
+use gossip_fuzz::liar::{Outcome, liar};
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let (outcome, _) = liar(bytes);

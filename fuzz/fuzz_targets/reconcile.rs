@@ -1,9 +1,6 @@
 //! Two nodes with different tables, over a network that loses, repeats and reorders.
 #![no_main]
 
-#[path = "../../gossip-core/tests/fuzz/mod.rs"]
-mod bodies;
-
-libfuzzer_sys::fuzz_target!(|plan: bodies::reconcile::Plan| {
-    bodies::reconcile::reconcile(&plan);
+libfuzzer_sys::fuzz_target!(|plan: gossip_fuzz::reconcile::Plan| {
+    gossip_fuzz::reconcile::reconcile(&plan);
 });

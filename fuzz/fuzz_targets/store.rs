@@ -1,9 +1,6 @@
 //! Arbitrary writes, losses, restarts and forged records of keys on a few nodes.
 #![no_main]
 
-#[path = "../../gossip-core/tests/fuzz/mod.rs"]
-mod bodies;
-
-libfuzzer_sys::fuzz_target!(|plan: bodies::store::Plan| {
-    bodies::store::store(&plan);
+libfuzzer_sys::fuzz_target!(|plan: gossip_fuzz::store::Plan| {
+    gossip_fuzz::store::store(&plan);
 });

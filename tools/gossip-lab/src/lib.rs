@@ -1,5 +1,4 @@
 //! Scenarios that measure the protocol in a simulated network. The command `gossip-lab` runs them.
 
-mod bodies;
 pub mod scenario;
 mod wire;

@@ -76,7 +76,7 @@ mod tests {
     use gossip_core::NodeId;
 
     use super::*;
-    use crate::bodies::support::forge::Record;
+    use testkit::forge::Record;
 
     #[test]
     fn messages_are_read_with_their_items() {

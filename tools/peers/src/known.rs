@@ -1,14 +1,12 @@
 //! Nodes that know many others: node 0 does.
 
-#[path = "../../../gossip-core/tests/support/teach.rs"]
-pub(crate) mod teach;
-
 use std::num::NonZeroU32;
 
 use foca::{AccumulatingRuntime, Member, PostcardCodec};
 use gossip_core::{Config, Node};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use testkit::teach;
 
 use crate::{Foca, Id};
 

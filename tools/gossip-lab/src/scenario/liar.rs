@@ -7,8 +7,8 @@ use super::parallel::{Finally, in_parallel};
 use super::soak::Failure;
 use super::statistics::mean;
 use super::{Curve, Error, Outcome};
-use crate::bodies::liar::{self, ENOUGH, Outcome as End};
 use gossip_sim::raw::Random;
+use testkit::liar::{self, ENOUGH, Outcome as End};
 
 /// Runs the fuzz target `liar` on random choices. A member that knows everything lies to honest
 /// nodes, and falls silent. Then the honest nodes must agree.

@@ -8,9 +8,9 @@ use gossip_core::{Config, Instant, NodeId};
 use serde::Serialize;
 
 use super::{Curve, Error, Outcome, probability, within};
-use crate::bodies::support::forge::{Forge, LEFT, NOT_A_RUMOR, Record};
 use crate::wire::{self, kind};
 use gossip_sim::{Latency, Network, PacketTap, Place, Sim, SimConfig};
+use testkit::forge::{Forge, LEFT, NOT_A_RUMOR, Record};
 
 /// Lets two nodes with large tables find their differences by datagrams alone.
 #[derive(Clone, Copy, Debug, Args)]

@@ -7,9 +7,9 @@ use clap::Args;
 use serde::Serialize;
 
 use super::{Conditions, Curve, Error, Outcome, nodes};
-use crate::bodies::support::forge::NOT_A_RUMOR;
 use crate::wire::{self, kind};
 use gossip_sim::{PacketTap, Place, Sim};
+use testkit::forge::NOT_A_RUMOR;
 
 /// One change reaches a settled cluster.
 #[derive(Clone, Copy, Debug, Args)]

@@ -3,9 +3,9 @@
 use std::hint::black_box;
 
 use gossip_core::{Config, Instant};
+use testkit::teach::{NOW, address, newcomer};
 
 use super::run::{self, Input, Outputs};
-use crate::known::teach::{NOW, address, newcomer};
 
 pub(super) struct Node {
     node: gossip_core::Node,

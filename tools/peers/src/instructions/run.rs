@@ -5,9 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use gossip_sim::Network;
+use testkit::teach::address;
 
 use crate::Error;
-use crate::known::teach::address;
 use crate::simulated::Air;
 
 /// The name of the function within which callgrind counts.

@@ -4,10 +4,10 @@ use std::hint::black_box;
 use std::net::SocketAddr;
 
 use gossip_core::{Config, Instant};
+use testkit::teach::{NOW, address, deliver, discard, newcomer};
 
 use super::{BUDGET, Packet, RECORDS, Receiver};
 use crate::known;
-use crate::known::teach::{NOW, address, deliver, discard, newcomer};
 
 pub(super) struct Node {
     node: gossip_core::Node,

@@ -1,0 +1,305 @@
+//! A driver of a node that checks the node's invariants after every call.
+
+use std::time::Duration;
+
+use gossip_core::{
+    Address, Delivery, Event, Incarnation, Instant, Member, Node, NodeId, Order, Reject, Request,
+    RequestId, Scope, Stats, Topic,
+};
+
+/// Number of bytes that every datagram and frame reserves for a seal.
+const SEAL: usize = 44;
+
+/// The part of it that the check takes.
+const CHECK: usize = 4;
+
+/// Length of an envelope.
+const ENVELOPE: usize = 9;
+
+/// Number of outputs of one call that counts as endless.
+const ENDLESS: usize = 200_000;
+
+/// Length of the shortest message that earns a datagram.
+const SHORTEST: usize = 6;
+
+/// Maximum number of hot records of a node.
+const HOT: usize = 48;
+
+/// Number of datagrams that one call may earn besides rumours, bulk and answers.
+const OTHERS: usize = 24;
+
+/// A call of a node.
+#[derive(Clone, Debug)]
+pub enum Input<A = u32> {
+    Datagram { from: A, bytes: Vec<u8> },
+    Request { from: A, frame: Vec<u8> },
+    Reply { id: RequestId, frame: Vec<u8> },
+    Failed { id: RequestId },
+    Timeout,
+    Join { seeds: Vec<A> },
+    SetSeeds { seeds: Vec<A> },
+    SetMeta { meta: Vec<u8> },
+    SetAddress { address: A },
+    SetKey { scope: Scope, key: Vec<u8>, value: Vec<u8>, ttl: Option<Duration> },
+    RemoveKey { scope: Scope, key: Vec<u8> },
+    Publish { topic: Topic, payload: Vec<u8>, order: Order },
+    Subscribe { topic: Topic },
+    Unsubscribe { topic: Topic },
+    Send { to: NodeId, payload: Vec<u8>, delivery: Delivery },
+    Forget { id: NodeId },
+    Leave,
+}
+
+impl<A> Input<A> {
+    /// Returns the number of bytes from other nodes.
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            Self::Datagram { bytes, .. } => bytes.len(),
+            Self::Request { frame, .. } | Self::Reply { frame, .. } => frame.len(),
+            _ => 0,
+        }
+    }
+}
+
+/// The outputs of a call.
+#[derive(Debug)]
+pub struct Outputs<A = u32> {
+    pub result: Result<(), Reject>,
+    /// The reply to a request.
+    pub reply: Vec<u8>,
+    pub transmits: Vec<(A, Vec<u8>)>,
+    pub requests: Vec<(Request<A>, Vec<u8>)>,
+    pub events: Vec<Event<A>>,
+}
+
+/// A node and the state of its driver.
+#[derive(Clone)]
+pub struct Driven<A = u32> {
+    pub node: Node<A>,
+    /// The requests in flight.
+    pub in_flight: Vec<RequestId>,
+    /// The log of all calls, if the target wants one.
+    pub log: Option<Vec<(Instant, Input<A>)>>,
+    /// The time of the last call.
+    now: Instant,
+    /// Set if a call ever came later than the node asked for.
+    late: bool,
+    /// Set if the outputs of an earlier call are not drained.
+    held: bool,
+    /// Numbers of calls and of their bytes since the node was drained.
+    calls: usize,
+    received: usize,
+    /// The members after the last check, and the fingerprint of their table.
+    known: Vec<(NodeId, Incarnation)>,
+    fingerprint: Option<u64>,
+    buf: Vec<u8>,
+}
+
+impl<A: Address> Driven<A> {
+    pub fn new(now: Instant, node: Node<A>) -> Self {
+        Self {
+            buf: vec![0; node.config().datagram_budget],
+            node,
+            in_flight: Vec::new(),
+            log: None,
+            now,
+            late: false,
+            held: false,
+            calls: 0,
+            received: 0,
+            known: Vec::new(),
+            fingerprint: None,
+        }
+    }
+
+    /// Makes a call without draining the outputs, which stay in the node.
+    pub fn hold(&mut self, now: Instant, input: &Input<A>) {
+        self.note(now, input);
+        self.held = true;
+        // The result and the reply do not matter here.
+        let _ = self.call(now, input, &mut Vec::new());
+    }
+
+    /// Makes a call, drains the node, and checks all invariants.
+    pub fn apply(&mut self, now: Instant, input: &Input<A>) -> Outputs<A> {
+        let before = (*self.node.stats(), self.node.fingerprint());
+        let outputs = self.apply_unchecked(now, input);
+        self.check_node(now, input);
+        if outputs.result.is_err() {
+            self.check_refused(&before, &outputs);
+        }
+        self.held = false;
+        outputs
+    }
+
+    /// Makes a call and drains the node. Checks only the limits of the outputs.
+    pub fn apply_unchecked(&mut self, now: Instant, input: &Input<A>) -> Outputs<A> {
+        if let Some(log) = &mut self.log {
+            log.push((now, input.clone()));
+        }
+        self.note(now, input);
+        let mut reply = Vec::new();
+        let result = self.call(now, input, &mut reply);
+        let outputs = self.drain(now, result, reply);
+        self.check_outputs(&outputs);
+        outputs
+    }
+
+    /// Notes the time of a call, and whether it is later than the node asked for.
+    fn note(&mut self, now: Instant, input: &Input<A>) {
+        let due = self.node.poll_timeout().map(|due| due.max(self.now));
+        self.late |= due.is_some_and(|due| due < now);
+        self.now = now;
+        self.calls += 1;
+        self.received += input.len();
+    }
+
+    fn call(&mut self, now: Instant, input: &Input<A>, reply: &mut Vec<u8>) -> Result<(), Reject> {
+        let node = &mut self.node;
+        match input {
+            Input::Datagram { from, bytes } => {
+                return node.handle_datagram(now, from, &mut bytes.clone());
+            }
+            Input::Request { from, frame } => {
+                return node.handle_request(now, from, &mut frame.clone(), reply);
+            }
+            Input::Reply { id, frame } => {
+                let result = node.handle_reply(now, *id, &mut frame.clone());
+                if result.is_ok() {
+                    self.in_flight.retain(|known| known != id);
+                }
+                return result;
+            }
+            Input::Failed { id } => {
+                node.handle_request_failed(now, *id);
+                self.in_flight.retain(|known| known != id);
+            }
+            Input::Timeout => node.handle_timeout(now),
+            Input::Join { seeds } => {
+                node.join(now, seeds.iter().cloned());
+            }
+            Input::SetSeeds { seeds } => node.set_seeds(now, seeds.iter().cloned()),
+            // A node may refuse a command.
+            Input::SetMeta { meta } => drop(node.set_meta(now, meta)),
+            Input::SetAddress { address } => drop(node.set_address(now, address.clone())),
+            Input::SetKey { scope, key, value, ttl } => {
+                let _ = node.set_key(now, *scope, key, value, *ttl);
+            }
+            Input::RemoveKey { scope, key } => drop(node.remove_key(now, *scope, key).ok()),
+            Input::Publish { topic, payload, order } => {
+                let _ = node.publish(now, *topic, payload, *order);
+            }
+            Input::Subscribe { topic } => node.subscribe(*topic),
+            Input::Unsubscribe { topic } => node.unsubscribe(*topic),
+            Input::Send { to, payload, delivery } => drop(node.send(now, *to, payload, *delivery)),
+            Input::Forget { id } => drop(node.forget(now, *id)),
+            Input::Leave => node.leave(now),
+        }
+        Ok(())
+    }
+
+    fn drain(&mut self, now: Instant, result: Result<(), Reject>, reply: Vec<u8>) -> Outputs<A> {
+        let Self { node, buf, in_flight, .. } = self;
+        let (mut transmits, mut requests, mut events) = (Vec::new(), Vec::new(), Vec::new());
+        while let Some(transmit) = node.poll_transmit(now, buf) {
+            transmits.push((transmit.to, transmit.bytes.to_vec()));
+            assert!(transmits.len() < ENDLESS, "endless datagrams");
+        }
+        let mut frame = Vec::new();
+        while let Some(request) = node.poll_request(now, &mut frame) {
+            in_flight.push(request.id);
+            requests.push((request, core::mem::take(&mut frame)));
+            assert!(requests.len() < ENDLESS, "endless requests");
+        }
+        while let Some(event) = node.poll_event() {
+            events.push(event);
+            assert!(events.len() < ENDLESS, "endless events");
+        }
+        assert!(node.poll_transmit(now, buf).is_none(), "a drained node has no datagram");
+        // The corpus has no use for requests that are no longer in flight.
+        let excess = in_flight.len().saturating_sub(node.config().requests.max_in_flight);
+        in_flight.drain(..excess);
+        Outputs { result, reply, transmits, requests, events }
+    }
+
+    fn check_outputs(&mut self, outputs: &Outputs<A>) {
+        self.check_work(outputs);
+        let config = self.node.config();
+        for (_, bytes) in &outputs.transmits {
+            assert!(
+                bytes.len() <= config.datagram_budget - unused(bytes),
+                "a datagram above its budget"
+            );
+        }
+        let frames = outputs.requests.iter().map(|(_, frame)| frame);
+        for frame in frames.chain([&outputs.reply]) {
+            assert!(
+                frame.len() <= config.requests.max_frame - unused(frame),
+                "a frame above its limit"
+            );
+        }
+        assert!(outputs.requests.len() <= config.requests.max_in_flight, "too many requests");
+        assert!(outputs.events.len() <= config.queues.max_events * 3 / 2 + 1, "too many events");
+    }
+
+    /// Checks that calls and bytes earn a limited number of datagrams and bytes: the rumours of each
+    /// call, an answer to each message, and the burst of bulk.
+    fn check_work(&mut self, outputs: &Outputs<A>) {
+        let config = self.node.config();
+        let each = usize::from(config.rumors.fanout) * HOT + OTHERS;
+        let earned = self.calls * each + self.received / SHORTEST;
+        let burst = config.repair.bytes_per_second as usize / 4;
+        let datagrams = outputs.transmits.len();
+        assert!(datagrams <= earned + burst / ENVELOPE, "{datagrams} datagrams");
+        let bytes: usize = outputs.transmits.iter().map(|(_, bytes)| bytes.len()).sum();
+        assert!(bytes <= (earned + 1) * config.datagram_budget + burst, "{bytes} bytes");
+        (self.calls, self.received) = (0, 0);
+    }
+
+    fn check_node(&mut self, now: Instant, input: &Input<A>) {
+        let node = &self.node;
+        let due = node.poll_timeout();
+        if matches!(input, Input::Timeout) {
+            assert!(due.is_none_or(|due| due > now), "due at {due:?} again at {now:?}");
+        }
+        assert_eq!(due.is_none(), node.is_stopped(), "awake until stopped");
+        assert!(
+            self.late || node.stats().traffic.pauses == 0,
+            "the node saw a pause although no call was late"
+        );
+        // Equal fingerprints mean equal tables.
+        if self.fingerprint != Some(self.node.fingerprint()) {
+            self.check_members();
+        }
+    }
+
+    fn check_members(&mut self) {
+        let Self { node, known, .. } = self;
+        for (id, before) in known.drain(..) {
+            let after = node.member(&id).map(Member::incarnation);
+            assert!(after.is_none_or(|after| after >= before), "{id} went back to {after:?}");
+        }
+        known.extend(node.members().map(|member| (member.id(), member.incarnation())));
+        assert!(known.len() <= node.config().members.max as usize);
+        self.fingerprint = Some(node.fingerprint());
+    }
+
+    /// Checks that a refused input changed only the counters of refused inputs.
+    fn check_refused(&self, (stats, fingerprint): &(Stats, u64), outputs: &Outputs<A>) {
+        let now = self.node.stats();
+        assert_eq!(now.received, stats.received);
+        assert_eq!(now.traffic.datagrams_received, stats.traffic.datagrams_received);
+        assert_eq!(now.traffic.frame_bytes_received, stats.traffic.frame_bytes_received);
+        assert_eq!(self.node.fingerprint(), *fingerprint);
+        let Outputs { reply, transmits, requests, events, .. } = outputs;
+        let silent = transmits.is_empty() && requests.is_empty() && events.is_empty();
+        assert!(self.held || silent, "an output for a refused input");
+        assert!(reply.is_empty());
+    }
+}
+
+/// Returns the part of the reserve for a seal that a datagram or frame does not use.
+fn unused(bytes: &[u8]) -> usize {
+    let is_sealed = bytes.first().is_some_and(|head| head & 1 == 1);
+    if is_sealed { 0 } else { SEAL - CHECK }
+}

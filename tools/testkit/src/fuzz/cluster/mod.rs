@@ -1,0 +1,369 @@
+//! A fuzz target with messages to all members: a few nodes publish on some topics over a bad network,
+//! crash, restart and join late. Each node reports what is true, and the nodes fall silent in the end.
+
+mod ledger;
+
+use std::time::Duration;
+
+use arbitrary::Arbitrary;
+use gossip_core::{Config, Event, Node, Order, Stats, Topic};
+
+use self::ledger::{Ledger, Message};
+use super::bounds;
+use super::prepared::Prepared;
+use crate::driven::Input;
+use crate::net::{Loss, Net, Packet, id};
+
+/// Number of hosts. The last joins late.
+pub(super) const HOSTS: usize = 5;
+const LATE: usize = HOSTS - 1;
+
+/// Number of topics, and of those to which every node subscribes at its start.
+pub(super) const TOPICS: usize = 3;
+const SUBSCRIBED: usize = 2;
+
+/// Maximum number of steps of a plan, and maximum time of all.
+const MAX_STEPS: usize = 64;
+const MAX_TIME: Duration = Duration::from_secs(120);
+
+/// Maximum number of datagrams that the network holds back.
+const MAX_HELD: usize = 64;
+
+/// Lengths of payloads. The last ones need several datagrams.
+const LENGTHS: [usize; 6] = [4, 40, 250, 500, 2_000, 20_000];
+
+/// Maximum number of messages that one step publishes.
+const MAX_BURST: u8 = 32;
+
+/// Time within which all nodes must know each other after the last fault, in seconds.
+const PATIENCE: u64 = 300;
+
+/// Time after which everything is reported once the faults have ended. It is longer than any hold.
+const REPORTED: Duration = Duration::from_secs(8);
+
+/// Time after the last message in which no node sends anything about it, behind the window.
+const SILENT: Duration = Duration::from_secs(5);
+
+/// The plan of a run.
+#[derive(Arbitrary, Clone, Debug)]
+pub struct Plan {
+    setup: Setup,
+    steps: Vec<Step>,
+}
+
+/// The configuration of the nodes.
+#[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Setup {
+    requests: bool,
+    /// Set if the window holds few bytes.
+    narrow: bool,
+    /// Set if the window is short, and so is the hold.
+    brief: bool,
+    /// Set if a node tells only two origins apart. It then forgets what it has reported.
+    few: bool,
+}
+
+impl Setup {
+    fn config(self) -> Config {
+        let mut config = Config::lan();
+        config.requests.enabled = self.requests;
+        config.datagram_budget = 400;
+        config.join.reconnect_interval = Duration::from_secs(2);
+        let broadcast = &mut config.broadcast;
+        (broadcast.window_bytes, broadcast.max_payload) = (128 << 10, 32 << 10);
+        if self.narrow {
+            (broadcast.window_bytes, broadcast.max_payload) = (8 << 10, 2 << 10);
+        }
+        if self.brief {
+            broadcast.window = Duration::from_secs(3);
+            broadcast.hold = Duration::from_millis(100);
+        }
+        if self.few {
+            broadcast.max_origins = 2;
+        }
+        config
+    }
+}
+
+#[derive(Arbitrary, Clone, Debug)]
+enum Step {
+    Publish {
+        host: u8,
+        topic: u8,
+        ordered: bool,
+        len: u8,
+    },
+    /// A host publishes several small messages at once, on all topics in turn.
+    Burst {
+        host: u8,
+        count: u8,
+    },
+    Subscribe {
+        host: u8,
+        topic: u8,
+    },
+    Unsubscribe {
+        host: u8,
+        topic: u8,
+    },
+    /// Time passes, and datagrams arrive if they are not lost.
+    Flow {
+        millis: u16,
+    },
+    /// The network holds a datagram back, or a copy of it.
+    Hold {
+        index: u8,
+        copy: bool,
+    },
+    /// A datagram that was held back arrives.
+    Arrive {
+        index: u8,
+    },
+    /// The last datagrams under way arrive first.
+    Reverse,
+    /// A datagram is lost, or all are.
+    Drop {
+        index: Option<u8>,
+    },
+    Loss {
+        percent: u8,
+        seed: u8,
+    },
+    Cut {
+        hosts: [u8; 2],
+    },
+    Isolate {
+        host: u8,
+    },
+    Heal,
+    Crash {
+        host: u8,
+    },
+    /// A host begins a new life, or its first.
+    Restart {
+        host: u8,
+    },
+}
+
+/// The outcome of a run.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    pub stats: Vec<Stats>,
+    pub reported: usize,
+    pub gaps: usize,
+    /// Number of payloads in several datagrams that were reported.
+    pub large: usize,
+}
+
+/// Runs the target.
+pub fn cluster(plan: &Plan) -> Outcome {
+    let mut run = Run::new(plan.setup);
+    let end = run.net.now + MAX_TIME;
+    for step in plan.steps.iter().take(MAX_STEPS) {
+        if run.net.now < end {
+            run.take(step);
+            run.note_events();
+        }
+    }
+    run.settle();
+    run.ledger.outcome(run.net.nodes().map(|node| *node.stats()).collect())
+}
+
+struct Run {
+    net: Net,
+    setup: Setup,
+    ledger: Ledger,
+    held: Vec<Packet>,
+}
+
+impl Run {
+    fn new(setup: Setup) -> Self {
+        static NETS: Prepared<Setup, Net> = Prepared::new();
+        let net = NETS.get(setup, || joined(&setup.config())).clone();
+        let ledger = Ledger::new(net.now);
+        let mut run = Self { net, setup, ledger, held: Vec::new() };
+        (0..LATE).for_each(|host| run.begin(host));
+        run
+    }
+
+    fn node(&mut self, host: usize) -> &mut Node<u32> {
+        &mut self.net.hosts[host].driven.node
+    }
+
+    /// Begins a life of a host.
+    fn begin(&mut self, host: usize) {
+        self.ledger.begin(host, self.net.now);
+        (0..SUBSCRIBED).for_each(|topic| self.subscribe(host, topic));
+    }
+
+    fn subscribe(&mut self, host: usize, topic: usize) {
+        self.net.apply(host, &Input::Subscribe { topic: topic_of(topic) });
+        self.ledger.subscribe(host, topic, self.net.now);
+    }
+
+    fn take(&mut self, step: &Step) {
+        let host_of = |host: u8| usize::from(host) % HOSTS;
+        let number_of = |topic: u8| usize::from(topic) % TOPICS;
+        match *step {
+            Step::Publish { host, topic, ordered, len } => {
+                let len = LENGTHS[usize::from(len) % LENGTHS.len()];
+                self.publish(host_of(host), number_of(topic), ordered, len);
+            }
+            Step::Burst { host, count } => {
+                for number in 0..count % (MAX_BURST + 1) {
+                    self.publish(host_of(host), number_of(number), true, LENGTHS[0]);
+                }
+            }
+            Step::Subscribe { host, topic } => self.subscribe(host_of(host), number_of(topic)),
+            Step::Unsubscribe { host, topic } => {
+                let (host, topic) = (host_of(host), number_of(topic));
+                self.net.apply(host, &Input::Unsubscribe { topic: topic_of(topic) });
+                self.ledger.unsubscribe(host, topic);
+            }
+            Step::Flow { millis } => self.net.pass(Duration::from_millis(millis.into()), true),
+            Step::Hold { index, copy } => self.hold(index.into(), copy),
+            Step::Arrive { index } => {
+                let index = usize::from(index) % self.held.len().max(1);
+                if index < self.held.len() {
+                    let packet = self.held.remove(index);
+                    self.net.deliver(packet);
+                }
+            }
+            Step::Reverse => self.net.packets.make_contiguous().reverse(),
+            Step::Drop { index: None } => self.net.packets.clear(),
+            Step::Drop { index: Some(index) } => {
+                let index = usize::from(index) % self.net.packets.len().max(1);
+                self.net.packets.remove(index);
+            }
+            Step::Loss { percent, seed } => self.net.loss = Loss::new(percent % 60, seed.into()),
+            Step::Cut { hosts: [one, other] } => {
+                self.net.cut.push((host_of(one) as u32, host_of(other) as u32));
+            }
+            Step::Isolate { host } => self.net.isolate(host_of(host)),
+            Step::Heal => self.heal(),
+            Step::Crash { host } => self.net.hosts[host_of(host)].up = false,
+            Step::Restart { host } => self.restart(host_of(host)),
+        }
+    }
+
+    fn publish(&mut self, host: usize, topic: usize, ordered: bool, len: usize) {
+        if !self.net.hosts[host].up {
+            return;
+        }
+        let (now, number) = (self.net.now, self.ledger.messages.len());
+        let payload = ledger::payload(number, len);
+        let order = if ordered { Order::Fifo } else { Order::None };
+        if let Ok(sequence) = self.node(host).publish(now, topic_of(topic), &payload, order) {
+            let life = self.ledger.hosts[host].lives;
+            let message = Message { host, life, topic, ordered, sequence, len, at: now };
+            self.ledger.messages.push(message);
+        }
+        self.net.apply(host, &Input::Timeout);
+    }
+
+    /// Takes a datagram, or a copy of it, out of those under way.
+    fn hold(&mut self, index: usize, copy: bool) {
+        let index = index % self.net.packets.len().max(1);
+        let packet = if copy {
+            self.net.packets.get(index).cloned()
+        } else {
+            self.net.packets.remove(index)
+        };
+        if self.held.len() < MAX_HELD {
+            self.held.extend(packet);
+        }
+    }
+
+    fn heal(&mut self) {
+        self.net.isolated.clear();
+        self.net.cut.clear();
+    }
+
+    fn restart(&mut self, host: usize) {
+        self.note_events();
+        self.net.restart(host, host as u32);
+        self.begin(host);
+        let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
+        self.net.apply(host, &Input::Join { seeds });
+    }
+
+    /// Enters the events since the last call into the ledger.
+    fn note_events(&mut self) {
+        for host in 0..HOSTS {
+            for event in self.net.hosts[host].events.drain(..) {
+                if let Event::Topic(event) = event {
+                    self.ledger.note(host, &event, !self.setup.few);
+                }
+            }
+            let driven = &self.net.hosts[host].driven;
+            bounds::check_drained(driven);
+        }
+    }
+
+    /// Ends all faults, and checks that nothing is missing without a gap.
+    fn settle(&mut self) {
+        self.heal();
+        self.net.loss = Loss::new(0, 0);
+        for host in 0..HOSTS {
+            if !self.net.hosts[host].up {
+                self.restart(host);
+            }
+            let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
+            self.net.apply(host, &Input::Join { seeds });
+        }
+        self.net.run_until(PATIENCE, |net| net.all_see(HOSTS - 1));
+        self.net.pass(REPORTED, true);
+        // A last message on each topic shows what is missing.
+        for host in 0..HOSTS {
+            (0..TOPICS).for_each(|topic| self.publish(host, topic, true, LENGTHS[0]));
+        }
+        self.net.pass(REPORTED, true);
+        self.note_events();
+        if !self.setup.few {
+            let is_early = self.net.nodes().all(|node| node.stats().broadcast.evicted == 0)
+                && self.ledger.lasted(self.net.now) < self.setup.config().broadcast.window;
+            self.ledger.check_complete(is_early);
+        }
+        self.check_silence();
+    }
+
+    /// Checks that broadcasts cost nothing once the last message is old.
+    fn check_silence(&mut self) {
+        // A message that a node learns late stays for another window.
+        self.net.pass(2 * self.setup.config().broadcast.window, true);
+        let sent =
+            |net: &Net| net.nodes().map(|node| node.stats().sent.broadcast).collect::<Vec<_>>();
+        let before = sent(&self.net);
+        self.net.pass(SILENT, true);
+        assert_eq!(sent(&self.net), before, "broadcasts of old messages");
+        self.note_events();
+    }
+}
+
+/// Returns a network of all hosts but the late one, which know each other.
+fn joined(config: &Config) -> Net {
+    let ids: Vec<_> = (0..HOSTS).map(id).collect();
+    let mut net = Net::new(&ids, 1, config);
+    net.keeps_events = true;
+    net.hosts[LATE].up = false;
+    for host in 0..LATE {
+        net.apply(host, &Input::Join { seeds: vec![0] });
+    }
+    net.run_until(60, |net| net.all_see(LATE - 1));
+    net.hosts.iter_mut().for_each(|host| host.events.clear());
+    net
+}
+
+fn topic_of(number: usize) -> Topic {
+    Topic::new(["news", "cache", "other"][number])
+}
+
+/// Returns the number of a topic.
+fn number_of(topic: Topic) -> usize {
+    (0..TOPICS).find(|&number| topic_of(number) == topic).expect("a topic to which hosts subscribe")
+}
+
+/// Returns the number of a host with an id.
+fn host_with(origin: gossip_core::NodeId) -> usize {
+    (0..HOSTS).find(|&host| id(host) == origin).expect("a host published")
+}

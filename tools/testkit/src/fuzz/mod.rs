@@ -1,0 +1,20 @@
+//! The bodies of the fuzz targets: plain functions that `cargo fuzz` runs on its own inputs, and
+//! `cargo test` on a stored corpus. That of `liar` is [`crate::liar`], because `gossip-lab` runs it too.
+//!
+//! They check how much a node allocates, so a program that calls them makes `stats_alloc::INSTRUMENTED_SYSTEM` its
+//! global allocator.
+
+mod bounds;
+pub mod cluster;
+pub mod datagram;
+pub mod frames;
+mod life;
+pub mod node_ops;
+mod prepared;
+pub mod reconcile;
+mod record;
+pub mod sealed;
+pub mod snapshot;
+pub mod socket_addr;
+pub mod store;
+pub mod swarm;

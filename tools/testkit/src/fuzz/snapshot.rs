@@ -1,0 +1,67 @@
+//! A fuzz target that reads arbitrary bytes as a snapshot file.
+
+use std::path::PathBuf;
+use std::{env, fs};
+
+use crc::{CRC_32_ISCSI, Crc};
+use gossip_driver::{Snapshot, SnapshotError};
+
+use super::bounds;
+
+/// The checksum at the end of a file.
+const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+
+/// Length of the shortest encoded address: family, IPv4 address and port.
+const SHORTEST: usize = 6;
+
+/// Bytes that a decoder may reserve for the members that a file announces.
+const RESERVED: usize = 1 << 20;
+
+/// Bytes that the reading of a file may allocate besides those for the members, and per byte of it.
+const READING: usize = 4 << 10;
+const PER_BYTE: usize = 64;
+
+/// Runs the target. The first byte decides whether the checksum is added to the other bytes. Returns
+/// the snapshot if the file is intact.
+pub fn snapshot(bytes: &[u8]) -> Option<Snapshot> {
+    let (&choice, contents) = bytes.split_first()?;
+    let mut contents = contents.to_vec();
+    if choice & 1 == 0 {
+        contents.extend(CHECKSUM.checksum(&contents).to_le_bytes());
+    }
+    let snapshot = load(&contents)?;
+    assert!(snapshot.members.len() <= contents.len() / SHORTEST, "each member has its bytes");
+    let encoded = save(&snapshot);
+    assert!(encoded.len() <= contents.len(), "no shorter form");
+    assert_eq!(load(&encoded).as_ref(), Some(&snapshot));
+    Some(snapshot)
+}
+
+/// Returns the bytes of the file of a snapshot.
+fn save(snapshot: &Snapshot) -> Vec<u8> {
+    let file = tempfile::NamedTempFile::new_in(folder()).unwrap();
+    snapshot.save(file.path()).unwrap();
+    fs::read(file.path()).unwrap()
+}
+
+/// Reads a file with these bytes. Returns `None` if it is damaged.
+fn load(bytes: &[u8]) -> Option<Snapshot> {
+    let file = tempfile::NamedTempFile::new_in(folder()).unwrap();
+    fs::write(file.path(), bytes).unwrap();
+    let (loaded, allocated) = bounds::allocated(|| Snapshot::load(file.path()));
+    assert!(allocated <= RESERVED + READING + PER_BYTE * bytes.len(), "{allocated} bytes");
+    match loaded {
+        Ok(snapshot) => Some(snapshot.expect("the file exists")),
+        Err(SnapshotError::Damaged(path)) => {
+            assert_eq!(path, file.path());
+            None
+        }
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Returns a folder for files: in memory where the system has one, because that is 50 times as fast.
+fn folder() -> PathBuf {
+    let memory = PathBuf::from("/dev/shm");
+    if memory.is_dir() { memory } else { env::temp_dir() }
+}

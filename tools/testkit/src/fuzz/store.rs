@@ -1,0 +1,412 @@
+//! A fuzz target with keys: a few nodes set and remove some, restart and lose datagrams, and a liar
+//! forges records of keys. In the end the keys of all nodes are equal, if no quota is exhausted.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use arbitrary::Arbitrary;
+use gossip_core::{Config, Instant, KeysConfig, Node, Scope, Stats};
+
+use crate::driven::Input;
+use crate::forge::{Forge, KeyRecord, Writer};
+use crate::net::{CLUSTER, Loss, Net, id};
+
+/// Number of hosts.
+const HOSTS: usize = 3;
+
+/// Number of different keys.
+const KEYS: u8 = 6;
+
+/// Maximum number of steps of a plan, and maximum time of all.
+const MAX_STEPS: usize = 48;
+const MAX_TIME: Duration = Duration::from_secs(400);
+
+/// Maximum number of steps that set many keys, and the unit of these.
+const MAX_FILLS: usize = 2;
+const FILL: u16 = 4;
+
+/// Times to live, in milliseconds.
+const TTLS: [u32; 4] = [1, 900, 5_000, 60_000];
+
+/// Lengths of values. The last does not fit into a datagram.
+const LENGTHS: [usize; 4] = [0, 3, 200, 2_000];
+
+/// The wall clock at the begin of a run, and by how much those of the hosts differ, in milliseconds.
+const WALL: u64 = 1_700_000_000_000;
+const SKEW: u64 = 20_000;
+
+/// Time within which the keys must be equal after the last fault. The longest time to live and the grace
+/// are shorter.
+const PATIENCE: u64 = 300;
+
+/// Time after which no tombstone is left, nor a key with a time to live.
+const LAST_GRACE: Duration = Duration::from_secs(150);
+
+/// The plan of a run.
+#[derive(Arbitrary, Clone, Debug)]
+pub struct Plan {
+    setup: Setup,
+    steps: Vec<Step>,
+}
+
+/// The configuration of the nodes.
+#[derive(Arbitrary, Clone, Copy, Debug)]
+struct Setup {
+    requests: bool,
+    /// Set if the quotas are small. Lies can then make the nodes differ.
+    narrow: bool,
+    /// Set if the nodes have wall clocks.
+    timed: bool,
+}
+
+#[derive(Arbitrary, Clone, Debug)]
+enum Step {
+    Set {
+        host: u8,
+        shared: bool,
+        key: u8,
+        len: u8,
+        value: u8,
+        ttl: Option<u8>,
+    },
+    Remove {
+        host: u8,
+        shared: bool,
+        key: u8,
+    },
+    /// A host receives records that the liar forged. It sends from the address of another.
+    Lie {
+        to: u8,
+        from: u8,
+        by_request: bool,
+        records: Vec<Lie>,
+    },
+    /// Time passes, and datagrams arrive if they are not lost.
+    Flow {
+        millis: u16,
+    },
+    /// All that is under way is lost.
+    Drop,
+    Loss {
+        percent: u8,
+        seed: u8,
+    },
+    Isolate {
+        host: u8,
+    },
+    Heal,
+    Restart {
+        host: u8,
+    },
+    Leave {
+        host: u8,
+    },
+    /// A host sets many keys.
+    Fill {
+        host: u8,
+        count: u8,
+    },
+}
+
+/// A forged record of a key.
+#[derive(Arbitrary, Clone, Debug)]
+struct Lie {
+    round: u8,
+    age: u16,
+    writer: u8,
+    shared: bool,
+    stamp: Stamp,
+    deleted: bool,
+    ttl: Option<u8>,
+    key: u8,
+    value: u8,
+    absent: bool,
+}
+
+#[derive(Arbitrary, Clone, Copy, Debug)]
+enum Stamp {
+    Small(u8),
+    /// Near the wall clock, by this number of milliseconds.
+    Near(i16),
+    /// Just below or above the greatest counter that an owner surpasses.
+    Middle(i8),
+    Last(u8),
+}
+
+impl Stamp {
+    fn value(self, now: Instant) -> u64 {
+        match self {
+            Self::Small(stamp) => stamp.into(),
+            Self::Near(millis) => (wall(now) + SKEW).saturating_add_signed(millis.into()) << 16,
+            Self::Middle(offset) => (1u64 << 63).saturating_add_signed(offset.into()),
+            Self::Last(offset) => u64::MAX - u64::from(offset),
+        }
+    }
+}
+
+fn wall(now: Instant) -> u64 {
+    WALL + now.as_micros() / 1_000
+}
+
+/// Runs the target. Returns the counters of the nodes.
+pub fn store(plan: &Plan) -> [Stats; HOSTS] {
+    let mut run = Run::new(plan.setup);
+    let end = run.net.now + MAX_TIME;
+    for step in plan.steps.iter().take(MAX_STEPS) {
+        if run.net.now < end {
+            run.take(step);
+            run.check();
+        }
+    }
+    run.settle();
+    run.stats()
+}
+
+fn config(setup: Setup) -> Config {
+    let mut config = Config::lan();
+    config.requests.enabled = setup.requests;
+    config.datagram_budget = 600;
+    config.keys.grace = Duration::from_secs(60);
+    if setup.narrow {
+        config.keys.max = 6;
+        config.keys.max_per_member = 3;
+        config.keys.max_bytes = 3_000;
+        config.keys.max_bytes_per_member = 1_024;
+    }
+    config
+}
+
+/// The keys that the application of a host set in its present life: the value and the end of each.
+type Own = BTreeMap<Vec<u8>, (Vec<u8>, Option<Instant>)>;
+
+struct Run {
+    net: Net,
+    setup: Setup,
+    own: [Own; HOSTS],
+    fills: usize,
+}
+
+impl Run {
+    fn new(setup: Setup) -> Self {
+        let config = config(setup);
+        let ids: Vec<_> = (0..HOSTS).map(id).collect();
+        let mut net = Net::new(&ids, 1, &config);
+        net.join_all();
+        let mut run = Self { net, setup, own: [const { Own::new() }; HOSTS], fills: 0 };
+        (0..HOSTS).for_each(|host| run.set_clock(host));
+        run
+    }
+
+    fn set_clock(&mut self, host: usize) {
+        if self.setup.timed {
+            let now = self.net.now;
+            self.node(host).set_wall_clock(now, wall(now) + SKEW * host as u64);
+        }
+    }
+
+    fn node(&mut self, host: usize) -> &mut Node<u32> {
+        &mut self.net.hosts[host].driven.node
+    }
+
+    fn take(&mut self, step: &Step) {
+        let host_of = |host: u8| usize::from(host) % HOSTS;
+        match *step {
+            Step::Set { host, shared, key, len, value, ttl } => {
+                let value = vec![value; LENGTHS[usize::from(len) % LENGTHS.len()]];
+                let ttl = ttl.map(|ttl| Duration::from_millis(ttl_of(ttl).into()));
+                self.set(host_of(host), shared, name(key), value, ttl);
+            }
+            Step::Remove { host, shared, key } => self.remove(host_of(host), shared, key),
+            Step::Lie { to, from, by_request, ref records } => {
+                self.lie(host_of(to), host_of(from), by_request, records);
+            }
+            Step::Flow { millis } => self.net.pass(Duration::from_millis(millis.into()), true),
+            Step::Drop => {
+                self.net.packets.clear();
+                while let Some(call) = self.net.calls.pop_front() {
+                    self.net.fail(call);
+                }
+            }
+            Step::Loss { percent, seed } => self.net.loss = Loss::new(percent % 50, seed.into()),
+            Step::Isolate { host } => self.net.isolate(host_of(host)),
+            Step::Heal => self.net.isolated.clear(),
+            Step::Restart { host } => self.restart(host_of(host)),
+            Step::Fill { host, count } => self.fill(host_of(host), count),
+            Step::Leave { host } => _ = self.net.apply(host_of(host), &Input::Leave),
+        }
+    }
+
+    /// Sets a key, and notes it if it is the host's own.
+    fn set(
+        &mut self,
+        host: usize,
+        shared: bool,
+        key: Vec<u8>,
+        value: Vec<u8>,
+        ttl: Option<Duration>,
+    ) {
+        let now = self.net.now;
+        let done = self.node(host).set_key(now, scope(shared), &key, &value, ttl);
+        if done.is_ok() && !shared {
+            self.own[host].insert(key, (value, ttl.map(|ttl| now + ttl)));
+        }
+        self.net.apply(host, &Input::Timeout);
+    }
+
+    fn fill(&mut self, host: usize, count: u8) {
+        self.fills += 1;
+        for number in 0..FILL * u16::from(count) {
+            if self.fills <= MAX_FILLS {
+                self.set(host, false, number.to_be_bytes().to_vec(), Vec::new(), None);
+            }
+        }
+    }
+
+    fn remove(&mut self, host: usize, shared: bool, key: u8) {
+        let (now, key) = (self.net.now, name(key));
+        let done = self.node(host).remove_key(now, scope(shared), &key);
+        if done.is_ok() && !shared {
+            self.own[host].remove(&key);
+        }
+        self.net.apply(host, &Input::Timeout);
+    }
+
+    /// Hands forged records to a host. They seem to come from another.
+    fn lie(&mut self, to: usize, from: usize, by_request: bool, records: &[Lie]) {
+        let forge = Forge::new(CLUSTER);
+        let mut messages = Vec::new();
+        for lie in records.iter().take(8) {
+            self.forge(lie).put(&mut messages);
+        }
+        let bytes = forge.datagram(forge.short(id(from)), &messages);
+        let from = from as u32;
+        if by_request {
+            self.net.apply(to, &Input::Request { from, frame: bytes });
+        } else {
+            self.net.apply(to, &Input::Datagram { from, bytes });
+        }
+    }
+
+    fn forge(&self, lie: &Lie) -> KeyRecord {
+        // One writer more than there are hosts.
+        let (forge, host) = (Forge::new(CLUSTER), usize::from(lie.writer) % (HOSTS + 1));
+        let short = forge.short(id(host));
+        let life = self.net.hosts.get(host).map_or(1, |host| {
+            let local = host.driven.node.local();
+            forge.target_tag(local.id(), local.incarnation().into())
+        });
+        let value = vec![lie.value; usize::from(lie.value) % 20];
+        KeyRecord {
+            round: lie.round,
+            age: lie.age.into(),
+            writer: if lie.shared { Writer::Last(short) } else { Writer::Owner(short, life) },
+            stamp: lie.stamp.value(self.net.now),
+            deleted: lie.deleted,
+            ttl: lie.ttl.filter(|_| !lie.deleted).map(ttl_of),
+            key: name(lie.key),
+            value: match (lie.deleted, lie.absent) {
+                (true, _) => Ok(Vec::new()),
+                (false, true) => Err(lie.value.into()),
+                (false, false) => Ok(value),
+            },
+        }
+    }
+
+    fn restart(&mut self, host: usize) {
+        self.net.restart(host, host as u32);
+        self.own[host].clear();
+        self.set_clock(host);
+        self.net.apply(host, &Input::Join { seeds: (0..HOSTS as u32).collect() });
+    }
+
+    /// Checks the quotas, and that each node owns exactly what its application has set.
+    fn check(&self) {
+        for (host, own) in self.net.hosts.iter().zip(&self.own) {
+            let node = &host.driven.node;
+            if !node.is_stopped() {
+                check_own(node, own, self.net.now);
+            }
+            check_quotas(node, &config(self.setup).keys);
+        }
+    }
+
+    /// Ends all faults and lies, and checks that the keys become equal.
+    fn settle(&mut self) {
+        self.net.isolated.clear();
+        self.net.loss = Loss::new(0, 0);
+        // A node that leaves stops.
+        self.net.pass(Duration::from_secs(10), true);
+        for host in 0..HOSTS {
+            if self.node(host).is_stopped() {
+                self.restart(host);
+            }
+            let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
+            self.net.apply(host, &Input::Join { seeds });
+        }
+        if self.setup.narrow {
+            self.net.pass(Duration::from_secs(30), true);
+        } else {
+            self.net.run_until(PATIENCE, |net| net.all_see(HOSTS - 1) && agree(net));
+            self.check();
+            self.net.pass(LAST_GRACE, true);
+            assert!(agree(&self.net), "equal, but not for long");
+            self.net.nodes().for_each(check_nothing_lingers);
+        }
+        self.check();
+    }
+
+    fn stats(&self) -> [Stats; HOSTS] {
+        std::array::from_fn(|host| *self.net.hosts[host].driven.node.stats())
+    }
+}
+
+fn scope(shared: bool) -> Scope {
+    if shared { Scope::Shared } else { Scope::Own }
+}
+
+fn name(key: u8) -> Vec<u8> {
+    vec![b'k', key % KEYS]
+}
+
+fn ttl_of(ttl: u8) -> u32 {
+    TTLS[usize::from(ttl) % TTLS.len()]
+}
+
+/// Returns whether all nodes have equal keys and are settled.
+fn agree(net: &Net) -> bool {
+    let mut fingerprints = net.nodes().map(|node| node.keys().fingerprint());
+    let first = fingerprints.next();
+    fingerprints.all(|other| Some(other) == first)
+        && net.nodes().all(|node| node.keys().is_settled())
+}
+
+fn check_own(node: &Node<u32>, own: &Own, now: Instant) {
+    let shown = node.keys().of(&node.local().id());
+    let shown: BTreeMap<_, _> = shown.map(|value| (value.key, value.value)).collect();
+    let set = own.iter().filter(|(_, (_, end))| end.is_none_or(|end| end > now));
+    let set: BTreeMap<_, _> = set.map(|(key, (value, _))| (&key[..], &value[..])).collect();
+    assert_eq!(shown, set, "the own keys of {}", node.local().id());
+}
+
+/// Checks that a node holds the keys that it shows, counts their bytes, and holds nothing else.
+fn check_nothing_lingers(node: &Node<u32>) {
+    let keys = node.keys();
+    assert_eq!(keys.records(), keys.iter().count());
+    let bytes = keys.iter().map(|value| value.key.len() + value.value.len());
+    assert_eq!(keys.bytes(), bytes.sum::<usize>());
+}
+
+fn check_quotas(node: &Node<u32>, config: &KeysConfig) {
+    let keys = node.keys();
+    // A node takes more from others than it writes itself, and has as many tombstones.
+    assert!(keys.iter().count() <= 9 * config.max as usize / 8);
+    assert!(keys.records() <= 9 * config.max as usize / 8 + config.max as usize);
+    let shown: usize = keys.iter().map(|value| value.key.len() + value.value.len()).sum();
+    assert!(shown <= 9 * config.max_bytes / 8);
+    assert!(shown <= keys.bytes(), "more bytes than are counted");
+    for owner in (0..HOSTS).map(id) {
+        assert!(keys.of(&owner).count() <= 2 * config.max_per_member as usize);
+        let bytes = keys.of(&owner).map(|value| value.key.len() + value.value.len());
+        assert!(bytes.sum::<usize>() <= 2 * config.max_bytes_per_member);
+    }
+}

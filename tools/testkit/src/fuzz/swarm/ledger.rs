@@ -1,0 +1,138 @@
+//! The laws of what applications hear.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use gossip_core::swarm::{Event, Message, Swarm, Ticket, Verdict};
+use gossip_core::{NodeId, Order};
+
+use crate::swarm::Net;
+
+/// More origins than a run has.
+pub(super) const ALL_ORIGINS: u32 = 4_096;
+
+/// Fewer events than one call can bring.
+pub(super) const FEW_EVENTS: usize = 16;
+
+/// An id and its life.
+type Origin = (NodeId, u32);
+
+/// What one member has heard of one origin.
+#[derive(Default)]
+struct Stream {
+    reported: BTreeSet<u64>,
+    last_ordered: Option<u64>,
+    /// The gaps, and the messages that the application has refused.
+    excused: Vec<RangeInclusive<u64>>,
+    accepted: BTreeSet<Vec<u8>>,
+}
+
+pub(super) struct Ledger {
+    ids: Vec<NodeId>,
+    is_judged: bool,
+    /// Whether nobody can publish in the name of a member.
+    is_authentic: bool,
+    /// Whether members have room to remember all origins.
+    remembers: bool,
+    /// For each member, whether it may pass over a message without a gap: it is a newcomer, has lagged or is lied to.
+    may_skip: Vec<bool>,
+    published: BTreeMap<(Origin, u64), (Order, Vec<u8>)>,
+    streams: BTreeMap<(usize, Origin), Stream>,
+    pub(super) tickets: Vec<(usize, Ticket, Message)>,
+}
+
+impl Ledger {
+    pub(super) fn new(net: &Net, has_liar: bool) -> Self {
+        let config = net.members[0].config();
+        Self {
+            ids: net.members.iter().map(Swarm::id).collect(),
+            is_judged: config.judge,
+            is_authentic: !has_liar || net.trust.is_signed,
+            remembers: config.broadcast.max_origins == ALL_ORIGINS,
+            // A short queue may drop a gap, and says so only behind the next message.
+            may_skip: vec![has_liar || config.queues.max_events == FEW_EVENTS; net.members.len()],
+            published: BTreeMap::new(),
+            streams: BTreeMap::new(),
+            tickets: Vec::new(),
+        }
+    }
+
+    pub(super) fn on_published(
+        &mut self,
+        by: &Swarm<u32>,
+        sequence: u64,
+        order: Order,
+        payload: Vec<u8>,
+    ) {
+        let origin = (by.id(), by.life());
+        assert!(sequence == 1 || self.published.contains_key(&(origin, sequence - 1)));
+        assert_eq!(self.published.insert((origin, sequence), (order, payload)), None);
+    }
+
+    pub(super) fn on_restart(&mut self, member: usize) {
+        self.may_skip[member] = true;
+        self.streams.retain(|(other, _), _| *other != member);
+    }
+
+    /// Notes the verdict on the ticket at a place.
+    pub(super) fn on_verdict(&mut self, place: usize, verdict: Verdict) {
+        let (member, _, message) = &self.tickets[place];
+        let stream = self.streams.entry((*member, (message.origin, message.life))).or_default();
+        if verdict == Verdict::Accept {
+            stream.accepted.insert(message.payload.clone());
+        } else {
+            stream.excused.push(message.sequence..=message.sequence);
+        }
+    }
+
+    pub(super) fn on_event(&mut self, member: usize, event: Event<u32>) {
+        match event {
+            Event::Message(message) => self.on_message(member, &message),
+            Event::Pending { ticket, message } => {
+                assert!(self.is_judged);
+                self.authenticate(&message);
+                self.tickets.push((member, ticket, message));
+            }
+            Event::Gap { origin, life, first, last } => {
+                assert!((1..=last).contains(&first), "a gap from {first} to {last}");
+                self.streams
+                    .entry((member, (origin, life)))
+                    .or_default()
+                    .excused
+                    .push(first..=last);
+            }
+            Event::Lagged { .. } => self.may_skip[member] = true,
+            _ => {}
+        }
+    }
+
+    /// Asserts that a message was published, and returns its order, unless it may be a lie.
+    fn authenticate(&self, message: &Message) -> Option<Order> {
+        (self.is_authentic && self.ids.contains(&message.origin)).then(|| {
+            let published = self.published.get(&((message.origin, message.life), message.sequence));
+            let same = published.filter(|(_, payload)| *payload == message.payload);
+            same.unwrap_or_else(|| panic!("nobody has published {message:?}")).0
+        })
+    }
+
+    fn on_message(&mut self, member: usize, message: &Message) {
+        let (order, sequence) = (self.authenticate(message), message.sequence);
+        let stream = self.streams.entry((member, (message.origin, message.life))).or_default();
+        if self.is_judged && message.origin != self.ids[member] {
+            assert!(stream.accepted.contains(&message.payload), "not accepted: {message:?}");
+        }
+        let Some(order) = order.filter(|_| self.remembers) else { return };
+        assert!(stream.reported.insert(sequence), "twice at {member}: {message:?}");
+        assert!(stream.last_ordered < Some(sequence), "out of order at {member}: {message:?}");
+        if order == Order::Fifo
+            && let Some(last) = stream.last_ordered.replace(sequence)
+            && !self.may_skip[member]
+        {
+            let skipped = (last..sequence).find(|number| {
+                !stream.reported.contains(number)
+                    && !stream.excused.iter().any(|gap| gap.contains(number))
+            });
+            assert_eq!(skipped, None, "no gap at {member} before {message:?}");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! A liar with the secret key, a certificate and many addresses. It cannot sign for members.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::lie::{FIRST_MASK, Lie};
+use crate::choices::Choices;
+use crate::forge::messages;
+use crate::swarm::forge::{Body, Token, kind, token};
+use crate::swarm::{Mask, Net, Packet};
+
+/// An address that the liar forges: it hears nothing there. No varint of it has another form, except in its last byte.
+const STRANGER: u32 = u32::MAX - 1;
+const STRANGER_BEGINS: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
+
+/// Number of messages that the liar remembers.
+const MEMORY: usize = 32;
+
+pub(super) struct Liar {
+    names: [u64; 4],
+    /// The last token from each member to each address.
+    tokens: BTreeMap<(u32, u32), Token>,
+    /// The kinds and bodies of the last messages.
+    heard: VecDeque<(u8, Vec<u8>)>,
+    /// Bytes that the stranger may still get.
+    credit: usize,
+    pub(super) believed: BTreeSet<u8>,
+}
+
+impl Liar {
+    /// Returns a liar whose first mask is a contact of all members.
+    pub(super) fn new(net: &mut Net) -> Self {
+        let names = [0, 1, 2, 3].map(|digit| digit << 62);
+        for member in 0..net.members.len() {
+            assert!(net.befriend(Mask { name: names[0], address: FIRST_MASK }, member));
+        }
+        let (tokens, heard, credit, believed) = Default::default();
+        Self { names, tokens, heard, credit, believed }
+    }
+
+    /// Takes the datagrams that went to no member.
+    pub(super) fn listen(&mut self, net: &mut Net) {
+        for Packet { from, to, bytes } in net.outside.drain(..) {
+            if to == STRANGER {
+                self.credit =
+                    self.credit.checked_sub(bytes.len()).expect("a stranger gets too much");
+                continue;
+            }
+            for (kind, body) in messages(&net.trust.unseal(bytes)) {
+                self.tokens.extend(token((kind, body)).map(|token| ((from, to), token)));
+                self.heard.truncate(MEMORY - 1);
+                self.heard.push_front((kind, body.into()));
+            }
+        }
+    }
+
+    pub(super) fn act(&mut self, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
+        let place = choices.pick(&[0, 0, 0, 0, 0, 1, 2, 3]);
+        let mask = Mask { name: self.names[place], address: FIRST_MASK + place as u32 };
+        let echo = self.tokens.get(&(member as u32, mask.address)).copied().unwrap_or_default();
+        let action = choices.below(16);
+        let mut lie = Lie { net, choices, own: mask.name, echo };
+        let messages = match action {
+            0 => {
+                net.befriend(mask, member);
+                return;
+            }
+            1 => {
+                self.names[place] = lie.name();
+                net.befriend(Mask { name: self.names[place], ..mask }, member);
+                return;
+            }
+            2 => return crowd(lie.name(), net, member, choices),
+            3 => {
+                let messages = lie.messages();
+                let packet = net.packet(Mask { address: STRANGER, ..mask }, member, &messages);
+                self.credit += 3 * packet.bytes.len();
+                let _ = net.receive(packet);
+                return;
+            }
+            4 => {
+                let mut packet = net.packet(mask, member, &[]);
+                packet.bytes.truncate(choices.below(64));
+                packet.bytes.extend(noise(choices));
+                if !names_stranger(&packet.bytes) {
+                    let _ = net.receive(packet);
+                }
+                return;
+            }
+            5 => noise(choices),
+            6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(13) as u8),
+            7 | 8 => self.repeat(choices),
+            _ => lie.messages(),
+        };
+        let doubts = |net: &Net| net.members[member].stats().datagrams.unsolicited;
+        let before = doubts(net);
+        if !names_stranger(&messages)
+            && net.tell(mask, member, &messages).is_ok()
+            && doubts(net) == before
+        {
+            self.believed.extend(messages.first());
+        }
+    }
+
+    /// Returns a message of a member, perhaps with one byte changed.
+    fn repeat(&self, choices: &mut Choices<'_>) -> Vec<u8> {
+        let (kind, mut body) = self.heard.get(choices.below(MEMORY)).cloned().unwrap_or_default();
+        if let Some(byte) = body.get_mut(choices.below(256)) {
+            *byte ^= choices.byte();
+        }
+        Body::default().raw(body).message(kind)
+    }
+}
+
+/// Returns whether messages may refer to the stranger. A member pings whom its contacts name.
+fn names_stranger(messages: &[u8]) -> bool {
+    messages.windows(STRANGER_BEGINS.len()).any(|bytes| bytes == STRANGER_BEGINS)
+}
+
+fn noise(choices: &mut Choices<'_>) -> Vec<u8> {
+    let len = choices.below(64);
+    choices.bytes(len)
+}
+
+/// Offers a member contacts around a name, which then fall silent.
+fn crowd(name: u64, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
+    let (first, shift) = (FIRST_MASK + u32::from(choices.byte()), choices.below(64));
+    for number in 0..choices.pick(&[3, 3, 7, 33]) {
+        net.befriend(
+            Mask { name: name ^ u64::from(number) << shift, address: first + number },
+            member,
+        );
+    }
+}

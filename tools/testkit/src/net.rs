@@ -1,0 +1,392 @@
+//! A network of a few driven nodes, with the datagrams and requests under way.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use gossip_core::{
+    Config, Epoch, Event, Instant, KeyRing, Local, Member, Node, NodeId, Request, Status,
+};
+
+use super::driven::{Driven, Input, Outputs};
+
+/// The name of the cluster. The stored inputs contain its tag.
+pub const CLUSTER: &str = "fuzz";
+
+/// Number of datagrams in a second that counts as endless. The verdicts on a crowd take up to half as many.
+const ENDLESS: u32 = 45_000;
+
+/// The travel time of a datagram.
+const LATENCY: Duration = Duration::from_millis(1);
+
+/// The round-trip time of a request.
+const ROUND_TRIP: Duration = Duration::from_millis(300);
+
+/// Maximum number of datagrams under way, and of requests. The network loses more.
+const MAX_UNDER_WAY: usize = 256;
+
+/// A host: a node in the network.
+#[derive(Clone)]
+pub struct Host {
+    pub driven: Driven,
+    /// Set if the host runs.
+    pub up: bool,
+    /// The events of all its lives, if the network keeps them.
+    pub events: Vec<Event<u32>>,
+    life: u32,
+    epoch: u64,
+}
+
+/// A datagram under way.
+#[derive(Clone, Debug)]
+pub struct Packet {
+    due: Instant,
+    pub from: u32,
+    pub to: u32,
+    pub bytes: Vec<u8>,
+}
+
+/// A request under way.
+#[derive(Clone)]
+pub struct Call {
+    due: Instant,
+    host: usize,
+    /// The life of the host that sent the request.
+    life: u32,
+    request: Request<u32>,
+    frame: Vec<u8>,
+}
+
+/// Random loss of datagrams.
+#[derive(Clone, Copy, Debug)]
+pub struct Loss {
+    percent: u8,
+    state: u64,
+}
+
+impl Loss {
+    pub fn new(percent: u8, seed: u32) -> Self {
+        Self { percent, state: u64::from(seed) << 1 | 1 }
+    }
+
+    /// Returns whether the next datagram is lost.
+    fn happens(&mut self) -> bool {
+        // A step of a linear congruential generator (Knuth, MMIX).
+        const FACTOR: u64 = 6_364_136_223_846_793_005;
+        self.state = self.state.wrapping_mul(FACTOR).wrapping_add(1_442_695_040_888_963_407);
+        (self.state >> 33) % 100 < self.percent.into()
+    }
+}
+
+impl Call {
+    /// Returns the address to which the request goes.
+    pub fn to(&self) -> u32 {
+        self.request.to
+    }
+}
+
+/// The network: hosts, the time, and all that is under way.
+#[derive(Clone)]
+pub struct Net {
+    pub hosts: Vec<Host>,
+    pub now: Instant,
+    pub packets: VecDeque<Packet>,
+    pub calls: VecDeque<Call>,
+    /// Pairs of addresses that cannot reach each other by datagram.
+    pub cut: Vec<(u32, u32)>,
+    /// Addresses that can reach no other by datagram or request.
+    pub isolated: Vec<u32>,
+    pub loss: Loss,
+    /// The datagrams that left since the last look, if somebody looks.
+    pub tapped: Option<Vec<Packet>>,
+    /// Set if the driver checks all invariants of the nodes.
+    pub checked: bool,
+    /// Set if the hosts keep their events.
+    pub keeps_events: bool,
+    /// Changes each datagram and frame on its way. Its first argument is the sender's address.
+    pub rewrite: fn(u32, &mut Vec<u8>),
+    /// Number of datagrams sent since a time, for at most a second.
+    sent: (Instant, u32),
+    config: Config,
+    ring: KeyRing,
+}
+
+/// Returns the id of a host.
+pub fn id(host: usize) -> NodeId {
+    NodeId::from_u128(host as u128 + 1)
+}
+
+/// Returns a new node. It is the same in all runs of a target.
+pub fn node(now: Instant, id: NodeId, epoch: u64, address: u32, config: &Config) -> Driven {
+    node_with_keys(now, id, epoch, address, (config, &KeyRing::default()))
+}
+
+fn node_with_keys(
+    now: Instant,
+    id: NodeId,
+    epoch: u64,
+    address: u32,
+    (config, ring): (&Config, &KeyRing),
+) -> Driven {
+    let local = Local::new(id, Epoch::new(epoch).unwrap(), address).cluster(CLUSTER);
+    let local = local.key_ring(ring.clone());
+    let mut seed = [epoch as u8; 32];
+    seed[..4].copy_from_slice(&address.to_le_bytes());
+    Driven::new(now, Node::new(now, local, config.clone(), seed).unwrap())
+}
+
+impl Net {
+    /// Returns a network of hosts with these ids, at the addresses 0, 1, 2 and so on.
+    pub fn new(ids: &[NodeId], epoch: u64, config: &Config) -> Self {
+        Self::sealed(ids, epoch, config, KeyRing::default())
+    }
+
+    /// Returns such a network of hosts with keys.
+    pub fn sealed(ids: &[NodeId], epoch: u64, config: &Config, ring: KeyRing) -> Self {
+        let now = Instant::from_micros(1_000_000_000);
+        let hosts = ids.iter().zip(0..).map(|(&id, address)| Host {
+            driven: node_with_keys(now, id, epoch, address, (config, &ring)),
+            up: true,
+            events: Vec::new(),
+            life: 0,
+            epoch,
+        });
+        Self {
+            hosts: hosts.collect(),
+            now,
+            packets: VecDeque::new(),
+            calls: VecDeque::new(),
+            cut: Vec::new(),
+            isolated: Vec::new(),
+            loss: Loss::new(0, 0),
+            tapped: None,
+            checked: true,
+            keeps_events: false,
+            rewrite: |_, _| (),
+            sent: (now, 0),
+            config: config.clone(),
+            ring,
+        }
+    }
+
+    /// Returns a network of `count` hosts that know each other, and keep their events.
+    pub fn joined(count: usize, config: &Config) -> Self {
+        let ids: Vec<_> = (0..count).map(id).collect();
+        let mut net = Self::new(&ids, 1, config);
+        net.keeps_events = true;
+        net.join_all();
+        net
+    }
+
+    /// Makes all nodes join through the first, and runs until they know each other.
+    pub fn join_all(&mut self) {
+        for host in 0..self.hosts.len() {
+            self.apply(host, &Input::Join { seeds: vec![0] });
+        }
+        self.run_until(60, |net| net.nodes().all(Node::is_settled));
+        assert!(self.all_see(self.hosts.len() - 1), "a settled node knows all");
+    }
+
+    /// Returns the nodes of all running hosts.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node<u32>> {
+        self.hosts.iter().filter(|host| host.up).map(|host| &host.driven.node)
+    }
+
+    /// Returns whether every running node is settled and sees `peers` live peers.
+    pub fn all_see(&self, peers: usize) -> bool {
+        self.nodes().all(|node| node.is_settled() && node.live_peer_count() == peers)
+    }
+
+    /// Returns whether all other running nodes know that a host has this status.
+    pub fn all_know(&self, host: usize, status: Status) -> bool {
+        let id = self.hosts[host].driven.node.local().id();
+        let others = self.nodes().filter(|node| node.local().id() != id);
+        let known = |node: &Node<u32>| node.member(&id).map(Member::status);
+        others.map(known).all(|known| known == Some(status))
+    }
+
+    /// Calls the node of a host and sends its outputs.
+    pub fn apply(&mut self, host: usize, input: &Input) -> Option<Outputs> {
+        let at = &mut self.hosts[host];
+        if !at.up {
+            return None;
+        }
+        let from = *at.driven.node.local().address();
+        let mut outputs = if self.checked {
+            at.driven.apply(self.now, input)
+        } else {
+            at.driven.apply_unchecked(self.now, input)
+        };
+        if self.keeps_events {
+            at.events.append(&mut outputs.events);
+        }
+        let (due, life) = (self.now + ROUND_TRIP, at.life);
+        for (to, mut bytes) in outputs.transmits.drain(..) {
+            (self.rewrite)(from, &mut bytes);
+            self.send(from, to, bytes);
+        }
+        for (request, mut frame) in outputs.requests.drain(..) {
+            (self.rewrite)(from, &mut frame);
+            self.calls.push_back(Call { due, host, life, request, frame });
+        }
+        self.packets.drain(..self.packets.len().saturating_sub(MAX_UNDER_WAY));
+        self.calls.drain(..self.calls.len().saturating_sub(MAX_UNDER_WAY));
+        Some(outputs)
+    }
+
+    /// Sends a datagram.
+    pub fn send(&mut self, from: u32, to: u32, bytes: Vec<u8>) {
+        let packet = Packet { due: self.now + LATENCY, from, to, bytes };
+        if self.now.saturating_duration_since(self.sent.0) > Duration::from_secs(1) {
+            self.sent = (self.now, 0);
+        }
+        self.sent.1 += 1;
+        assert!(self.sent.1 < ENDLESS, "a storm of datagrams from {from} to {to}");
+        if let Some(tapped) = &mut self.tapped {
+            tapped.push(packet.clone());
+        }
+        if !self.loss.happens() {
+            self.packets.push_back(packet);
+        }
+    }
+
+    /// Makes the same call several times before any output leaves the host.
+    pub fn burst(&mut self, host: usize, input: &Input, times: u8) {
+        let at = &mut self.hosts[host];
+        for _ in 0..times {
+            if at.up {
+                at.driven.hold(self.now, input);
+            }
+        }
+        self.apply(host, input);
+    }
+
+    /// Restarts a host in a new life, which keeps only the id.
+    pub fn restart(&mut self, host: usize, address: u32) {
+        let at = &mut self.hosts[host];
+        at.life += 1;
+        at.epoch = (at.epoch + 1).min(Epoch::MAX.get());
+        at.up = true;
+        let id = at.driven.node.local().id();
+        at.driven = node_with_keys(self.now, id, at.epoch, address, (&self.config, &self.ring));
+    }
+
+    /// Cuts a host from all others.
+    pub fn isolate(&mut self, host: usize) {
+        self.isolated.push(*self.hosts[host].driven.node.local().address());
+    }
+
+    /// Runs until `done`. Panics if that takes more than `seconds`.
+    pub fn run_until(&mut self, seconds: u64, done: impl Fn(&Self) -> bool) {
+        let end = self.now + Duration::from_secs(seconds);
+        while !done(self) {
+            let next = self.next(true);
+            assert!(next.is_some_and(|next| next <= end), "not done after {seconds} s");
+            self.step(true);
+        }
+    }
+
+    /// Advances the time. All timeouts are on time.
+    pub fn pass(&mut self, time: Duration, deliver: bool) {
+        let end = self.now + time;
+        while self.next(deliver).is_some_and(|next| next <= end) {
+            self.step(deliver);
+        }
+        self.now = end;
+    }
+
+    /// Returns the time of the next timeout or, if `deliver` is set, arrival.
+    pub fn next(&self, deliver: bool) -> Option<Instant> {
+        let up = self.hosts.iter().filter(|host| host.up);
+        let timeouts = up.filter_map(|host| host.driven.node.poll_timeout());
+        let arrivals = [
+            self.packets.iter().map(|packet| packet.due).min(),
+            self.calls.iter().map(|call| call.due).min(),
+        ];
+        let arrivals = arrivals.into_iter().flatten().filter(|_| deliver);
+        timeouts.chain(arrivals).min()
+    }
+
+    /// Advances to the next event.
+    pub fn step(&mut self, deliver: bool) {
+        let Some(next) = self.next(deliver) else { return };
+        self.now = self.now.max(next);
+        if deliver {
+            self.deliver_due();
+        }
+        for host in 0..self.hosts.len() {
+            let due = self.hosts[host].driven.node.poll_timeout();
+            if due.is_some_and(|due| due <= self.now) {
+                self.apply(host, &Input::Timeout);
+            }
+        }
+    }
+
+    fn deliver_due(&mut self) {
+        while let Some(index) = self.packets.iter().position(|packet| packet.due <= self.now) {
+            if let Some(packet) = self.packets.remove(index) {
+                self.deliver(packet);
+            }
+        }
+        while let Some(index) = self.calls.iter().position(|call| call.due <= self.now) {
+            if let Some(call) = self.calls.remove(index) {
+                self.answer(call);
+            }
+        }
+    }
+
+    /// Delivers a datagram twice.
+    pub fn deliver_twice(&mut self, packet: Packet) {
+        self.deliver(packet.clone());
+        self.deliver(packet);
+    }
+
+    pub fn deliver(&mut self, Packet { from, to, bytes, .. }: Packet) {
+        let cut = self.cut.contains(&(from, to)) || self.cut.contains(&(to, from));
+        if let Some(host) = self.at(to).filter(|_| !cut && !self.is_isolated(from, to)) {
+            self.apply(host, &Input::Datagram { from, bytes });
+        }
+    }
+
+    /// Delivers a request and its reply.
+    pub fn answer(&mut self, Call { host, life, request, frame, .. }: Call) {
+        if self.hosts[host].life != life {
+            return;
+        }
+        let from = *self.hosts[host].driven.node.local().address();
+        let Request { id, to, .. } = request;
+        let receiver = self.at(to).filter(|_| !self.is_isolated(from, to));
+        let answer = receiver.and_then(|host| self.apply(host, &Input::Request { from, frame }));
+        let input = match answer.filter(|answer| answer.result.is_ok()) {
+            Some(Outputs { reply: mut frame, .. }) => {
+                (self.rewrite)(to, &mut frame);
+                Input::Reply { id, frame }
+            }
+            None => Input::Failed { id },
+        };
+        self.apply(host, &input);
+    }
+
+    /// Replies to a request in place of its receiver.
+    pub fn reply(&mut self, Call { host, life, request, .. }: Call, frame: Vec<u8>) {
+        if self.hosts[host].life == life {
+            self.apply(host, &Input::Reply { id: request.id, frame });
+        }
+    }
+
+    pub fn fail(&mut self, Call { host, life, request, .. }: Call) {
+        if self.hosts[host].life == life {
+            self.apply(host, &Input::Failed { id: request.id });
+        }
+    }
+
+    /// Returns whether either address can reach no other.
+    fn is_isolated(&self, from: u32, to: u32) -> bool {
+        [from, to].iter().any(|address| self.isolated.contains(address))
+    }
+
+    /// Returns the running host at an address.
+    fn at(&self, address: u32) -> Option<usize> {
+        let here = |host: &Host| host.up && *host.driven.node.local().address() == address;
+        self.hosts.iter().position(here)
+    }
+}

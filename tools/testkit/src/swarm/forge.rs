@@ -1,0 +1,202 @@
+//! The messages of a swarm from a sender that is no member, written as `docs/protocol.md` says. A name is given as its
+//! position.
+
+use gossip_core::NodeId;
+use sha2::{Digest, Sha256};
+
+use crate::forge::{put_bytes, put_message, put_varint};
+
+/// The kinds of messages.
+pub mod kind {
+    pub const PING: u8 = 0xd0;
+    pub const ACK: u8 = 0xd1;
+    pub const BYE: u8 = 0xd2;
+    pub const REFERRAL: u8 = 0xd3;
+    pub const PUNCH_REQUEST: u8 = 0xd4;
+    pub const PUNCH: u8 = 0xd5;
+    pub const COPY: u8 = 0xd6;
+    pub const RECEIPT: u8 = 0xd7;
+    pub const HAVE: u8 = 0xd8;
+    pub const ASK: u8 = 0xd9;
+    pub const HELP: u8 = 0xda;
+    pub const SUMMARY: u8 = 0xdb;
+}
+
+/// The highest interest.
+pub const NEEDS: u8 = 4;
+
+/// The level of a copy without a duty.
+pub const NO_DUTY: u8 = 32;
+
+const TOPIC: [u8; 4] = [1, 0, 0, 0];
+
+pub type Token = [u8; 8];
+
+/// The body of a message, field by field.
+#[derive(Default)]
+pub struct Body(Vec<u8>);
+
+impl Body {
+    pub fn raw(mut self, bytes: impl AsRef<[u8]>) -> Self {
+        self.0.extend_from_slice(bytes.as_ref());
+        self
+    }
+
+    pub fn name(self, position: u64) -> Self {
+        self.raw(position.rotate_left(32).to_le_bytes())
+    }
+
+    pub fn varints(mut self, numbers: impl IntoIterator<Item = u64>) -> Self {
+        numbers.into_iter().for_each(|number| put_varint(&mut self.0, number));
+        self
+    }
+
+    pub fn bytes(mut self, bytes: &[u8]) -> Self {
+        put_bytes(&mut self.0, bytes);
+        self
+    }
+
+    pub fn message(self, kind: u8) -> Vec<u8> {
+        let mut message = Vec::new();
+        put_message(&mut message, kind, &self.0);
+        message
+    }
+}
+
+pub fn ping(from: u64, interest: u8, is_walk: bool, filled: u64) -> Vec<u8> {
+    let body = Body::default().name(from).raw(Token::default()).raw([interest, is_walk.into()]);
+    body.varints([filled]).message(kind::PING)
+}
+
+pub fn ack(from: u64, echo: Token, interest: u8, is_walk: bool, asks: bool) -> Vec<u8> {
+    let body = Body::default().name(from).raw(echo).raw([interest, is_walk.into(), asks.into()]);
+    if asks { body.raw(Token::default()) } else { body }.message(kind::ACK)
+}
+
+/// Returns a referral or a punch.
+pub fn peer(kind: u8, name: u64, address: u32) -> Vec<u8> {
+    Body::default().name(name).varints([address.into()]).message(kind)
+}
+
+pub fn punch_request(from: u64, to: u64) -> Vec<u8> {
+    Body::default().name(from).name(to).message(kind::PUNCH_REQUEST)
+}
+
+pub fn have(level: u8, origin: u64, high: u64, count: u16, age: u32) -> Vec<u8> {
+    let body = Body::default().raw([level]).name(origin).raw(high.to_le_bytes());
+    body.raw(count.to_le_bytes()).raw(age.to_le_bytes()).message(kind::HAVE)
+}
+
+pub fn ask(origin: u64, first: u64, count: u16) -> Vec<u8> {
+    let item = Body::default().name(origin).raw(first.to_le_bytes()).raw(count.to_le_bytes());
+    Body::default().bytes(&item.0).message(kind::ASK)
+}
+
+/// Returns the token that a member's message wants repeated.
+pub fn token((kind, body): (u8, &[u8])) -> Option<Token> {
+    let place = match kind {
+        kind::COPY => 0,
+        kind::PING => 8,
+        kind::ACK => 19,
+        _ => return None,
+    };
+    body[place..].first_chunk().copied()
+}
+
+/// The origin that a copy claims.
+#[derive(Clone, Debug)]
+pub struct Author {
+    pub id: NodeId,
+    pub life: u32,
+    pub credentials: Vec<u8>,
+    /// The key that signs its copies.
+    pub key: Option<ed25519_dalek::SigningKey>,
+}
+
+impl Author {
+    pub fn open(number: u8) -> Self {
+        Self { id: NodeId([number; 16]), life: 0, credentials: Vec::new(), key: None }
+    }
+
+    pub fn name(&self) -> u64 {
+        let text = Body::default().raw("gossip name").raw(self.id.0).raw(self.life.to_le_bytes());
+        let hash = Sha256::digest(text.raw(&self.credentials).0);
+        u64::from_le_bytes(*hash.first_chunk().unwrap()).rotate_left(32)
+    }
+}
+
+/// A copy, which may be implausible.
+#[derive(Clone, Copy, Debug)]
+pub struct Copy<'a> {
+    pub author: &'a Author,
+    pub origin: u64,
+    /// The level of the duty, if it is pushed.
+    pub level: Option<u8>,
+    pub sequence: u64,
+    pub predecessor: u64,
+    pub recent: u64,
+    pub age: u32,
+    pub hops: u8,
+    pub is_ordered: bool,
+    /// Distance, index and count.
+    pub fragment: Option<[u64; 3]>,
+    pub payload: &'a [u8],
+    pub surplus: Option<[u64; 2]>,
+}
+
+impl<'a> Copy<'a> {
+    /// Returns an ordered message without a duty, whose origin still has all earlier ones.
+    pub fn new(author: &'a Author, sequence: u64) -> Self {
+        Self {
+            author,
+            origin: author.name(),
+            level: Some(NO_DUTY),
+            sequence,
+            predecessor: (sequence > 1).into(),
+            recent: sequence.saturating_sub(1),
+            age: 0,
+            hops: 1,
+            is_ordered: true,
+            fragment: None,
+            payload: b"forged",
+            surplus: None,
+        }
+    }
+
+    pub fn message(&self) -> Vec<u8> {
+        let flags = [self.is_ordered, self.fragment.is_some(), self.level.is_some()];
+        let body = Body::default()
+            .raw(Token::default())
+            .raw([self.level.unwrap_or(0)])
+            .raw(self.author.id.0)
+            .raw(self.author.life.to_le_bytes())
+            .bytes(&self.author.credentials)
+            .raw([(0..).zip(flags).map(|(bit, set)| u8::from(set) << bit).sum()])
+            .name(self.origin)
+            .varints([self.sequence, self.predecessor, self.recent, self.age.into()])
+            .raw([self.hops])
+            .raw(TOPIC)
+            .varints(self.fragment.into_iter().flatten())
+            .bytes(self.payload);
+        let body = body.raw(self.signature());
+        body.varints(self.surplus.into_iter().flatten()).message(kind::COPY)
+    }
+
+    fn signature(&self) -> Vec<u8> {
+        let Some(key) = &self.author.key else { return Vec::new() };
+        let (low, high) = crate::forge::Forge::new(&format!("{}\0signed", super::SWARM)).keys;
+        let text = Body::default()
+            .raw("gossip\x06")
+            .raw(low.to_le_bytes())
+            .raw(high.to_le_bytes())
+            .raw(Sha256::digest(self.payload))
+            .name(self.origin)
+            .varints([self.sequence, self.predecessor, self.recent])
+            .raw([self.is_ordered.into()])
+            .raw(TOPIC)
+            .raw([self.fragment.is_some().into()])
+            .varints(self.fragment.into_iter().flatten())
+            .varints(self.surplus.into_iter().flatten());
+        ed25519_dalek::Signer::sign(key, &text.0).to_bytes().into()
+    }
+}

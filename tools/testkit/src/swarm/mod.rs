@@ -1,0 +1,182 @@
+//! Members of a swarm on a test network, which checks their contract after every call.
+
+pub mod forge;
+pub mod trust;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use forge::{NEEDS, ack, ping, token};
+use gossip_core::swarm::{Config, Event, Swarm};
+use gossip_core::{Instant, Reject};
+use trust::Trust;
+
+use crate::forge::messages;
+
+const SWARM: &str = "test";
+
+/// Number of contacts in one subtree: six, and 24 guests.
+pub const PER_SUBTREE: usize = 30;
+
+/// Number of datagrams at one instant beyond which members answer each other for ever.
+const STORM: usize = 100_000;
+
+#[derive(Clone, Debug)]
+pub struct Packet {
+    pub from: u32,
+    pub to: u32,
+    pub bytes: Vec<u8>,
+}
+
+/// The name and the address under which a test talks to members.
+#[derive(Clone, Copy, Debug)]
+pub struct Mask {
+    pub name: u64,
+    pub address: u32,
+}
+
+pub struct Net {
+    pub now: Instant,
+    pub trust: Trust,
+    /// The members, by address.
+    pub members: Vec<Swarm<u32>>,
+    /// The datagrams on their way to members.
+    pub packets: VecDeque<Packet>,
+    /// The datagrams to all other addresses.
+    pub outside: Vec<Packet>,
+    pub events: Vec<(usize, Event<u32>)>,
+    /// A bit for each member that hears nothing.
+    pub deaf: u8,
+    /// A bit for each of the next datagrams that is lost. The pattern repeats.
+    pub losses: u32,
+    forged: u64,
+}
+
+impl Net {
+    /// Returns members that have joined the first one.
+    pub fn joined(count: u8, trust: Trust, config: &Config) -> Self {
+        let now = Instant::ORIGIN;
+        let member = |number| Swarm::new(now, trust.local(number), config.clone(), [number; 32]);
+        let members = (0..count).map(|number| member(number).unwrap()).collect();
+        let (packets, outside, events, deaf, losses, forged) = Default::default();
+        let mut net = Self { now, trust, members, packets, outside, events, deaf, losses, forged };
+        for member in 0..count.into() {
+            net.call(member, |swarm, now| swarm.set_seeds(now, [0]));
+            net.settle();
+        }
+        net
+    }
+
+    /// Calls a member, and drains it.
+    pub fn call<T>(
+        &mut self,
+        member: usize,
+        call: impl FnOnce(&mut Swarm<u32>, Instant) -> T,
+    ) -> T {
+        let count = self.members.len() as u32;
+        let swarm = &mut self.members[member];
+        let (was_stopped, gained) = (swarm.is_stopped(), swarm.stats().contacts.gained);
+        let result = call(swarm, self.now);
+        let mut buf = [0; 2_048];
+        while let Some(transmit) = swarm.poll_transmit(self.now, &mut buf) {
+            assert!(!was_stopped, "a member sends after its end");
+            assert!(transmit.bytes.len() <= swarm.config().datagram_budget);
+            let packet =
+                Packet { from: member as u32, to: transmit.to, bytes: transmit.bytes.into() };
+            if packet.to < count {
+                self.packets.push_back(packet);
+            } else {
+                self.outside.push(packet);
+            }
+        }
+        while let Some(event) = swarm.poll_event() {
+            assert!(!was_stopped, "a member reports after its end: {event}");
+            self.events.push((member, event));
+        }
+        assert_eq!(swarm.poll_timeout().is_none(), swarm.is_stopped());
+        if swarm.stats().contacts.gained > gained {
+            check_contacts(swarm);
+        }
+        result
+    }
+
+    pub fn receive(&mut self, mut packet: Packet) -> Result<(), Reject> {
+        self.call(packet.to as usize, |swarm, now| {
+            swarm.handle_datagram(now, &packet.from, &mut packet.bytes)
+        })
+    }
+
+    /// Delivers or loses the next datagram. Returns whether there was one.
+    pub fn step(&mut self) -> bool {
+        let Some(packet) = self.packets.pop_front() else { return false };
+        self.losses = self.losses.rotate_right(1);
+        if self.losses & 1 == 0 && self.deaf.unbounded_shr(packet.to) & 1 == 0 {
+            let result = self.receive(packet);
+            let is_read = matches!(result, Ok(()) | Err(Reject::Stopped | Reject::Replayed));
+            assert!(is_read, "a member refuses the datagram of another: {result:?}");
+        }
+        true
+    }
+
+    /// Delivers all datagrams, and the answers to them.
+    pub fn settle(&mut self) {
+        assert!((0..STORM).any(|_| !self.step()), "the members never fall silent");
+    }
+
+    pub fn wake(&mut self, member: usize) {
+        self.call(member, Swarm::handle_timeout);
+        let deadline = self.members[member].poll_timeout();
+        assert!(deadline.is_none_or(|at| at > self.now), "the deadline is not in the future");
+    }
+
+    /// Lets time pass, in which datagrams take none.
+    pub fn pass(&mut self, time: Duration) {
+        let end = self.now + time;
+        loop {
+            self.settle();
+            let deadlines = self.members.iter().map(Swarm::poll_timeout).zip(0..);
+            let next = deadlines.filter_map(|(at, member)| Some((at?, member))).min();
+            let Some((at, member)) = next.filter(|(at, _)| *at <= end) else { break };
+            self.now = self.now.max(at);
+            self.wake(member);
+        }
+        self.now = end;
+    }
+
+    /// Returns a datagram with forged messages.
+    pub fn packet(&mut self, mask: Mask, member: usize, messages: &[u8]) -> Packet {
+        self.forged += 1;
+        let to = self.members[member].position();
+        let bytes = self.trust.datagram(mask.name, to, self.forged, messages);
+        Packet { from: mask.address, to: member as u32, bytes }
+    }
+
+    pub fn tell(&mut self, mask: Mask, member: usize, messages: &[u8]) -> Result<(), Reject> {
+        let packet = self.packet(mask, member, messages);
+        self.receive(packet)
+    }
+
+    /// Goes through the handshake. Returns whether the mask is a contact of the member then.
+    pub fn befriend(&mut self, mask: Mask, member: usize) -> bool {
+        let before = self.outside.len();
+        let _ = self.tell(mask, member, &ping(mask.name, NEEDS, false, u64::MAX));
+        let answer = self.outside.get(before).map(|packet| self.trust.unseal(packet.bytes.clone()));
+        if let Some(echo) = answer.and_then(|answer| messages(&answer).find_map(token)) {
+            let _ = self.tell(mask, member, &ack(mask.name, echo, NEEDS, false, false));
+        }
+        self.members[member].contacts().any(|contact| *contact.address() == mask.address)
+    }
+}
+
+/// Asserts that each name and address has one contact at most, and that no subtree has too many.
+fn check_contacts(swarm: &Swarm<u32>) {
+    let (names, mut addresses): (Vec<u64>, Vec<u32>) =
+        swarm.contacts().map(|contact| (contact.position(), *contact.address())).unzip();
+    addresses.sort_unstable();
+    assert!(addresses.is_sorted_by(u32::lt), "two contacts have one address");
+    assert!(names.is_sorted_by(u64::lt) && !names.contains(&swarm.position()));
+    let kinship = |one: u64, other: u64| (one ^ other).leading_zeros() / 2;
+    let mut subtrees =
+        names.chunk_by(|one, other| kinship(*one, *other) > kinship(*one, swarm.position()));
+    assert!(subtrees.all(|subtree| subtree.len() <= PER_SUBTREE), "too many contacts");
+}

@@ -1,0 +1,105 @@
+//! The keys of a swarm in a test, for its members and for a forger who has them too.
+
+use chacha20poly1305::{AeadInOut, KeyInit, XChaCha20Poly1305};
+use gossip_core::swarm::Local;
+use gossip_core::{SealKey, Suite};
+use hkdf::Hkdf;
+use sha2::Sha256;
+
+use super::SWARM;
+use super::forge::Author;
+use crate::forge::{ENVELOPE, Forge};
+
+const SECRET: [u8; 32] = [7; 32];
+
+/// Bytes before the messages of a sealed datagram.
+const HEAD: usize = ENVELOPE + 4 + 24;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Trust {
+    pub is_sealed: bool,
+    /// Whether origins sign, and need a certificate.
+    pub is_signed: bool,
+}
+
+impl Trust {
+    pub fn local(self, number: u8) -> Local {
+        let local = Local::new(Author::open(number).id).name(SWARM);
+        let local =
+            if self.is_signed { local.signed(signed::get(number).0.clone()) } else { local };
+        if self.is_sealed { local.key_ring(SealKey::new(Suite::default(), SECRET)) } else { local }
+    }
+
+    /// Returns an origin that all admit. The first numbers are those of the members.
+    pub fn author(self, number: u8, life: u32) -> Author {
+        if self.is_signed {
+            return Author { life, ..signed::get(number).1.clone() };
+        }
+        Author { life, ..Author::open(number) }
+    }
+
+    fn forge(self) -> Forge {
+        Forge::new(&format!("{SWARM}\0{}swarm", if self.is_signed { "signed " } else { "" }))
+    }
+
+    /// Returns a datagram from one name to another. A sealed one needs a `number` of its own.
+    pub fn datagram(self, from: u64, to: u64, number: u64, messages: &[u8]) -> Vec<u8> {
+        let plain = self.forge().datagram((from >> 32) as u32, messages);
+        if !self.is_sealed {
+            return plain;
+        }
+        let id: [u8; 4] = derive(b"gossip key id\x01");
+        let [life, session, number] = [to, from, number].map(u64::to_le_bytes);
+        let nonce = [&life[..4], &session, &[0; 6], &number[..6]].concat();
+        let head = [&[0x11], &plain[1..ENVELOPE], &id, &nonce].concat();
+        let mut text = messages.to_vec();
+        let tag = crypt(&head, &mut text);
+        [&head[..], &text, &tag].concat()
+    }
+
+    /// Returns a member's datagram without its seal.
+    pub fn unseal(self, mut bytes: Vec<u8>) -> Vec<u8> {
+        if !self.is_sealed {
+            return bytes;
+        }
+        bytes.truncate(bytes.len() - 16);
+        let (head, text) = bytes.split_at_mut(HEAD);
+        crypt(head, text);
+        self.forge().datagram(0, text)
+    }
+}
+
+/// Encrypts a text, and returns its tag. The cipher is a stream, so this also decrypts.
+fn crypt(head: &[u8], text: &mut [u8]) -> [u8; 16] {
+    let cipher = XChaCha20Poly1305::new(&derive::<32>(b"gossip seal\x01").into());
+    let (nonce, around) = (head.last_chunk::<24>().unwrap(), [head, &[0; 17]].concat());
+    cipher.encrypt_inout_detached(nonce.into(), &around, text.into()).unwrap().into()
+}
+
+fn derive<const N: usize>(purpose: &[u8]) -> [u8; N] {
+    let mut bytes = [0; N];
+    Hkdf::<Sha256>::new(None, &SECRET).expand(purpose, &mut bytes).unwrap();
+    bytes
+}
+
+mod signed {
+    use std::sync::OnceLock;
+
+    use gossip_core::Identity;
+    use gossip_core::security::Admission;
+
+    use super::{Author, SWARM};
+
+    /// Returns a certified identity, and the same as an author. Each is made once.
+    pub(super) fn get(number: u8) -> &'static (Identity, Author) {
+        static ALL: [OnceLock<(Identity, Author)>; 256] = [const { OnceLock::new() }; 256];
+        ALL[usize::from(number)].get_or_init(|| {
+            let [identity, authority] = [[number; 32], [u8::MAX; 32]].map(Identity::new);
+            let (id, key) = (identity.id(), Some([number; 32].into()));
+            let certificate = authority.certify(SWARM, id);
+            let credentials = [&identity.public_key().0[..], &certificate.0].concat();
+            let identity = identity.admit(Admission::Certified(authority.public_key()));
+            (identity.certified(certificate), Author { id, life: 0, credentials, key })
+        })
+    }
+}

@@ -1,0 +1,11 @@
+//! Small clusters on a test network, a file per subject. They are one program, because each program of its
+//! own takes seconds to build.
+
+mod absence;
+mod keys;
+mod keys_hostile;
+mod life;
+mod lying_relays;
+mod members_hostile;
+mod newer_minor_version;
+mod swarm;

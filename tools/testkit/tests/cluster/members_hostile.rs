@@ -1,0 +1,91 @@
+//! A liar that tells members of others that do not exist, or each one something else.
+
+use std::time::Duration;
+
+use gossip_core::{Config, Member, NodeId, Status};
+use testkit::driven::Input;
+use testkit::forge::{Accusation, Forge, LEFT, NOT_A_RUMOR, Point, Record};
+use testkit::net::{CLUSTER, Net, id};
+
+const HONEST: usize = 4;
+
+/// The id of a member that does not exist, and an address without a host.
+const INVENTED: usize = 100;
+const NOBODY: u32 = 200;
+
+/// Hands a forged record to a host.
+fn tell(net: &mut Net, host: usize, record: &Record) {
+    let mut messages = Vec::new();
+    record.put(&mut messages);
+    let bytes = Forge::new(CLUSTER).datagram(0, &messages);
+    net.apply(host, &Input::Datagram { from: NOBODY, bytes });
+}
+
+/// Returns a record that is no rumour, so that only its receiver knows it at first.
+fn record(member: usize) -> Record {
+    Record { round: NOT_A_RUMOR, ..Record::new(id(member), NOBODY) }
+}
+
+/// Returns whether all hosts have equal tables and list exactly the hosts.
+fn agree(net: &Net) -> bool {
+    let fingerprint = net.hosts[0].driven.node.fingerprint();
+    let lives = |member: &Member<u32>, of: NodeId| member.id() == of && member.status().is_live();
+    net.nodes().all(|node| {
+        let lists = |host| node.members().any(|member| lives(member, id(host)));
+        node.fingerprint() == fingerprint && (0..HONEST).all(lists) && !lists(INVENTED)
+    })
+}
+
+#[test]
+fn death_that_others_believe_confirms_an_accuser() {
+    for level in [1, 2] {
+        let mut net = Net::joined(HONEST, &Config::lan());
+        let lives = record(INVENTED);
+        let accusation = Accusation { point: lives.point, level, accusers: Vec::new() };
+        let died = Record { accusation: Some(accusation), ..lives.clone() };
+        tell(&mut net, 0, &lives);
+        (1..HONEST).for_each(|host| tell(&mut net, host, &died));
+        assert!(!agree(&net));
+        net.run_until(60, agree);
+    }
+}
+
+#[test]
+fn members_agree_after_steps_beyond_last_epoch() {
+    for phase in [0, LEFT] {
+        let mut net = Net::joined(HONEST, &Config::lan());
+        let mut lie = Record { phase, meta: vec![7; 400], ..record(0) };
+        let last = (1 << 43) - 1;
+        for epoch in (last..last + 200).chain((last + 200..).step_by(1 << 10).take(8)) {
+            lie.point = Point { epoch, nonce: u32::MAX, number: u32::MAX };
+            tell(&mut net, 1, &lie);
+        }
+        assert!(!agree(&net));
+        net.run_until(600, agree);
+    }
+}
+
+#[test]
+fn crash_is_noticed_among_invented_members() {
+    let mut net = Net::joined(20, &Config::lan());
+    for member in 0..1_000 {
+        tell(&mut net, 0, &Record::new(id(INVENTED + member), NOBODY + member as u32));
+    }
+    net.pass(Duration::from_secs(10), true);
+    net.isolate(19);
+    net.run_until(8, |net| net.all_know(19, Status::Dead));
+}
+
+#[test]
+fn datagram_with_a_false_source_draws_little_to_it() {
+    const HOSTS: usize = 20;
+    let mut net = Net::joined(HOSTS, &Config::lan());
+    let mut messages = Vec::new();
+    (0..24).for_each(|member| Record::new(id(INVENTED + member), NOBODY).put(&mut messages));
+    let bytes = Forge::new(CLUSTER).datagram(0, &messages);
+    net.tapped = Some(Vec::new());
+    net.apply(0, &Input::Datagram { from: NOBODY, bytes });
+    net.pass(Duration::from_secs(60), true);
+    let drawn = net.tapped.iter().flatten().filter(|packet| packet.to == NOBODY).count();
+    assert!((1..10 * HOSTS).contains(&drawn), "{drawn} datagrams in a minute");
+}

@@ -1,0 +1,242 @@
+//! A replay of the stored fuzzing corpus. It must pass, and reach all kinds of messages.
+
+use std::alloc::System;
+use std::fs;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use arbitrary::{Arbitrary, Unstructured};
+use gossip_core::{Epoch, Stats};
+use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+use testkit::fuzz::cluster::{self, cluster};
+use testkit::fuzz::datagram::{Counts, counts, datagram, seeds};
+use testkit::fuzz::frames::{self, frames};
+use testkit::fuzz::node_ops::{self, node_ops};
+use testkit::fuzz::reconcile::{self, reconcile};
+use testkit::fuzz::sealed::sealed;
+use testkit::fuzz::snapshot::snapshot;
+use testkit::fuzz::socket_addr::{self, socket_addr};
+use testkit::fuzz::store::{self, store};
+use testkit::fuzz::swarm::swarm;
+use testkit::liar::{Outcome, liar};
+use testkit::swarm::forge::kind;
+
+#[global_allocator]
+static HEAP: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+/// Lets one test run at a time, because the targets count allocations.
+fn alone() -> MutexGuard<'static, ()> {
+    static RUNNING: Mutex<()> = Mutex::new(());
+    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn corpus(target: &str) -> Vec<Vec<u8>> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let mut files: Vec<_> = fs::read_dir(path).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    files.iter().map(|file| fs::read(file).unwrap()).collect()
+}
+
+/// Returns the corpus of a target that takes a plan.
+fn plans<P: for<'a> Arbitrary<'a>>(target: &str) -> impl Iterator<Item = P> {
+    let plan = |bytes: Vec<u8>| P::arbitrary_take_rest(Unstructured::new(&bytes)).unwrap();
+    corpus(target).into_iter().map(plan)
+}
+
+/// Returns the sum of the counters of all runs.
+fn sum(runs: impl Iterator<Item = Counts>) -> Counts {
+    let mut total = Counts::new();
+    for (kind, count) in runs.flatten() {
+        *total.entry(kind).or_default() += count;
+    }
+    total
+}
+
+/// Kinds of queries, seals and wall clocks, which these targets do not use.
+const UNUSED: [&str; 4] = ["question", "answer", "gift", "wall_clock"];
+
+/// Asserts that messages of every kind were accepted, except those of some kinds, those about keys
+/// and the unused ones.
+fn check_reached(total: &Counts, except: &[&str]) {
+    let mut kinds = total.iter().filter(|(kind, _)| {
+        !kind.starts_with("key") && !UNUSED.contains(kind) && !except.contains(*kind)
+    });
+    assert!(kinds.all(|(_, count)| *count > 0), "{total:?}");
+}
+
+#[test]
+fn stored_datagrams_reach_every_kind() {
+    let _alone = alone();
+    check_reached(&sum(corpus("datagram").iter().map(|bytes| datagram(bytes))), &[]);
+}
+
+#[test]
+fn recorded_datagrams_reach_every_kind() {
+    let _alone = alone();
+    check_reached(&sum(seeds().map(|bytes| datagram(&bytes))), &[]);
+}
+
+#[test]
+fn stored_operations_reach_counters_of_rare_events() {
+    let _alone = alone();
+    let stats: Vec<_> =
+        plans("node_ops").flat_map(|plan: node_ops::Plan| node_ops(&plan)).collect();
+    // A few nodes need no digests, synchronise by datagrams, and know all kinds. None has several addresses.
+    let total = sum(stats.iter().map(|[before, after]| {
+        let before = counts(&before.received);
+        let after = counts(&after.received).into_iter();
+        // A host that restarted begins again at zero.
+        after.map(|(kind, after)| (kind, after.saturating_sub(before[kind]))).collect()
+    }));
+    check_reached(&total, &["sync_end", "digests", "unknown", "wide_record"]);
+    let reached =
+        |count: fn(&Stats) -> u64| stats.iter().any(|[before, after]| count(after) > count(before));
+    assert!(reached(|stats| stats.detector.deaths_declared));
+    assert!(reached(|stats| stats.local.refutations));
+    assert!(reached(|stats| stats.traffic.pauses));
+    assert!(reached(|stats| stats.repair.syncs));
+    assert!(reached(|stats| stats.detector.probes_rescued_by_request));
+    assert!(reached(|stats| stats.traffic.requests_failed));
+    assert!(reached(|stats| stats.detector.pings_misdirected));
+    assert!(reached(|stats| stats.rejected.malformed));
+    assert!(reached(|stats| stats.events_lost));
+    assert!(reached(|stats| stats.traffic.transmits_dropped));
+    assert!(reached(|stats| stats.traffic.requests_dropped));
+}
+
+#[test]
+fn stored_differences_are_repaired_in_every_way() {
+    let _alone = alone();
+    let runs: Vec<_> = plans("reconcile").map(|plan: reconcile::Plan| reconcile(&plan)).collect();
+    let stats: Vec<_> = runs.iter().flat_map(|run| run.stats).collect();
+    let total = sum(stats.iter().map(|stats| counts(&stats.sent)));
+    let kinds = ["want", "sync", "sync_end", "roots", "digests"];
+    assert!(kinds.iter().all(|kind| total[kind] > 0), "{total:?}");
+    assert!(total["sync"] > 2 * total["sync_end"], "by datagram as well");
+    assert!(stats.iter().any(|stats| stats.traffic.requests_failed > 0));
+    assert!(runs.iter().any(|run| run.twice > 0));
+    assert!(runs.iter().any(|run| run.lost > 0));
+}
+
+#[test]
+fn stored_lies_do_no_lasting_harm() {
+    let _alone = alone();
+    let mut stats = Vec::new();
+    for (number, input) in corpus("liar").iter().enumerate() {
+        let (outcome, mut counters) = liar(input);
+        assert!(matches!(outcome, Outcome::Agreement(_)), "input {number}: {outcome:?}");
+        stats.append(&mut counters);
+    }
+    // Nobody publishes, or has several addresses.
+    let publishing = ["copy", "received", "have", "ask", "stability_check", "stability_answer"];
+    let except = [&["unknown", "wide_record"], &publishing[..]].concat();
+    check_reached(&sum(stats.iter().map(|stats| counts(&stats.received))), &except);
+    let reached = |count: fn(&Stats) -> u64| stats.iter().map(count).sum::<u64>() > 0;
+    assert!(reached(|stats| stats.local.refutations));
+    assert!(reached(|stats| stats.members.implausible));
+    assert!(reached(|stats| stats.detector.deaths_declared));
+    assert!(reached(|stats| stats.traffic.replies_limited));
+}
+
+#[test]
+fn stored_attempts_of_outsiders_are_refused() {
+    let _alone = alone();
+    let stats: Vec<_> = corpus("sealed").iter().flat_map(|input| sealed(input)).collect();
+    let mut refused = Counts::new();
+    for stats in &stats {
+        stats.rejected.each(|name, count| *refused.entry(name).or_default() += count);
+    }
+    let reasons = ["too_short", "unsealed", "unknown_key", "forged", "replayed"];
+    assert!(reasons.iter().all(|reason| refused[reason] > 0), "{refused:?}");
+}
+
+#[test]
+fn stored_keys_become_equal() {
+    let _alone = alone();
+    let stats: Vec<_> = plans("store").flat_map(|plan: store::Plan| store(&plan)).collect();
+    let total = sum(stats.iter().map(|stats| counts(&stats.sent)));
+    let mut kinds = total.iter().filter(|(kind, _)| kind.starts_with("key"));
+    assert!(kinds.all(|(_, count)| *count > 0), "{total:?}");
+    let mut reached = Counts::new();
+    for stats in &stats {
+        stats.keys.each(|name, count| *reached.entry(name).or_default() += count);
+    }
+    // An owner has refuted forged keys before they exceed its quota. The tests of hostile members do that.
+    reached.remove("over_quota");
+    assert!(reached.values().all(|count| *count > 0), "{reached:?}");
+}
+
+#[test]
+fn stored_messages_reach_all_or_leave_gaps() {
+    let _alone = alone();
+    let runs: Vec<_> = plans("cluster").map(|plan: cluster::Plan| cluster(&plan)).collect();
+    let sum = |count: fn(&cluster::Outcome) -> usize| runs.iter().map(count).sum::<usize>();
+    let reached = [sum(|run| run.reported), sum(|run| run.gaps), sum(|run| run.large)];
+    assert!(reached.iter().all(|count| *count > 0), "{reached:?}");
+    let mut counters = Counts::new();
+    for stats in runs.iter().flat_map(|run| &run.stats) {
+        stats.broadcast.each(|name, count| *counters.entry(name).or_default() += count);
+    }
+    // Nobody forges, and a few nodes leave neither a copy nor a thousand holes behind.
+    counters.retain(|name, _| !["forged", "not_passed_on", "refused"].contains(name));
+    assert!(counters.values().all(|count| *count > 0), "{counters:?}");
+}
+
+#[test]
+fn stored_swarms_keep_their_laws() {
+    let _alone = alone();
+    let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
+    for kind in kind::PING..=kind::SUMMARY {
+        assert!(runs.iter().any(|run| run.believed.contains(&kind)), "no lie of kind {kind:#x}");
+    }
+    let mut counters = Counts::new();
+    for stats in runs.iter().flat_map(|run| &run.stats) {
+        stats.each(|group, name, count| {
+            if group != "rejected" {
+                *counters.entry(name).or_default() |= count;
+            }
+        });
+    }
+    // The first two take floods, and the last one signatures. The tests of the heap have both.
+    counters.retain(|name, _| !["not_passed_on", "refused", "not_admitted"].contains(name));
+    assert!(counters.values().all(|count| *count > 0), "{counters:?}");
+}
+
+#[test]
+fn stored_packets_bring_addresses_of_all_forms() {
+    let _alone = alone();
+    let runs: Vec<_> =
+        plans("socket_addr").map(|plan: socket_addr::Plan| socket_addr(&plan)).collect();
+    let reached = |count: fn(&socket_addr::Run) -> u32| runs.iter().any(|run| count(run) > 0);
+    assert!(reached(|run| run.accepted));
+    assert!(reached(|run| run.refused));
+    assert!(reached(|run| run.v4));
+    assert!(reached(|run| run.v6));
+    assert!(reached(|run| run.mapped));
+    assert!(runs.iter().any(|run| run.longest > 65_535), "longer than any datagram");
+}
+
+#[test]
+fn stored_streams_end_in_every_way() {
+    let _alone = alone();
+    let runs: Vec<_> = corpus("frames").iter().map(|bytes| frames(bytes)).collect();
+    let reached = |count: fn(&frames::Run) -> u32| runs.iter().any(|run| count(run) > 0);
+    assert!(reached(|run| run.answered));
+    assert!(reached(|run| run.replies));
+    assert!(reached(|run| run.genuine_replies));
+    assert!(reached(|run| run.refused));
+    assert!(reached(|run| run.too_long));
+    assert!(reached(|run| run.incomplete));
+}
+
+#[test]
+fn stored_snapshot_files_are_intact_or_damaged() {
+    let _alone = alone();
+    let files: Vec<_> = corpus("snapshot").iter().map(|bytes| snapshot(bytes)).collect();
+    let intact: Vec<_> = files.iter().flatten().collect();
+    assert!(intact.len() < files.len(), "some are damaged");
+    let mut members = intact.iter().flat_map(|snapshot| &snapshot.members);
+    assert!(members.clone().any(|address| address.is_ipv4()));
+    assert!(members.any(|address| address.is_ipv6()));
+    assert!(intact.iter().any(|snapshot| snapshot.epoch > Epoch::MAX));
+}

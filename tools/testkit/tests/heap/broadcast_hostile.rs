@@ -1,0 +1,335 @@
+//! A member that floods others with forged messages of broadcasts: memory stays within its bounds, all
+//! that is honest arrives, refusals are counted, and no address gets more than it should.
+
+use std::time::Duration;
+
+use gossip_core::{BroadcastStats, Config, Event, Order, Topic, TopicEvent};
+use stats_alloc::Region;
+use testkit::driven::{Input, Outputs};
+use testkit::forge::{
+    Copy, Forge, Point, Record, kind, messages as messages_in, put_ask, put_have, put_received,
+};
+use testkit::net::{CLUSTER, Net, Packet, id};
+
+use crate::{HEAP, alone};
+
+/// Number of honest hosts. The hostile member is the one after them, and does not run.
+const HONEST: usize = 3;
+const HOSTILE: usize = HONEST;
+
+/// An address without a member.
+const STRANGER: u32 = 1_000;
+
+/// The last sequence number.
+const LAST: u64 = 1 << 62;
+
+/// The whole ring.
+const ALL: Option<(u32, u32)> = Some((0, u32::MAX));
+
+/// Heap of a node of a few members that keeps no messages, with what is under way.
+const FIXED: usize = 256 << 10;
+
+/// Heap of 2^14 copies that are not acknowledged.
+const COPIES: usize = 6 << 20;
+
+fn config() -> Config {
+    Config::lan().with(|config| {
+        config.broadcast.window_bytes = 64 << 10;
+        config.broadcast.max_payload = 8 << 10;
+        config.broadcast.max_origins = 64;
+    })
+}
+
+fn news() -> Topic {
+    Topic::new("news")
+}
+
+/// Returns a network in which all honest hosts subscribe, and the hostile one has fallen silent.
+fn net(config: &Config) -> Net {
+    let mut net = Net::joined(HONEST + 1, config);
+    net.hosts[HOSTILE].up = false;
+    for host in 0..HONEST {
+        net.apply(host, &Input::Subscribe { topic: news() });
+        net.hosts[host].events.clear();
+    }
+    net
+}
+
+/// Returns the name of a host's present life.
+fn life(net: &Net, host: usize) -> (u32, u32) {
+    let (forge, local) = (Forge::new(CLUSTER), net.hosts[host].driven.node.local());
+    (forge.short(local.id()), forge.target_tag(local.id(), local.incarnation().into()))
+}
+
+/// Returns a forged copy that its receiver should pass on to everybody.
+fn copy(origin: (u32, u32), sequence: u64) -> Copy<'static> {
+    Copy { origin, sequence, recent: 0, topic: 1, range: ALL, payload: b"forged" }
+}
+
+/// Hands messages to a host, as if the hostile member had sent them from an address.
+fn tell_from(net: &mut Net, host: usize, from: u32, messages: &[u8]) -> (usize, Outputs) {
+    let forge = Forge::new(CLUSTER);
+    let bytes = forge.datagram(forge.short(id(HOSTILE)), messages);
+    let len = bytes.len();
+    (len, net.apply(host, &Input::Datagram { from, bytes }).expect("the host runs"))
+}
+
+fn tell(net: &mut Net, host: usize, messages: &[u8]) {
+    let (_, outputs) = tell_from(net, host, HOSTILE as u32, messages);
+    assert_eq!(outputs.result, Ok(()));
+}
+
+fn stats(net: &Net, host: usize) -> BroadcastStats {
+    net.hosts[host].driven.node.stats().broadcast
+}
+
+/// Asserts that all honest hosts report what one of them publishes, once.
+fn check_delivery(net: &mut Net, from: usize, payload: &[u8]) {
+    net.hosts.iter_mut().for_each(|host| host.events.clear());
+    let publish = Input::Publish { topic: news(), payload: payload.into(), order: Order::Fifo };
+    net.apply(from, &publish);
+    net.pass(Duration::from_secs(10), true);
+    for host in &net.hosts[..HONEST] {
+        let told = host.events.iter().filter(|event| {
+            matches!(event, Event::Topic(TopicEvent::Published { origin, payload: told, .. })
+                if *origin == id(from) && told == payload)
+        });
+        assert_eq!(told.count(), 1, "{:?}", host.events);
+    }
+}
+
+/// Returns the number of messages of a kind in datagrams.
+fn count(packets: &[Packet], kind: u8) -> usize {
+    let kinds = packets.iter().flat_map(|packet| messages_in(&packet.bytes));
+    kinds.filter(|(found, _)| *found == kind).count()
+}
+
+/// Runs a flood against host 0. Returns by how many bytes the heap grew.
+fn growth(net: &mut Net, flood: impl FnOnce(&mut Net)) -> usize {
+    net.keeps_events = false;
+    let region = Region::new(HEAP);
+    flood(net);
+    net.packets.clear();
+    net.calls.clear();
+    let change = region.change();
+    net.keeps_events = true;
+    // These two counters include reallocations.
+    change.bytes_allocated.saturating_sub(change.bytes_deallocated)
+}
+
+#[test]
+fn flood_of_receipts_names_and_requests_leaves_nothing() {
+    let _alone = alone();
+    let mut net = net(&config());
+    let (own, honest, hostile) = (life(&net, 0), life(&net, 1), life(&net, HOSTILE));
+    let heap = growth(&mut net, |net| {
+        for number in 0..5_000u64 {
+            let mut messages = Vec::new();
+            let high = LAST >> (number % 60);
+            let receipts: Vec<_> = (0..40).map(|at| (own.0, (40 * number + at) as u32)).collect();
+            put_received(&mut messages, &receipts);
+            for origin in [honest, hostile, (hostile.0, 7), (number as u32, 7)] {
+                let names = [(origin, high, 9), (origin, high, u16::MAX), (origin, u64::MAX, 1)];
+                put_have(
+                    &mut messages,
+                    &names.map(|(origin, high, count)| {
+                        (origin, high, u64::from(count).min(high) as u16)
+                    }),
+                );
+                put_ask(&mut messages, &[(origin, high, u16::MAX), (origin, u64::MAX, u16::MAX)]);
+            }
+            tell(net, 0, &messages);
+        }
+    });
+    println!("{heap} bytes of heap after 200,000 receipts, 60,000 names and 40,000 requests");
+    assert!(heap < FIXED, "{heap} bytes of heap");
+    check_delivery(&mut net, 0, b"of the flooded");
+    check_delivery(&mut net, 2, b"of another");
+}
+
+#[test]
+fn flood_of_copies_stays_within_the_window() {
+    let _alone = alone();
+    let config = config();
+    let mut net = net(&config);
+    let hostile = life(&net, HOSTILE);
+    let heap = growth(&mut net, |net| {
+        for number in 0..5_000u64 {
+            let mut messages = Vec::new();
+            for at in 0..20 {
+                // Small numbers, holes, and ranges that overlap.
+                let sequence = 1 + number * 30 + at * (1 + number % 3);
+                let range = Some((number as u32 * 77_777, (at as u32) << 27));
+                Copy { range, ..copy(hostile, sequence) }.put(&mut messages);
+            }
+            tell(net, 0, &messages);
+        }
+    });
+    println!("{heap} bytes of heap after 100,000 copies");
+    let bound = FIXED + COPIES + 4 * config.broadcast.window_bytes;
+    assert!(heap < bound, "{heap} bytes of heap");
+    let seen = stats(&net, 0);
+    assert_eq!(seen.learned + seen.repeated, 100_000);
+    assert!(seen.evicted > 10_000);
+    check_delivery(&mut net, 0, b"of the flooded");
+    check_delivery(&mut net, 1, b"of another");
+}
+
+#[test]
+fn messages_of_no_known_life_are_counted() {
+    let _alone = alone();
+    let mut net = net(&config());
+    let hostile = life(&net, HOSTILE);
+    for number in 0..1_000 {
+        let mut messages = Vec::new();
+        copy((number, 7), 1).put(&mut messages);
+        copy((hostile.0, number), 1).put(&mut messages);
+        put_have(&mut messages, &[((number, 7), 9, 9)]);
+        put_ask(&mut messages, &[((hostile.0, number), 1, 9)]);
+        tell(&mut net, 0, &messages);
+    }
+    assert_eq!(stats(&net, 0).unknown_origin, 4_000);
+    assert_eq!(stats(&net, 0).learned, 0);
+}
+
+#[test]
+fn numbers_at_the_end_do_no_harm() {
+    let _alone = alone();
+    let mut net = net(&config());
+    let origins = [1, 2, HOSTILE].map(|host| life(&net, host));
+    for origin in origins {
+        for sequence in [1, LAST - 1, LAST, LAST + 1, u64::MAX] {
+            for recent in [0, sequence - 1, sequence] {
+                let mut messages = Vec::new();
+                Copy { recent, ..copy(origin, sequence) }.put(&mut messages);
+                let (_, outputs) = tell_from(&mut net, 0, HOSTILE as u32, &messages);
+                assert_eq!(outputs.result.is_ok(), sequence <= LAST && recent < sequence);
+            }
+        }
+    }
+    // The origins hear of it, and begin new lives.
+    net.pass(Duration::from_secs(60), true);
+    for host in 0..HONEST {
+        check_delivery(&mut net, host, b"later");
+    }
+    assert!(stats(&net, 0).lost >= LAST);
+}
+
+#[test]
+fn origin_goes_on_above_forged_numbers() {
+    let _alone = alone();
+    let mut net = net(&config());
+    check_delivery(&mut net, 2, b"before");
+    let origin = life(&net, 2);
+    let mut messages = Vec::new();
+    copy(origin, 1_000).put(&mut messages);
+    tell(&mut net, 0, &messages);
+    net.pass(Duration::from_secs(5), true);
+    assert_eq!(stats(&net, 2).forged, 1);
+    assert_eq!(life(&net, 2), origin, "the same life");
+    check_delivery(&mut net, 2, b"after");
+}
+
+#[test]
+fn origin_begins_a_new_life_above_huge_numbers() {
+    let _alone = alone();
+    let mut net = net(&config());
+    check_delivery(&mut net, 2, b"before");
+    let origin = life(&net, 2);
+    let mut messages = Vec::new();
+    copy(origin, LAST).put(&mut messages);
+    tell(&mut net, 0, &messages);
+    net.pass(Duration::from_secs(60), true);
+    assert!(stats(&net, 2).forged >= 1);
+    assert_ne!(life(&net, 2), origin);
+    check_delivery(&mut net, 2, b"after");
+}
+
+#[test]
+fn many_origins_push_out_no_honest_one() {
+    let _alone = alone();
+    let config = config();
+    let mut net = net(&config);
+    check_delivery(&mut net, 1, b"before");
+    let forge = Forge::new(CLUSTER);
+    let heap = growth(&mut net, |net| {
+        for number in 0..1_000 {
+            let point = Point { epoch: 1, nonce: 1, number: 0 };
+            let member = id(100 + number);
+            let mut messages = Vec::new();
+            Record::new(member, 100 + number as u32).put(&mut messages);
+            tell(net, 0, &messages);
+            messages.clear();
+            let origin = (forge.short(member), forge.target_tag(member, point));
+            put_have(&mut messages, &[(origin, 9, 9)]);
+            tell(net, 0, &messages);
+        }
+    });
+    println!("{heap} bytes of heap with 1,000 members that do not exist");
+    let before = stats(&net, 0);
+    let mut messages = Vec::new();
+    let old = Copy { recent: 0, ..copy(life(&net, 1), 1) };
+    old.put(&mut messages);
+    tell(&mut net, 0, &messages);
+    assert_eq!(stats(&net, 0).repeated, before.repeated + 1, "it is remembered");
+}
+
+#[test]
+fn unverified_address_gets_three_times_its_bytes() {
+    let _alone = alone();
+    let mut net = net(&config());
+    for number in 0..40u8 {
+        let payload = vec![number; 100];
+        net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
+    }
+    net.pass(Duration::from_secs(1), true);
+    let (honest, hostile) = (life(&net, 1), life(&net, HOSTILE));
+    let (mut copies, mut pings) = (0, 0);
+    for number in 0..200 {
+        let mut messages = Vec::new();
+        copy(hostile, 1 + number).put(&mut messages);
+        Copy { range: None, ..copy(hostile, 500 + number) }.put(&mut messages);
+        put_ask(&mut messages, &[(honest, 1, u16::MAX), (hostile, 1, u16::MAX)]);
+        put_have(&mut messages, &[(honest, 1 << 40, 9), (hostile, 1 << 50, u16::MAX)]);
+        net.tapped = Some(Vec::new());
+        let (received, outputs) = tell_from(&mut net, 0, STRANGER, &messages);
+        assert_eq!(outputs.result, Ok(()));
+        let sent = net.tapped.take().unwrap();
+        let (sent, others): (Vec<_>, Vec<_>) =
+            sent.into_iter().partition(|packet| packet.to == STRANGER);
+        let bytes: usize = sent.iter().map(|packet| packet.bytes.len()).sum();
+        assert!(bytes <= 3 * received, "{bytes} bytes for {received}");
+        copies += count(&sent, kind::COPY);
+        pings += count(&sent, kind::PING);
+        assert_eq!(count(&others, kind::COPY), 0, "nothing is passed on");
+    }
+    assert!(copies > 0, "a little of what it asks for");
+    assert_eq!(pings, 200, "so that it gets more once it answers");
+    net.tapped = Some(Vec::new());
+    net.pass(Duration::from_secs(5), true);
+    let later = net.tapped.take().unwrap().into_iter().filter(|packet| packet.to == STRANGER);
+    assert_eq!(later.count(), 0);
+}
+
+#[test]
+fn named_address_gets_few_copies() {
+    let _alone = alone();
+    let mut net = net(&config());
+    // The hostile member claims that another one is at an address that never answers.
+    let mut messages = Vec::new();
+    Record::new(id(50), STRANGER).put(&mut messages);
+    for host in 0..HONEST {
+        tell(&mut net, host, &messages);
+    }
+    net.tapped = Some(Vec::new());
+    for number in 0..100u8 {
+        let publish =
+            Input::Publish { topic: news(), payload: vec![number; 1_000], order: Order::Fifo };
+        net.apply(usize::from(number) % HONEST, &publish);
+        net.pass(Duration::from_millis(20), true);
+    }
+    let tapped = net.tapped.take().unwrap();
+    let sent = tapped.iter().filter(|packet| packet.to == STRANGER).count();
+    // All tries of a few copies from each host.
+    assert!(sent <= 8 * HONEST, "{sent} datagrams");
+}

@@ -1,0 +1,291 @@
+//! Strangers and a contact that flood a member of a swarm: memory stays within its bounds, refusals are counted, and
+//! honest messages arrive afterwards.
+
+use std::time::Duration;
+
+use gossip_core::Order;
+use gossip_core::swarm::{Config, Event, Stats};
+use stats_alloc::Region;
+use testkit::swarm::forge::{Author, Copy, NEEDS, ack, ask, have, kind, peer, ping};
+use testkit::swarm::trust::Trust;
+use testkit::swarm::{Mask, Net, PER_SUBTREE};
+
+use crate::{HEAP, alone};
+
+pub(crate) const LIAR: Mask = Mask { name: 7, address: 100 };
+
+const WINDOW: usize = 32 << 10;
+
+/// Heap of a member with a few contacts, and of one with a full window.
+const IDLE: usize = 8 << 10;
+const FULL: usize = 6 * WINDOW;
+
+pub(crate) fn config() -> Config {
+    Config::default().with(|config| {
+        config.broadcast.window_bytes = WINDOW;
+        config.broadcast.max_payload = WINDOW / 4;
+        config.broadcast.max_origins = 64;
+    })
+}
+
+/// Returns three members, of which the first has the liar as a contact.
+pub(crate) fn net_of(trust: Trust, config: &Config) -> Net {
+    let mut net = Net::joined(3, trust, config);
+    assert!(net.befriend(LIAR, 0));
+    net.outside.clear();
+    net
+}
+
+fn net() -> Net {
+    net_of(Trust::default(), &config())
+}
+
+fn author(life: u64) -> Author {
+    Author { life: life as u32, ..Author::open(100) }
+}
+
+/// Returns one of many masks, spread over all names.
+fn mask(number: u64) -> Mask {
+    Mask { name: number.wrapping_mul(0x9e37_79b9_7f4a_7c15), address: 1_000 + number as u32 }
+}
+
+/// Sends the first member the liar's messages for the numbers from 1 to `count`.
+fn flood(net: &mut Net, count: u64, message: impl Fn(u64) -> Vec<u8>) {
+    for first in (1..=count).step_by(8) {
+        let messages: Vec<_> = (first..=count).take(8).map(&message).collect();
+        net.tell(LIAR, 0, &messages.concat()).unwrap();
+    }
+}
+
+/// Asserts that the first member has at most `max` bytes of heap, and still hears others. Returns its counters.
+#[track_caller]
+fn check(mut net: Net, max: usize) -> Stats {
+    let clone = net.members[0].clone();
+    let (stats, region) = (*clone.stats(), Region::new(HEAP));
+    net.members[0] = clone;
+    let heap = region.change().bytes_deallocated;
+    assert!(heap <= max, "{heap} bytes of heap");
+    net.packets.clear();
+    net.events.clear();
+    net.call(1, |swarm, now| swarm.publish(now, b"honest", Order::Fifo)).unwrap();
+    net.pass(Duration::from_millis(5));
+    let heard = net.events.iter().filter(|event| {
+        matches!(event, (0, Event::Message(message) | Event::Pending { message, .. })
+            if message.payload == b"honest")
+    });
+    assert_eq!(heard.count(), 1);
+    stats
+}
+
+#[test]
+fn strangers_take_no_memory_and_get_little() {
+    let _alone = alone();
+    let mut net = net();
+    for number in 0..3_000 {
+        let stranger = mask(number);
+        let message = match number % 6 {
+            0 => ping(stranger.name, NEEDS, true, 0),
+            1 => ack(stranger.name, number.to_le_bytes(), NEEDS, true, true),
+            2 => peer(kind::REFERRAL, number, stranger.address),
+            3 => have(0, number, 1, 1, 0),
+            4 => ask(number, 1, 100),
+            _ => Copy::new(&author(number), 1).message(),
+        };
+        let packet = net.packet(stranger, 0, &message);
+        let allowed = if number % 6 == 0 { 3 * packet.bytes.len() } else { 0 };
+        net.receive(packet).unwrap();
+        assert!(net.outside.drain(..).map(|packet| packet.bytes.len()).sum::<usize>() <= allowed);
+    }
+    assert_eq!(check(net, IDLE).datagrams.unsolicited, 2_500);
+}
+
+#[test]
+fn guests_fill_their_subtrees_and_displace_nobody() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    let mut offer =
+        |number, difference| net.befriend(Mask { name: own ^ difference, ..mask(number) }, 0);
+    assert_eq!((0..100).filter(|&number| offer(number, 1 << 20 | number)).count(), PER_SUBTREE);
+    for number in 100..1_500 {
+        offer(number, mask(number).name >> (number / 24));
+    }
+    // No guest beyond 256 contacts, and six others in each subtree.
+    assert!((256..=256 + 6 * 96).contains(&check(net, IDLE + (32 << 10)).contacts.gained));
+}
+
+#[test]
+fn referrals_bring_few_pings() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    flood(&mut net, 2_000, |number| {
+        peer(kind::REFERRAL, own ^ mask(number).name >> (number % 60), mask(number).address)
+    });
+    assert!(net.outside.len() <= 64);
+    assert!(check(net, 2 * IDLE).contacts.not_tried > 1_000);
+}
+
+#[test]
+fn names_of_unknown_origins_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 8_000, |number| have(0, number, 1 << 62, 1, 0));
+    assert_eq!(check(net, 2 * IDLE).broadcast.unknown_origin, 8_000 - 64);
+}
+
+#[test]
+fn origins_displace_each_other() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 2_000, |number| Copy::new(&author(number), 2).message());
+    assert_eq!(check(net, FULL).broadcast.lost, 2_000 - 64);
+}
+
+#[test]
+fn holes_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 4_000, |number| {
+        Copy { predecessor: 0, ..Copy::new(&author(0), 2 * number) }.message()
+    });
+    assert_eq!(check(net, FULL).broadcast.refused, 4_000 - 1_024);
+}
+
+/// Returns a fragment of an endless payload that begins with number 1.
+fn fragment(author: &Author, sequence: u64, index: u64) -> Copy<'_> {
+    let fragment = Some([sequence - 1, index, 1 << 16]);
+    Copy { fragment, predecessor: 0, payload: &[0; 1_000], ..Copy::new(author, sequence) }
+}
+
+#[test]
+fn fragments_stay_within_the_window() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 1_000, |number| fragment(&author(0), number, number - 1).message());
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
+
+#[test]
+fn unjudged_messages_stay_within_the_window() {
+    let _alone = alone();
+    let mut net = net_of(Trust::default(), &config().with(|config| config.judge = true));
+    flood(&mut net, 1_000, |number| {
+        Copy { payload: &[0; 1_000], level: Some(0), ..Copy::new(&author(0), number) }.message()
+    });
+    assert!(net.packets.is_empty());
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
+
+#[test]
+fn duties_without_receipts_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    let own = net.members[0].position();
+    for bit in 0..60 {
+        assert!(net.befriend(Mask { name: own ^ 1 << bit, ..mask(bit) }, 0));
+    }
+    flood(&mut net, 1_200, |number| {
+        Copy { level: Some(0), ..Copy::new(&author(0), number) }.message()
+    });
+    assert!(check(net, FULL + (1 << 20)).broadcast.not_passed_on > 30_000);
+}
+
+#[test]
+fn fragments_around_a_lost_number_stay_within_the_window() {
+    let _alone = alone();
+    let (mut net, author) = (net(), author(0));
+    flood(&mut net, 1_000, |number| {
+        let sequence = number + u64::from(number > 1);
+        Copy { recent: 0, ..fragment(&author, sequence, number - 1) }.message()
+    });
+    assert!(net.events.iter().any(|event| matches!(event, (0, Event::Gap { first: 1, .. }))));
+    assert!(check(net, FULL).broadcast.evicted > 900);
+}
+
+#[test]
+fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
+    let _alone = alone();
+    let (mut net, first) = (net(), author(0));
+    flood(&mut net, 2, |number| {
+        let fragment = Some([number - 1, number - 1, 2]);
+        Copy { fragment, predecessor: number, is_ordered: false, ..Copy::new(&first, number + 1) }
+            .message()
+    });
+    flood(&mut net, 100, |number| {
+        Copy { payload: &[0; 1_000], ..Copy::new(&author(2 + number % 4), number.div_ceil(4)) }
+            .message()
+    });
+    net.events.clear();
+    flood(&mut net, 1, |_| Copy::new(&first, 4).message());
+    assert_eq!(net.events, []);
+    flood(&mut net, 1, |_| Copy::new(&first, 1).message());
+    assert_eq!(net.events.len(), 2);
+}
+
+#[test]
+fn unordered_messages_behind_a_hole_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 6_000, |number| {
+        Copy { is_ordered: false, ..Copy::new(&author(0), number + 1) }.message()
+    });
+    assert!(check(net, FULL).broadcast.lost > 0);
+}
+
+#[test]
+fn unordered_messages_that_wait_for_themselves_are_bounded() {
+    let _alone = alone();
+    let (mut net, author) = (net(), author(0));
+    flood(&mut net, 6_000, |number| {
+        // The second fragment comes first, and calls the first one the message before.
+        let index = number % 2;
+        let copy = Copy::new(&author, number + 2 * index - 1);
+        Copy { is_ordered: false, fragment: Some([index, index, 2]), ..copy }.message()
+    });
+    check(net, FULL);
+}
+
+#[test]
+fn origins_give_back_the_room_of_what_has_waited() {
+    let _alone = alone();
+    let mut net = net();
+    for author in (0..40).map(author) {
+        // The first one comes last.
+        flood(&mut net, 140, |number| Copy::new(&author, number % 140 + 1).message());
+    }
+    check(net, FULL + 40 * (4 << 10));
+}
+
+#[test]
+fn additions_to_a_whole_message_make_no_holes() {
+    let _alone = alone();
+    let (mut net, author) =
+        (net_of(Trust::default(), &config().with(|it| it.judge = true)), author(0));
+    flood(&mut net, 1, |_| Copy::new(&author, 1).message());
+    flood(&mut net, 5_000, |number| {
+        // A number right behind those that are said to be gone always finds room.
+        let says =
+            Copy { recent: (1 << 30) - 2 * number, ..fragment(&author, (1 << 30) + number, 1) };
+        [says, fragment(&author, 3 * number, 1)]
+            .map(|copy| Copy { payload: &[], ..copy }.message())
+            .concat()
+    });
+    assert!(check(net, FULL).broadcast.forged >= 5_000);
+}
+
+#[test]
+fn long_line_expires_about_as_fast_as_it_came() {
+    let _alone = alone();
+    let (mut net, author) = (net_of(Trust::default(), &Config::default()), author(0));
+    let start = std::time::Instant::now();
+    flood(&mut net, 10_000, |number| {
+        Copy { fragment: Some([0, 0, 2]), ..Copy::new(&author, number) }.message()
+    });
+    let came = start.elapsed();
+    net.events.clear();
+    net.now = net.now + Config::default().broadcast.window;
+    net.wake(0);
+    assert_eq!(net.events.len(), 10_000);
+    assert!(start.elapsed() < 50 * came, "{:?} after {came:?}", start.elapsed());
+}

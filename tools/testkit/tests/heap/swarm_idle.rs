@@ -1,0 +1,50 @@
+//! The members of an idle swarm make no allocation.
+
+use std::time::Duration;
+
+use gossip_core::Instant;
+use gossip_core::swarm::{Config, Swarm};
+use stats_alloc::Region;
+use testkit::swarm::Net;
+use testkit::swarm::trust::Trust;
+
+use crate::{HEAP, alone};
+
+#[test]
+fn idle_members_allocate_nothing() {
+    let _alone = alone();
+    for (count, is_sealed) in [(32, false), (4, true)] {
+        let trust = Trust { is_sealed, ..Trust::default() };
+        let Net { mut members, mut now, .. } = Net::joined(count, trust, &Config::default());
+        rounds(&mut members, &mut now, 120);
+        // The harness of the tests may allocate at any moment, but not in each span.
+        let spans = [(); 2].map(|()| {
+            let region = Region::new(HEAP);
+            rounds(&mut members, &mut now, 60);
+            region.change().allocations + region.change().reallocations
+        });
+        assert!(spans.contains(&0), "{spans:?} allocations of {count} members");
+        assert!(members.iter().all(|member| member.stats().datagrams.sent > 240));
+    }
+}
+
+/// Runs rounds of pings on a perfect network that allocates nothing itself.
+fn rounds(members: &mut [Swarm<u32>], now: &mut Instant, count: usize) {
+    for _ in 0..count {
+        *now = *now + Duration::from_millis(500);
+        for member in 0..members.len() {
+            members[member].handle_timeout(*now);
+            drain(members, *now, member);
+        }
+    }
+}
+
+fn drain(members: &mut [Swarm<u32>], now: Instant, member: usize) {
+    let mut buf = [0; 1_200];
+    while let Some(transmit) = members[member].poll_transmit(now, &mut buf) {
+        let (to, len) = (transmit.to as usize, transmit.bytes.len());
+        members[to].handle_datagram(now, &(member as u32), &mut buf[..len]).unwrap();
+        drain(members, now, to);
+    }
+    while members[member].poll_event().is_some() {}
+}

@@ -1,0 +1,117 @@
+//! What a member of a swarm does not let through is neither reported nor passed on.
+
+use std::time::Duration;
+
+use gossip_core::swarm::{Config, Event, Ticket, Verdict};
+use testkit::swarm::forge::{Author, Copy};
+use testkit::swarm::trust::Trust;
+use testkit::swarm::{Mask, Net};
+
+use crate::alone;
+use crate::swarm_hostile::{LIAR, config, net_of};
+
+/// Returns the first message of an origin, with the duty for all members.
+fn copy(author: &Author, payload: &[u8]) -> Vec<u8> {
+    Copy { level: Some(0), payload, ..Copy::new(author, 1) }.message()
+}
+
+/// Returns the numbers of reported messages, and of members besides the first that have had a copy.
+fn spread(net: &mut Net) -> (usize, usize) {
+    net.pass(Duration::from_secs(2));
+    let reported = net.events.iter().filter(|(_, event)| matches!(event, Event::Message(_)));
+    let reached = net.members[1..].iter().map(|member| member.stats()).filter(|stats| {
+        stats.broadcast.learned + stats.broadcast.forged + stats.screening.not_admitted > 0
+    });
+    (reported.count(), reached.count())
+}
+
+#[test]
+fn forged_and_unadmitted_copies_end_at_the_first_member() {
+    let _alone = alone();
+    let trust = Trust { is_sealed: true, is_signed: true };
+    let [author, other] = [100, 101].map(|number| trust.author(number, 0));
+    let by = |author: Author| copy(&author, b"v1");
+    let with = |credentials| by(Author { credentials, ..author.clone() });
+    let key = &author.credentials[..32];
+    let mut changed = by(author.clone());
+    *changed.iter_mut().nth_back(64).unwrap() ^= 1;
+    let cases = [
+        ("another payload", changed, (1, 0)),
+        ("no signature", by(Author { key: None, ..author.clone() }), (1, 0)),
+        ("another's signature", by(Author { key: other.key.clone(), ..author.clone() }), (1, 0)),
+        ("another's id", by(Author { id: author.id, ..other.clone() }), (1, 0)),
+        (
+            "another's name",
+            Copy { origin: author.name(), ..Copy::new(&other, 1) }.message(),
+            (1, 0),
+        ),
+        ("another's certificate", with([key, &other.credentials[32..]].concat()), (1, 0)),
+        ("no credentials", with(Vec::new()), (1, 0)),
+        ("no certificate", with(key.into()), (0, 1)),
+    ];
+    for (case, message, counts) in cases {
+        let mut net = net_of(trust, &config());
+        net.tell(LIAR, 0, &message).unwrap();
+        let stats = net.members[0].stats();
+        assert_eq!((stats.broadcast.forged, stats.screening.not_admitted), counts, "{case}");
+        assert_eq!(spread(&mut net), (0, 0), "{case}");
+        net.tell(LIAR, 0, &by(author.clone())).unwrap();
+        assert_eq!(spread(&mut net), (3, 2), "the true copy after {case}");
+    }
+}
+
+/// Hands a copy to the first member, and returns its ticket.
+fn submit(net: &mut Net, copy: &[u8]) -> Ticket {
+    net.tell(LIAR, 0, copy).unwrap();
+    let Some((0, Event::Pending { ticket, .. })) = net.events.pop() else { panic!("not pending") };
+    ticket
+}
+
+fn judged() -> Config {
+    config().with(|config| config.judge = true)
+}
+
+#[test]
+fn only_accepted_messages_travel_on() {
+    let _alone = alone();
+    for verdict in [Verdict::Accept, Verdict::Ignore, Verdict::Reject] {
+        let mut net = net_of(Trust::default(), &judged());
+        let ticket = submit(&mut net, &copy(&Author::open(100), b"v1"));
+        assert_eq!(spread(&mut net), (0, 0));
+        assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, verdict)));
+        assert_eq!(spread(&mut net), if verdict == Verdict::Accept { (1, 2) } else { (0, 0) });
+    }
+}
+
+#[test]
+fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
+    let _alone = alone();
+    let mut net = net_of(Trust::default(), &judged().with(|it| it.broadcast.max_origins = 2));
+    let good = submit(&mut net, &copy(&Author::open(100), b"good"));
+    net.pass(Duration::from_millis(1));
+    for other in [101, 102] {
+        submit(&mut net, &copy(&Author::open(other), b"displaces"));
+    }
+    let evil = submit(&mut net, &copy(&Author::open(100), b"evil"));
+    assert!(!net.call(0, |swarm, now| swarm.judge(now, good, Verdict::Accept)));
+    assert!(net.call(0, |swarm, now| swarm.judge(now, evil, Verdict::Reject)));
+    assert_eq!(spread(&mut net), (0, 0));
+}
+
+#[test]
+fn contact_answers_only_for_payloads_that_it_brought_whole() {
+    let _alone = alone();
+    let other = Mask { name: u64::MAX, address: 101 };
+    for (first, banned) in [(other, 0), (LIAR, 1)] {
+        let mut net = net_of(Trust::default(), &judged());
+        assert!(net.befriend(other, 0));
+        for author in [100, 101, 102].map(Author::open) {
+            let part =
+                |index| Copy { fragment: Some([index, index, 2]), ..Copy::new(&author, index + 1) };
+            net.tell(first, 0, &part(0).message()).unwrap();
+            let ticket = submit(&mut net, &part(1).message());
+            assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Reject)));
+        }
+        assert_eq!(net.members[0].stats().contacts.banned, banned);
+    }
+}
