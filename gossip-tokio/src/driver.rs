@@ -7,6 +7,7 @@ use std::sync::Arc;
 use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
 use tokio::io::Interest;
 use tokio::net::{TcpListener, UdpSocket};
+use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::sleep_until;
 
@@ -69,9 +70,10 @@ impl<E: Driven> Driver<E> {
                 timer.as_mut().reset(next.into());
             }
             // The order matters: an ack that has arrived comes before its deadline.
+            let mut has_backlog = false;
             tokio::select! {
                 biased;
-                _ = self.udp.readable(), if self.datagrams.is_reading() => self.receive(),
+                _ = self.udp.readable(), if self.datagrams.is_reading() => has_backlog = self.receive(),
                 () = &mut woken => woken = engine.link().woken(),
                 () = &mut timer => {}
                 // Other tasks have their turn.
@@ -87,15 +89,19 @@ impl<E: Driven> Driver<E> {
                 engine.handle_timeout();
             }
             while self.tasks.try_join_next().is_some() {}
+            // Neither a readable socket nor a wake-up yields to other tasks by itself.
+            if has_backlog { yield_now().await } else { consume_budget().await }
         }
     }
 
-    /// Reads if tokio knows of a datagram, and tells it if the socket is empty then.
-    fn receive(&mut self) {
+    /// Reads if tokio knows of a datagram, and tells it if the socket is empty then. Returns whether there may be
+    /// more.
+    fn receive(&mut self) -> bool {
         let Self { udp, datagrams, .. } = self;
-        let _ = udp.try_io(Interest::READABLE, || {
+        let received = udp.try_io(Interest::READABLE, || {
             if read(udp, datagrams) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
         });
+        received.is_ok()
     }
 
     /// Lets datagrams arrive that are on their way. A paused clock goes on as soon as all tasks wait, whatever has
