@@ -260,8 +260,8 @@ impl Gossip {
     /// Ctrl-C. A second signal stops the node without leaving.
     ///
     /// From the call on a thread, `gossip-signals`, waits for these signals; outside of Unix it looks for them ten
-    /// times per second. Once all such nodes have stopped, a signal ends the process again, a second later: so
-    /// other handlers of the program have their turn.
+    /// times per second. Other handlers of the program still run. For a signal that comes when all such nodes have
+    /// stopped, see [`set_exit_on_signal`](Self::set_exit_on_signal).
     ///
     /// Completes when the node has stopped for any reason, its sockets are closed and the snapshot is
     /// written. Needs the feature `signal`, which is on by default in the adapters.
@@ -280,6 +280,17 @@ impl Gossip {
     pub fn leave_on_signal(&self) -> std::io::Result<Pending<()>> {
         self.engine().leave_on_signal()?;
         Ok(self.engine().stopped())
+    }
+
+    /// Sets whether SIGTERM and SIGINT end the process, a second later, once all nodes that
+    /// [leave on a signal](Self::leave_on_signal) have stopped. It applies to the whole process.
+    ///
+    /// By default a signal does so only if the program neither handled nor ignored it before the first call of
+    /// `leave_on_signal`. Only Linux reports that, so on other systems the default is `false`. A program that installs
+    /// its own handler later passes `false`.
+    #[cfg(feature = "signal")]
+    pub fn set_exit_on_signal(exits: bool) {
+        crate::engine::signals::set_exit_on_signal(exits);
     }
 
     /// Waits until the cluster has settled as far as this node can see: the last few members that it

@@ -3,7 +3,7 @@
 mod adapter;
 pub(crate) mod lock;
 #[cfg(feature = "signal")]
-mod signals;
+pub(crate) mod signals;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -22,13 +22,25 @@ const GRACE: Duration = Duration::from_secs(1);
 /// they end the process no more by themselves.
 static NODES: Mutex<Option<Vec<Weak<Engine>>>> = Mutex::new(None);
 
+/// Whether a signal ends the process once all those nodes have stopped, if the application has said so.
+static EXITS: Mutex<Option<bool>> = Mutex::new(None);
+
+pub(crate) fn set_exit_on_signal(exits: bool) {
+    *EXITS.lock().unwrap_or_else(PoisonError::into_inner) = Some(exits);
+}
+
 impl Engine {
     /// Leaves at the first signal, and stops at the second one. A second call changes nothing.
     pub(crate) fn leave_on_signal(self: &Arc<Self>) -> io::Result<()> {
         let mut nodes = NODES.lock().unwrap_or_else(PoisonError::into_inner);
         if nodes.is_none() {
+            // From the next line on, the process has handlers in any case.
+            let handled = handled_signals().unwrap_or(u64::MAX);
             let signals = system::signals()?;
-            on_thread(SIGNALS, move || signals.for_each(on_signal))?;
+            let was_default = move |signal: c_int| handled >> (signal - 1) & 1 == 0;
+            on_thread(SIGNALS, move || {
+                signals.for_each(|signal| on_signal(signal, was_default(signal)));
+            })?;
         }
         let (nodes, node) = (nodes.get_or_insert_default(), Arc::downgrade(self));
         nodes.retain(|known| known.strong_count() > 0 && !known.ptr_eq(&node));
@@ -48,14 +60,29 @@ impl Engine {
     }
 }
 
-fn on_signal(signal: c_int) {
+/// Ends the nodes. If none runs, the signal has the effect that it had before this module took it.
+fn on_signal(signal: c_int, was_default: bool) {
     let nodes = NODES.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
     let ended = nodes.iter().filter_map(Weak::upgrade).filter(|node| node.end_on_signal()).count();
-    if ended == 0 {
+    let exits = || EXITS.lock().unwrap_or_else(PoisonError::into_inner).unwrap_or(was_default);
+    if ended == 0 && exits() {
         thread::sleep(GRACE);
         // It knows these signals.
         let _ = emulate_default_handler(signal);
     }
+}
+
+/// Returns the signals that the process catches or ignores, with signal 1 in the lowest bit. Only Linux reports them
+/// without unsafe code: see proc_pid_status(5).
+fn handled_signals() -> Option<u64> {
+    // The name of the program in it need not be UTF-8.
+    let status = std::fs::read("/proc/self/status").ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let mask = |name| {
+        let digits = status.lines().find_map(|line| line.strip_prefix(name))?;
+        u128::from_str_radix(digits.trim(), 16).ok()
+    };
+    Some((mask("SigCgt:")? | mask("SigIgn:")?) as u64)
 }
 
 #[cfg(unix)]

@@ -3,12 +3,13 @@
 use std::env;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use gossip_core::{Config, Status};
 use gossip_driver::Gossip;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getpid, kill_process};
+use signal_hook::iterator::Signals;
 
 use crate::adapter::{id, still};
 use crate::wait::{done, sees};
@@ -17,13 +18,22 @@ use crate::{Adapter, Scenario};
 /// Environment variable of the other process: the seed of its node.
 const SEED: &str = "GOSSIP_SIGNALS_SEED";
 
+/// Values of the variable for a process that outlives its node: how it handles SIGTERM.
+const NO_HANDLER: &str = "no handler";
+const EXITS: &str = "handler, but exits";
+const EARLY_HANDLER: &str = "handler before the node";
+const LATE_HANDLER: &str = "handler after the node";
+
 /// All scenarios by name.
 pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("node_leaves_on_sigterm", node_leaves_on_sigterm),
     ("node_leaves_on_ctrl_c", node_leaves_on_ctrl_c),
     ("second_signal_stops_leaving_node", second_signal_stops_leaving_node),
     ("stopped_node_waits_for_no_signal", stopped_node_waits_for_no_signal),
+    #[cfg(target_os = "linux")]
     ("signal_ends_process_of_stopped_node", signal_ends_process_of_stopped_node),
+    ("signal_ends_process_that_asks_for_it", signal_ends_process_that_asks_for_it),
+    ("own_handler_keeps_process_running", own_handler_keeps_process_running),
 ];
 
 /// Runs the node of the other process if this is it. Returns whether it was.
@@ -31,7 +41,9 @@ pub(crate) fn run_other(adapter: Adapter) -> bool {
     let seed = env::var(SEED);
     match seed.as_deref() {
         Err(_) => return false,
-        Ok("") => run_after_node(adapter),
+        Ok(mode @ (NO_HANDLER | EXITS | EARLY_HANDLER | LATE_HANDLER)) => {
+            run_after_node(adapter, mode);
+        }
         Ok(seed) => run_node(adapter, seed),
     }
     true
@@ -54,12 +66,27 @@ fn run_node(adapter: Adapter, seed: &str) {
     stopped.wait();
 }
 
-/// Goes on for ever after its node has stopped.
-fn run_after_node(adapter: Adapter) {
+/// Goes on after its node has stopped, until a signal ends the process.
+fn run_after_node(adapter: Adapter, mode: &str) {
+    let handle = || Signals::new([Signal::TERM.as_raw()]).expect("the system allows handlers");
+    let early = [EARLY_HANDLER, EXITS].contains(&mode).then(handle);
     let node = adapter.node(2).start().expect("a node starts");
     drop(node.leave_on_signal().expect("the system allows handlers"));
+    let late = (mode == LATE_HANDLER).then(handle);
+    if [LATE_HANDLER, EXITS].contains(&mode) {
+        Gossip::set_exit_on_signal(mode == EXITS);
+    }
     done(node.shutdown());
     println!("here");
+    if let Some(mut signals) = early.or(late).filter(|_| mode != EXITS) {
+        signals.forever().next();
+        // One thread handles the signals in turn, so a node leaves at a second one only if the first has not ended
+        // the process.
+        let node = adapter.node(2).start().expect("a node starts");
+        let stopped = node.leave_on_signal().expect("the system allows handlers");
+        kill_process(getpid(), Signal::TERM).expect("it runs");
+        return stopped.wait();
+    }
     loop {
         std::thread::park();
     }
@@ -118,11 +145,27 @@ fn second_signal_stops_leaving_node(adapter: Adapter) {
     ends(child);
 }
 
-fn signal_ends_process_of_stopped_node(_: Adapter) {
-    let mut child = start_with("");
+/// Sends SIGTERM to a process whose node has stopped. Returns how it ends.
+fn terminate(mode: &str) -> ExitStatus {
+    let mut child = start_with(mode);
     send(&child, Signal::TERM);
-    let status = child.wait().expect("it is ours");
-    assert_eq!(status.signal(), Some(Signal::TERM.as_raw()));
+    child.wait().expect("it is ours")
+}
+
+#[cfg(target_os = "linux")]
+fn signal_ends_process_of_stopped_node(_: Adapter) {
+    assert_eq!(terminate(NO_HANDLER).signal(), Some(Signal::TERM.as_raw()));
+}
+
+fn signal_ends_process_that_asks_for_it(_: Adapter) {
+    assert_eq!(terminate(EXITS).signal(), Some(Signal::TERM.as_raw()));
+}
+
+fn own_handler_keeps_process_running(_: Adapter) {
+    for mode in [EARLY_HANDLER, LATE_HANDLER] {
+        let status = terminate(mode);
+        assert!(status.success(), "{mode}: {status}");
+    }
 }
 
 fn stopped_node_waits_for_no_signal(adapter: Adapter) {
