@@ -54,17 +54,20 @@ impl File {
             let line = line_of(error.span().map_or(0, |span| span.start));
             fault(line, in_words(&text, line, &error))
         })?;
-        // All members would read the setting, and the agent would run without it. The name of a node is a tag.
-        let is_misplaced = |tag: &&Spanned<String>| {
-            let name = tag.get_ref();
-            name != "name" && AgentOptions::has_setting(name)
-        };
-        if let Some(tag) = settings.tags.keys().find(is_misplaced) {
-            let name = tag.get_ref();
-            let message = format!("`{name}`: use --tag for a tag of this name{MISPLACED}");
+        // Tags are public, so a misplaced token would leak to all members. Any other name gets at most a warning:
+        // a new setting must not invalidate an existing file.
+        if let Some(tag) = settings.tags.keys().find(|tag| tag.get_ref() == "token") {
+            let message = format!("`token`: use --tag for a tag of this name{MISPLACED}");
             return Err(fault(line_of(tag.span().start), message));
         }
         Ok(settings)
+    }
+
+    /// Returns the tags that are named like a setting, and may be one that was written below `[tags]`.
+    pub(super) fn ambiguous_tags(&self) -> Vec<String> {
+        let keys = self.tags.keys().map(Spanned::get_ref);
+        // The node's name works in both places.
+        keys.filter(|key| *key != "name" && AgentOptions::has_setting(key)).cloned().collect()
     }
 }
 
@@ -176,15 +179,23 @@ mod tests {
     }
 
     #[test]
-    fn settings_below_tags_are_refused() {
+    fn token_below_tags_is_refused() {
+        let below = fault("cluster = \"a\"\n[tags]\nzone = \"a\"\n\ntoken = \"x\"\n");
         let advice = "use --tag for a tag of this name; a setting stands above [tags]";
+        assert_eq!(below, format!("line 5: `token`: {advice}"));
+    }
+
+    #[test]
+    fn other_settings_below_tags_are_ambiguous_tags() {
         let all = include_str!("../../tests/stored/agent.toml").lines();
         let names = all.filter_map(|line| line.split_once(" = ")).map(|(name, _)| name);
-        let names = names.filter(|name| !["name", "zone"].contains(name));
-        for name in names.chain(["KEY_FILE", "GOSSIP_KEY_FILE", "--key-file", "tags"]) {
-            let below =
-                fault(&format!("cluster = \"a\"\n[tags]\nzone = \"a\"\n\n{name} = \"x\"\n"));
-            assert_eq!(below, format!("line 5: `{name}`: {advice}"));
+        let names = names.filter(|name| !["name", "zone", "token"].contains(name));
+        let others = ["dns", "Token", "KEY_FILE", "GOSSIP_KEY_FILE", "--key-file", "tag", "tags"];
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for name in names.chain(others) {
+            let text = format!("[tags]\nname = \"a\"\nzone = \"a\"\n{name} = \"x\"\n");
+            std::fs::write(file.path(), text).unwrap();
+            assert_eq!(File::read(file.path()).unwrap().ambiguous_tags(), [name]);
         }
     }
 

@@ -35,6 +35,10 @@ impl Reloader {
                 return text;
             }
         };
+        let known = self.settings.warnings();
+        for warning in new.warnings().iter().filter(|warning| !known.contains(warning)) {
+            tracing::warn!("{warning}");
+        }
         let outcomes = self.apply(new);
         let changed: Vec<_> = outcomes.iter().flatten().map(String::as_str).collect();
         let refused: Vec<_> =
@@ -54,6 +58,7 @@ impl Reloader {
     fn apply(&mut self, new: Settings) -> Vec<Outcome> {
         let mut outcomes = needing_restart(&self.settings, &new);
         outcomes.extend(self.change_tags(new.tags));
+        self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
         }

@@ -21,6 +21,8 @@ pub(crate) struct Settings {
     pub(crate) cluster: String,
     /// The tags, with the node's name as `name`.
     pub(crate) tags: BTreeMap<String, String>,
+    /// The keys of tags in the file that are named like a setting.
+    pub(crate) ambiguous_tags: Vec<String>,
     pub(crate) profile: Profile,
     pub(crate) key_file: Option<PathBuf>,
     /// The contents of the key file, with the two settings that follow.
@@ -70,6 +72,7 @@ impl Settings {
         let options = options.clone();
         let config = options.config.map(at_home);
         let file = config.as_deref().map(File::read).transpose()?.unwrap_or_default();
+        let ambiguous_tags = file.ambiguous_tags();
         let file_tags = file.tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), [options.name, file.name])?;
         let join = addresses(options.join);
@@ -94,6 +97,7 @@ impl Settings {
             join: if join.is_empty() { addresses(file.join) } else { join },
             cluster: first([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
+            ambiguous_tags,
             profile: options.profile.or(file.profile).unwrap_or(Profile::Lan),
             key_file,
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),

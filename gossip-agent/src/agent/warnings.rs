@@ -49,6 +49,11 @@ impl Settings {
         let queries = contested(&self.handlers).into_iter();
         let queries = queries
             .map(|name| format!("`query:{name}` has several handlers, and only one answers"));
-        warnings.map(|(_, text)| text.into()).chain(queries).collect()
+        let tags = self.ambiguous_tags.iter().map(|key| {
+            format!(
+                "`{key}` is a tag, visible to all members: if you meant the setting, move it above [tags]"
+            )
+        });
+        warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).collect()
     }
 }

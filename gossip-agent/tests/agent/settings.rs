@@ -86,6 +86,21 @@ fn check_prints_settings_or_their_fault() {
 }
 
 #[test]
+fn tag_named_like_setting_gets_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = write_settings(dir.path(), "[tags]\nhttp = \"8080\"\n");
+    let agent = Agent::start("first", &["--config", &file]);
+    assert_eq!(agent.get("/v1/tags")["http"], "8080");
+
+    write_settings(dir.path(), "tags = { http = \"8080\", dns = \"53\" }\n");
+    agent.signal(Signal::HUP);
+    wait_for("the reload", || agent.log().contains("tag dns is 53").then_some(()));
+    for warning in ["`http` is a tag", "`dns` is a tag"] {
+        assert_eq!(agent.log().matches(warning).count(), 1, "{}", agent.log());
+    }
+}
+
+#[test]
 fn data_directory_keeps_id_for_one_agent() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
