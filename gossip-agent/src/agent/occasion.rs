@@ -19,6 +19,8 @@ pub(super) struct Occasion {
     member: Option<types::Member>,
     /// The event in JSON, or the payload.
     input: Vec<u8>,
+    /// The length of the payload of a message or a query, in bytes.
+    payload_len: Option<usize>,
     /// The question that the handler answers.
     pub(super) question: Option<Question>,
 }
@@ -38,7 +40,8 @@ pub(super) fn events(
                     let input = serde_json::to_vec(&*event).unwrap_or_default();
                     let types::Event { kind, member, forgotten, .. } = Arc::unwrap_or_clone(event);
                     let member = member.or(forgotten);
-                    let occasion = Occasion { name: kind, member, input, question: None };
+                    let occasion =
+                        Occasion { name: kind, member, input, payload_len: None, question: None };
                     return Some((occasion, (events, handler)));
                 }
                 Err(RecvError::Lagged(lost)) => {
@@ -61,7 +64,8 @@ pub(super) fn messages(
             TopicUpdate::Message(message) => {
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
-                Some(Occasion { name: name.clone(), member, input, question: None })
+                let payload_len = Some(input.len());
+                Some(Occasion { name: name.clone(), member, input, payload_len, question: None })
             }
             _ => {
                 tracing::warn!("messages for the handler of `{name}` are missing");
@@ -81,6 +85,7 @@ pub(super) fn questions(
     agent.gossip.questions(query).map(move |mut question| Occasion {
         name: name.clone(),
         member: describe(&agent, &question.from),
+        payload_len: Some(question.payload.len()),
         input: std::mem::take(&mut question.payload),
         question: Some(question),
     })
@@ -114,6 +119,10 @@ impl Occasion {
         let mut add = |name: &str, value: &str| variables.push((name.into(), value.into()));
         add("GOSSIP_EVENT", &self.name);
         add("GOSSIP_AGENT", &agent.socket.display().to_string());
+        if let Some(len) = self.payload_len {
+            // The input alone does not show whether its final newline is part of the payload.
+            add("GOSSIP_PAYLOAD_BYTES", &len.to_string());
+        }
         if let Some(member) = &self.member {
             add("GOSSIP_MEMBER_ID", &member.id);
             add("GOSSIP_MEMBER_NAME", &member.name);

@@ -47,6 +47,25 @@ fn handlers_run_for_events_messages_and_queries() {
 }
 
 #[test]
+fn handler_gets_exact_payload_length() {
+    let script = "echo $GOSSIP_PAYLOAD_BYTES; cat";
+    let topic = format!("topic:t=({script}) >> ran");
+    let (query, serf) = (format!("query:plain={script}"), format!("serf:query:serf={script}"));
+    let arguments = ["--handler", &topic, "--handler", &query, "--handler", &serf];
+    let agent = Agent::start("first", &arguments);
+    for message in ["v1", "v1\n", "", "é"] {
+        assert_eq!(agent.request("POST", "/v1/topics/t", message).status, 200);
+    }
+    wait_for("the last message", || agent.file("ran").ends_with("é\n").then_some(()));
+    assert_eq!(agent.file("ran"), "2\nv1\n3\nv1\n0\n2\né\n");
+    for (name, output) in [("plain", "2\nhi"), ("serf", "2\nhi\n")] {
+        let query = format!(r#"{{"name":"{name}","payload":"hi"}}"#);
+        let answer = agent.follow("POST", "/v1/query", &query).next().unwrap();
+        assert_eq!(answer["payload"]["text"], output);
+    }
+}
+
+#[test]
 fn handler_of_serf_reads_what_serf_writes() {
     let script = r#"echo $SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $SERF_TAG_ZONE >> told
         while read line; do echo "$line" >> told; done"#;
