@@ -161,7 +161,9 @@ fn members_are_listed_filtered_and_explained() {
     let (code, text) = alice.fault(&["why", "\u{1b}[2Jcarol"]);
     assert_eq!((code, text.contains("called \\u{1b}[2Jcarol")), (1, true), "{text}");
     assert_eq!(alice.text(&["why", "bob"]), "bob is up: nobody accuses it\n");
-    assert_eq!(alice.json(&["why", "bob"])["member"]["name"], "bob");
+    let why = alice.json(&["why", "bob"]);
+    assert_eq!(why["member"]["name"], "bob");
+    assert_eq!((&why["accusers"], &why["suspected_s"]), (&Value::Array(Vec::new()), &0.0.into()));
     assert_eq!(alice.json(&["rtt", "bob"])["members"][0]["name"], "bob");
     assert_eq!(alice.fault(&["rtt", "carol"]).0, 1);
     let events = alice.stream(&["events", "--last", "100"]);

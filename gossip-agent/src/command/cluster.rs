@@ -87,7 +87,14 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), F
     match &members[..] {
         [member] if member.status != "up" => Err(Fault::Refused(text)),
         [member] if one.ask.json => {
-            say_json(&serde_json::json!({ "member": member, "text": text, "accusers": [] }))
+            let member = member.clone();
+            say_json(&Why {
+                member,
+                text,
+                accusers: Vec::new(),
+                suspected_s: 0.0,
+                declared_s: None,
+            })
         }
         [_] => say(plain(&text)),
         _ => Err(Fault::Refused(text)),
