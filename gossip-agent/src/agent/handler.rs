@@ -35,6 +35,13 @@ pub(crate) enum When {
 }
 
 impl Handler {
+    /// Returns whether the handler is for a topic or query named `*`, which looks like a wildcard and is not one.
+    pub(super) fn has_literal_star(&self) -> bool {
+        self.when
+            .iter()
+            .any(|when| matches!(when, When::Topic(name) | When::Query(name) if name == "*"))
+    }
+
     /// Returns whether the handler runs for an event.
     pub(crate) fn hears(&self, event: &Event) -> bool {
         let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
@@ -96,7 +103,6 @@ impl FromStr for Handler {
 
 fn parse(text: &str) -> Result<Vec<When>, ParseHandlerError> {
     match text.split_once(':') {
-        Some(("topic" | "query", "*")) => Err(ParseHandlerError::Nameless(text.into())),
         Some(("topic", name)) => Ok(vec![When::Topic(name.into())]),
         Some(("query", name)) => Ok(vec![When::Query(name.into())]),
         _ if text == "*" => Ok(HANDLED.iter().map(|kind| When::Event(kind)).collect()),
@@ -178,7 +184,7 @@ mod tests {
             ("member-join=cat", "write `serf:member-join`"),
             ("member-join,member-failed=cat", "write `serf:member-join,member-failed`"),
             ("serf:member-up=cat", "member-join, member-leave"),
-            ("topic:*=cat", "list each of them"),
+            ("serf:user:*=cat", "list each of them"),
             ("serf:user=cat", "list each of them"),
         ] {
             assert!(fault(text).contains(advice), "{}", fault(text));

@@ -54,6 +54,11 @@ impl Settings {
                 "`{key}` is a tag, visible to all members: if you meant the setting, move it above [tags]"
             )
         });
-        warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).collect()
+        let stars = self.handlers.iter().filter(|handler| handler.has_literal_star());
+        let stars = stars.map(|handler| {
+            let when = &handler.occasions;
+            format!("`{when}` is not a wildcard and matches only the name `*`: add a handler for each name")
+        });
+        warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).chain(stars).collect()
     }
 }

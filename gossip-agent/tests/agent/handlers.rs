@@ -66,6 +66,20 @@ fn handler_gets_exact_payload_length() {
 }
 
 #[test]
+fn star_is_a_literal_name_with_warning() {
+    let agent =
+        Agent::start("first", &["--handler", "topic:*=cat >> ran", "--handler", "query:*=echo hi"]);
+    for warning in ["`topic:*` is not a wildcard", "`query:*` is not a wildcard"] {
+        wait_for(warning, || agent.log().contains(warning).then_some(()));
+    }
+    agent.request("POST", "/v1/topics/other", "a");
+    agent.request("POST", "/v1/topics/*", "b");
+    wait_for("the handler", || (agent.file("ran") == "b\n").then_some(()));
+    let answer = agent.follow("POST", "/v1/query", r#"{"name":"*"}"#).next().unwrap();
+    assert_eq!(answer["payload"]["text"], "hi\n");
+}
+
+#[test]
 fn handler_of_serf_reads_what_serf_writes() {
     let script = r#"echo $SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $SERF_TAG_ZONE >> told
         while read line; do echo "$line" >> told; done"#;
