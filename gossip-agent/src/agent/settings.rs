@@ -58,8 +58,6 @@ pub(crate) enum SettingsError {
     Seal(#[from] ParseSealModeError),
     #[error("`seal` has no effect without keys: set `key-file` as well")]
     NoKeys,
-    #[error("wrong `token`: HTTP carries only ASCII characters, so choose letters and digits")]
-    Token,
     #[error(
         "wrong `log-level`: `{0}` is not a log level; choose error, warn, info, debug or trace"
     )]
@@ -107,7 +105,7 @@ impl Settings {
             socket: options.socket.or(file.socket).map_or_else(socket::default_path, at_home),
             http: address([options.http, file.http]),
             has_file_token: file.token.is_some(),
-            token: read_token([options.token, file.token])?,
+            token: read_token([options.token, file.token]),
             dns: address([options.dns, file.dns]),
             handlers: if handlers.is_empty() { file.handlers } else { handlers },
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
@@ -164,10 +162,8 @@ fn read_keys(file: &Path) -> Result<KeyRing, SettingsError> {
 }
 
 /// Returns the token without the end of its line, which a file of secrets may have.
-fn read_token(texts: [Option<String>; 2]) -> Result<Option<String>, SettingsError> {
-    let token = first(texts).map(|token| token.trim_end().to_owned());
-    let is_sendable = |token: &String| token.bytes().all(|byte| matches!(byte, b' '..=b'~'));
-    if token.as_ref().is_none_or(is_sendable) { Ok(token) } else { Err(SettingsError::Token) }
+fn read_token(texts: [Option<String>; 2]) -> Option<String> {
+    first(texts).map(|token| token.trim_end().to_owned())
 }
 
 fn host_name() -> String {
@@ -213,9 +209,13 @@ mod tests {
     }
 
     #[test]
-    fn token_is_sendable() {
-        let error = read(&["--token", "schlüssel"], "").unwrap_err().to_string();
-        assert!(error.starts_with("wrong `token`: "), "{error}");
+    fn unusable_token_is_kept_with_warning() {
+        for (token, is_usable) in [("schlüssel", false), ("a\nb", false), ("a\tb c~", true)] {
+            let settings = read(&["--token", token], "").unwrap();
+            assert_eq!(settings.token.as_deref(), Some(token));
+            let warns = settings.warnings().iter().any(|text| text.contains("printable ASCII"));
+            assert_eq!(warns, !is_usable, "{token}");
+        }
     }
 
     #[test]

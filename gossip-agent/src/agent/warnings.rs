@@ -3,6 +3,8 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
+use axum::http::HeaderValue;
+
 use super::handler::contested;
 use super::settings::Settings;
 use crate::api::is_loopback;
@@ -41,6 +43,10 @@ impl Settings {
                 "without `token`, every account of this machine can control the agent over HTTP",
             ),
             (
+                self.token.as_deref().is_some_and(|token| !fits_header(token)),
+                "`token` is not printable ASCII, so the HTTP API refuses every request: use letters and digits",
+            ),
+            (
                 self.data_dir.is_none(),
                 "without `data-dir`, the agent is a new member after a restart",
             ),
@@ -61,4 +67,9 @@ impl Settings {
         });
         warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).chain(stars).collect()
     }
+}
+
+/// Returns whether the API can read this text from an HTTP header.
+fn fits_header(text: &str) -> bool {
+    HeaderValue::from_str(text).is_ok_and(|value| value.to_str().is_ok())
 }

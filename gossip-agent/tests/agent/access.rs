@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use rustix::process::Signal;
 
-use crate::running::{Agent, gossip, http};
+use crate::running::{Agent, gossip, http, wait_for};
 
 #[test]
 fn token_is_required_once_set() {
@@ -19,6 +19,16 @@ fn token_is_required_once_set() {
     assert!(refusal.head.to_lowercase().contains("www-authenticate: bearer"), "{refusal:?}");
     for wrong in ["", "Authorization: Bearer secre\r\n", "Authorization: secret\r\n"] {
         assert_eq!(status(wrong), 401, "{wrong}");
+    }
+    assert_eq!(agent.request("GET", "/v1/info", "").status, 200, "the socket needs none");
+}
+
+#[test]
+fn non_ascii_token_locks_http_with_warning() {
+    let agent = Agent::start("first", &["--http", "127.0.0.1:0", "--token", "schlüssel"]);
+    wait_for("the warning", || agent.log().contains("not printable ASCII").then_some(()));
+    for headers in ["", "Authorization: Bearer \r\n", "Authorization: Bearer schlüssel\r\n"] {
+        assert_eq!(http(&agent.http(), "GET", "/v1/info", headers).status, 401, "{headers}");
     }
     assert_eq!(agent.request("GET", "/v1/info", "").status, 200, "the socket needs none");
 }
