@@ -28,10 +28,10 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 /// Length from which readers share the text of an event, in bytes.
 const LONG: usize = 16 << 10;
-/// The events with which a stream begins.
+
+/// The events with which a stream begins. Unknown query parameters are ignored: clients add them to bypass caches.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
 pub(super) struct History {
     /// Number of past events, at most 100: the stream begins with them, the oldest first.
     #[serde(default)]

@@ -211,6 +211,17 @@ fn wrong_requests_get_advice() {
 }
 
 #[test]
+fn cache_busting_parameter_is_ignored() {
+    let agent = Agent::start("first", &[]);
+    let mut events = agent.follow("GET", "/v1/events?_=1700000000", "");
+    agent.request("PUT", "/v1/kv/a", "1");
+    assert!(events.any(|event| event["kind"] == "key"));
+    for path in ["/metrics", "/v1/info", "/v1/tags", "/v1/rtt", "/v1/reachability", "/v1/seal"] {
+        assert_eq!(agent.request("GET", &format!("{path}?_=1700000000"), "").status, 200, "{path}");
+    }
+}
+
+#[test]
 fn metrics_have_the_format_that_the_client_accepts() {
     let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
     let open_metrics = "Accept: application/openmetrics-text\r\n";
