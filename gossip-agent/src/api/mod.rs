@@ -25,7 +25,6 @@ use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use axum::{Router, http::Uri};
 use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
@@ -50,6 +49,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(members::forget),
         routes!(members::spread),
         routes!(members::why),
+        routes!(targets::targets),
         routes!(streams::events),
         routes!(members::join),
         routes!(members::leave),
@@ -75,8 +75,6 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
 pub(crate) fn router(agent: Arc<Agent>, access: Access) -> Router {
     let admit = move |request, next| access::check(access.clone(), request, next);
     Router::from(routes())
-        // Prometheus prescribes and documents the format, so it is no part of the description.
-        .route("/v1/targets", get(targets::targets))
         .fallback(unknown_route)
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn(admit))

@@ -88,6 +88,7 @@ mod tests {
     fn references_lead_to_schemas() {
         let document: Value = serde_json::from_str(&DESCRIPTION).unwrap();
         assert!(document["paths"]["/v1/kv/{key}"]["delete"].is_object());
+        assert_eq!(document["paths"]["/v1/targets"]["get"]["parameters"][0]["name"], "tag");
         let changes = &document["components"]["schemas"]["KeyChange"]["oneOf"];
         assert_eq!(changes[2]["properties"]["change"], json!({"const": "ready"}));
         for reference in DESCRIPTION.split("\"$ref\":\"#").skip(1) {

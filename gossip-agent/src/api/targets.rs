@@ -7,21 +7,23 @@ use axum::Json;
 use axum::extract::State;
 use gossip_tokio::Member;
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use super::input::Options;
 use crate::agent::state::{Agent, name_of};
 use crate::service;
 
 /// The members to list.
-#[derive(Deserialize)]
+#[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(super) struct Filter {
     /// Key of a tag that holds the port to scrape, as in `metrics=9100`, or host and port.
     tag: Option<String>,
 }
 
 /// A target with its labels.
-#[derive(Debug, PartialEq, Serialize)]
+#[derive(Debug, PartialEq, Serialize, ToSchema)]
 pub(super) struct TargetGroup {
     /// One address, as host and port.
     targets: [String; 1],
@@ -30,8 +32,16 @@ pub(super) struct TargetGroup {
     labels: BTreeMap<String, String>,
 }
 
-/// Lists the live members with this tag as targets. Without `tag` they are all live members, at the addresses of their
+/// List targets for Prometheus
+///
+/// They are the live members with this tag. Without `tag` they are all live members, at the addresses of their
 /// nodes.
+#[utoipa::path(
+    get,
+    path = "/v1/targets",
+    params(Filter),
+    responses((status = 200, body = [TargetGroup]))
+)]
 pub(super) async fn targets(
     State(agent): State<Arc<Agent>>,
     Options(Filter { tag }): Options<Filter>,
