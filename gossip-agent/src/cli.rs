@@ -228,8 +228,8 @@ pub(crate) struct Publish {
     /// The topic
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) topic: String,
-    /// The message, or `-` to read it from standard input
-    pub(crate) message: String,
+    /// The message, or `-` to read it from standard input. Empty by default
+    pub(crate) message: Option<String>,
     #[command(flatten)]
     pub(crate) ask: Ask,
 }

@@ -200,11 +200,27 @@ fn keys_and_messages_reach_other_agents() {
     let (code, text) = fault(&large.wait_with_output().unwrap());
     assert_eq!((code, text.contains("larger than the limit")), (1, true), "{text}");
 
-    alice.text(&["publish", "deploy", ""]);
     alice.text(&["kv", "set", "--own", "port", "80"]);
     changes = bob.stream(&["kv", "watch", "port"]);
     changes.until(|change| change["key"]["text"] == "port");
     assert_eq!(bob.text(&["kv", "get", "port", "--own=alice"]), "80");
+}
+
+#[test]
+fn message_is_empty_by_default() {
+    let alice = Agent::start("alice", &[]);
+    let messages = alice.stream(&["subscribe", "deploy"]);
+    // `subscribe` prints nothing when it is ready, so publish until it receives.
+    let begun = Instant::now();
+    let message: Value = loop {
+        alice.text(&["publish", "deploy"]);
+        if let Ok(line) = messages.lines.try_recv() {
+            break serde_json::from_str(&line).unwrap();
+        }
+        assert!(begun.elapsed() < LIMIT, "no message arrives");
+    };
+    assert_eq!(message["payload"]["text"], "");
+    alice.text(&["publish", "deploy", ""]);
 }
 
 #[test]

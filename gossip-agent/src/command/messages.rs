@@ -38,7 +38,7 @@ pub(super) async fn events(options: &Events) -> Result<(), Fault> {
 
 pub(super) async fn publish(publish: Publish) -> Result<(), Fault> {
     let path = format!("/v1/topics/{}", part(&publish.topic));
-    let message = Body::Raw(argument(publish.message)?);
+    let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
     let published: Published = Client::new(&publish.ask)?.ask(Method::POST, &path, message).await?;
     if publish.ask.json {
         return say_json(&published);
