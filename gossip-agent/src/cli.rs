@@ -203,7 +203,7 @@ pub(crate) struct OneMember {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Seeds {
     /// Addresses of members. The port is 7946 by default
-    #[arg(required = true, value_name = "HOST:PORT")]
+    #[arg(required = true, value_name = "HOST[:PORT]")]
     pub(crate) seeds: Vec<String>,
     #[command(flatten)]
     pub(crate) ask: Ask,
@@ -292,6 +292,7 @@ pub(crate) enum Seal {
     /// Set whether traffic is encrypted
     Mode {
         /// `plain` sends in the clear, `prefer` encrypts to members with keys, `require` refuses clear traffic
+        #[arg(value_name = "plain|prefer|require")]
         mode: String,
         /// Change the mode even if this cuts members off
         #[arg(long)]
