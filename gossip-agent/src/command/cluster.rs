@@ -52,9 +52,6 @@ fn state(info: &Info) -> &'static str {
         _ if live == 1 => "alone: if it should join others, its log tells why they do not answer",
         (true, _) => "isolated: no other member answers",
         (false, true) => "settled",
-        (false, false) if 2 * info.clocks.len() >= live => {
-            "not settled: the clock of this machine differs from most others"
-        }
         (false, false) => "changing",
     }
 }
