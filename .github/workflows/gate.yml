@@ -40,7 +40,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           # With the first release for `public_interfaces`, and the commit before for `mutants`.
           fetch-depth: ${{ matrix.steps == 'public_interfaces' && '0' || '2' }}
@@ -64,7 +64,7 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run adapters
 
@@ -75,7 +75,7 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: beta
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: Swatinem/rust-cache@v2
       - run: rustup toolchain install beta --profile minimal --component clippy --component rustfmt
       - run: .ci/run formatting_and_lints tests

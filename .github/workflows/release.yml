@@ -21,13 +21,13 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - name: The tag is the version of the program
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p gossip-agent | sed 's/.*[#@]//')"
       - run: cargo install cargo-deb --locked --debug
         if: runner.os == 'Linux'
       - run: gossip-agent/packaging/build
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.os }}
           path: |
@@ -46,7 +46,7 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: docker build -f gossip-agent/packaging/Containerfile -t "${IMAGE,,}-$(uname -m)" .
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GITHUB_TOKEN"
         env:
@@ -63,7 +63,7 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: sha256sum -- *.tar.gz *.deb | tee SHA256SUMS
