@@ -16,11 +16,30 @@ jobs:
     name: packages on ${{ matrix.os }}
     strategy:
       matrix:
-        # A program needs the C library of the system that built it, or a later one. So this is an old Linux.
-        os: [ubuntu-22.04, ubuntu-22.04-arm, macos-latest]
+        # A binary needs the glibc that it was linked against, or a later one. Ubuntu 22.04 has glibc 2.35.
+        include:
+          - os: ubuntu-latest
+            container: ubuntu:22.04
+          - os: ubuntu-24.04-arm
+            container: ubuntu:22.04
+          - os: macos-latest
     runs-on: ${{ matrix.os }}
+    container: ${{ matrix.container }}
     timeout-minutes: 60
+    defaults:
+      run:
+        shell: bash
     steps:
+      - name: Install the build tools in the container
+        if: matrix.container
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends build-essential ca-certificates curl git
+          curl --proto '=https' --tlsv1.2 --silent --show-error --fail https://sh.rustup.rs |
+            sh -s -- -y --profile minimal --no-modify-path
+          echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
       - uses: actions/checkout@v6
       - name: The tag is the version of the program
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p gossip-agent | sed 's/.*[#@]//')"
