@@ -45,8 +45,11 @@ jobs:
           # With the first release for `public_interfaces`, and the commit before for `mutants`.
           fetch-depth: ${{ matrix.steps == 'public_interfaces' && '0' || '2' }}
       - uses: Swatinem/rust-cache@v2
-      # The tests make network namespaces, and the firmware runs in an emulator.
+      # The tests create network namespaces with firewall rules, and the firmware runs in an emulator.
+      # `.ci/run` installs packages only as root, and skips the checks that lack one.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+        if: matrix.steps == 'tests page'
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends iproute2 nftables
         if: matrix.steps == 'tests page'
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends qemu-system-arm
         if: matrix.steps == 'bare_metal firmware'
@@ -76,6 +79,9 @@ jobs:
       RUSTUP_TOOLCHAIN: beta
     steps:
       - uses: actions/checkout@v6
-      - uses: Swatinem/rust-cache@v2
+      # The cache key includes the compiler version, so the toolchain comes first.
       - run: rustup toolchain install beta --profile minimal --component clippy --component rustfmt
+      - uses: Swatinem/rust-cache@v2
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends iproute2 nftables
       - run: .ci/run formatting_and_lints tests
