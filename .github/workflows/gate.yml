@@ -42,9 +42,11 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # With the first release for `public_interfaces`, and the commit before for `mutants`.
+          # `public_interfaces` needs the released commits, hence the full history. `mutants` needs the parent commit.
           fetch-depth: ${{ matrix.steps == 'public_interfaces' && '0' || '2' }}
       - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.steps }}
       # The tests create network namespaces with firewall rules, and the firmware runs in an emulator.
       # `.ci/run` installs packages only as root, and skips the checks that lack one.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
