@@ -7,12 +7,14 @@ on:
   pull_request:
   schedule:
     - cron: "17 4 * * 1"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
+# The event is part of the group, so that a push does not cancel a scheduled or manual run.
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 env:
@@ -37,6 +39,7 @@ jobs:
           - other_systems
           - package
           - fuzzing
+          - figures
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -56,6 +59,16 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends qemu-system-arm
         if: matrix.steps == 'bare_metal firmware'
       - run: .ci/run ${{ matrix.steps }}
+
+  figures-long:
+    # It takes up to three hours.
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v6
+      - uses: Swatinem/rust-cache@v2
+      - run: .ci/run figures-long
 
   adapters:
     name: adapters on ${{ matrix.os }}
