@@ -34,7 +34,8 @@ pub trait Driven: Send + Sync + 'static {
     /// Handles all deadlines that have passed.
     fn handle_timeout(self: &Arc<Self>);
 
-    /// Returns whether the driver should stop once it has sent all queued datagrams.
+    /// Returns whether the driver should stop once it has sent all queued datagrams. It must look for them once more
+    /// after this call: another thread may just have ended the node, and queued its last ones.
     fn is_ending(&self) -> bool;
 
     /// Ends all waiting. The [`DriverGuard`] calls it once the sockets are closed.

@@ -57,9 +57,12 @@ impl<E: Driven> Driver<E> {
         let engine = Arc::clone(&self.engine);
         let mut woken = engine.link().woken();
         loop {
-            let has_more = self.flush();
-            if engine.is_ending() && !has_more && !self.datagrams.is_waiting() {
-                return;
+            let mut has_more = self.flush();
+            if engine.is_ending() {
+                has_more = self.flush();
+                if !has_more && !self.datagrams.is_waiting() {
+                    return;
+                }
             }
             let deadline = engine.poll_timeout();
             self.alarm.set(self.datagrams.deadline().map_or(deadline, |next| next.min(deadline)));

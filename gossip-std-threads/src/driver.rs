@@ -76,9 +76,12 @@ impl<E: Driven> Driver<E> {
         let mut woken = engine.link().woken();
         let mut events = Events::with_capacity(Engine::BATCH);
         loop {
-            let has_more = self.flush();
-            if engine.is_ending() && !has_more && !self.datagrams.is_waiting() {
-                return;
+            let mut has_more = self.flush();
+            if engine.is_ending() {
+                has_more = self.flush();
+                if !has_more && !self.datagrams.is_waiting() {
+                    return;
+                }
             }
             let deadline = engine.poll_timeout();
             let mut limit = if has_more { Duration::ZERO } else { self.idle_until(deadline) };

@@ -60,9 +60,12 @@ impl<E: Driven> Driver<E> {
         let mut woken = engine.link().woken();
         let mut timer = pin!(sleep_until(engine.poll_timeout().into()));
         loop {
-            let has_more = self.flush();
-            if engine.is_ending() && !has_more && !self.datagrams.is_waiting() {
-                return;
+            let mut has_more = self.flush();
+            if engine.is_ending() {
+                has_more = self.flush();
+                if !has_more && !self.datagrams.is_waiting() {
+                    return;
+                }
             }
             let deadline = engine.poll_timeout();
             let next = self.datagrams.deadline().map_or(deadline, |next| next.min(deadline));

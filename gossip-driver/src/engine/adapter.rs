@@ -167,7 +167,8 @@ impl Engine {
         self.link.set_thread(thread);
     }
 
-    /// Returns whether the driver should stop once it has sent all queued datagrams.
+    /// Returns whether the driver should stop once it has sent all queued datagrams. It must look for them once more
+    /// after this call: another thread may just have ended the node, and queued its last ones.
     #[must_use]
     pub fn is_ending(&self) -> bool {
         let state = self.lock();

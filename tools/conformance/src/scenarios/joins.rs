@@ -114,6 +114,20 @@ pub(super) fn leaving_node_begins_no_join(adapter: Adapter) {
     done(leaving);
 }
 
+/// The node stops within the call, on this thread, which races with the driver that has just sent the join.
+pub(super) fn seed_hears_leave_during_join(adapter: Adapter) {
+    let mut config = still();
+    config.join.timeout = 10 * LONG;
+    for _ in 0..200 {
+        let (seed, address) = silent();
+        seed.set_read_timeout(Some(LONG)).unwrap();
+        let node = adapter.node(1).config(config.clone()).seeds([address]).start().unwrap();
+        seed.recv(&mut [0; 1_500]).expect("the join");
+        done(node.leave());
+        seed.recv(&mut [0; 1_500]).expect("the record of the node that has left");
+    }
+}
+
 pub(super) fn other_cluster_is_told_apart(adapter: Adapter) {
     let [log_here, log_there] = [own_id(), own_id()].map(|id| (id, Log::of(id)));
     let here = adapter.node(1).id(log_here.0).cluster("here").start().unwrap();

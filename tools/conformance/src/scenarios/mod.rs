@@ -34,6 +34,7 @@ scenarios! {
         late_seed_is_found
         leave_waits_for_no_join
         leaving_node_begins_no_join
+        seed_hears_leave_during_join
         other_cluster_is_told_apart
         replaced_seeds_are_joined
         resolved_name_works_like_address
