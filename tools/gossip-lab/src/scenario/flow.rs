@@ -57,7 +57,10 @@ struct Figures {
     heard: u64,
     /// Gaps that nodes reported.
     gaps: u64,
-    /// Payload to each receiver, without the small messages.
+    /// Seconds until the last delivery, without the small messages.
+    all_s: f64,
+    /// Throughput to each receiver, without the small messages.
+    messages_per_s: f64,
     mb_per_s: f64,
     /// Time until another node reports a small message.
     small_p99_ms: f64,
@@ -263,6 +266,8 @@ impl Running {
             owed: self.owed(),
             heard: self.heard(),
             gaps: self.count(|counter| counter.gaps),
+            all_s: took.as_secs_f64(),
+            messages_per_s: each / took.as_secs_f64(),
             mb_per_s: each * self.payload.len() as f64 / 1e6 / took.as_secs_f64(),
             small_p99_ms: quantile(&delays, 0.99),
             small_max_ms: quantile(&delays, 1.0),

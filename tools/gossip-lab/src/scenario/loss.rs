@@ -39,6 +39,7 @@ struct Figures {
     /// Number of reports of them.
     false_deaths_told: u64,
     suspicions: u64,
+    datagrams_per_node_and_second: f64,
     bytes_per_node_and_second: f64,
 }
 
@@ -89,7 +90,8 @@ impl Loss {
             ("deaths", vec![victims.len() as f64]),
             ("hours", vec![nodes as f64 * hours]),
         ]);
-        let sent = (sim.total_traffic() - before).bytes() as f64;
+        let sent = sim.total_traffic() - before;
+        let rate = |total: u64| total as f64 / nodes as f64 / (super::seconds(&sim) - begin);
         let figures = Figures {
             nodes,
             loss: conditions.loss,
@@ -99,7 +101,8 @@ impl Loss {
             false_deaths: victims.len(),
             false_deaths_told: sim.false_deaths() - told,
             suspicions: known - raised,
-            bytes_per_node_and_second: sent / nodes as f64 / (super::seconds(&sim) - begin),
+            datagrams_per_node_and_second: rate(sent.datagrams),
+            bytes_per_node_and_second: rate(sent.bytes()),
         };
         let label = "suspicions in the minute before";
         let curve = Curve { label, points };
