@@ -1,6 +1,7 @@
 //! Files that the first released version wrote open whole. Files of `tests/stored` change only to gain one of a later
 //! release.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,7 +25,11 @@ fn snapshot_names_node_and_members() {
 fn keys_file_brings_all_keys_back_and_none_that_was_removed() {
     let config = Config::lan();
     let saved = KeysFile::new(stored("keys"), "shop", &config).load().unwrap().unwrap();
-    let local = Local::new(NodeId::from_u128(1), Epoch::new(1).unwrap(), 1u8);
+    let local = Local::new(
+        NodeId::from_u128(1),
+        Epoch::new(1).unwrap(),
+        SocketAddr::from(([127, 0, 0, 1], 1)),
+    );
     let mut node = Node::new(Instant::ORIGIN, local, config, [0; 32]).unwrap();
     node.set_wall_clock(Instant::ORIGIN, saved.written_at);
     node.restore_shared_keys(Instant::ORIGIN, &saved.bytes, Duration::ZERO).unwrap();

@@ -155,13 +155,20 @@ impl Record {
 
     /// Appends the record as a message.
     pub fn put(&self, messages: &mut Vec<u8>) {
+        let mut address = Vec::new();
+        put_varint(&mut address, self.address.into());
+        self.put_at(&address, messages);
+    }
+
+    /// Appends the record as a message, with an encoded address of another type.
+    pub fn put_at(&self, address: &[u8], messages: &mut Vec<u8>) {
         let mut body = vec![self.round];
         put_varint(&mut body, self.age.into());
         body.extend(self.id.0);
         self.point.put(&mut body);
         body.push(self.phase);
         body.extend(self.versions);
-        put_varint(&mut body, self.address.into());
+        body.extend(address);
         put_bytes(&mut body, &self.meta);
         body.push(self.accusation.is_some().into());
         if let Some(Accusation { point, level, accusers }) = &self.accusation {

@@ -145,63 +145,6 @@ fn tags_of_absent_node_add_up() {
     assert_eq!(node.claim.meta(&node.state), b"\xfftag\xffone\xff1\xfftwo\xff2");
 }
 
-/// Addresses that no node can have.
-const NOT_ASSIGNABLE: [&str; 8] = [
-    "0.0.0.0:7946",
-    "[::]:7946",
-    "[::ffff:0.0.0.0]:7946",
-    "224.0.0.1:7946",
-    "[ff02::1]:7946",
-    "255.255.255.255:7946",
-    "10.0.0.1:0",
-    "[fd00::1]:0",
-];
-
-fn on_ip(address: &str) -> Result<Node, ConfigError> {
-    let local = Local::new(id(0), Epoch::new(1).unwrap(), address.parse().unwrap());
-    Node::new(Instant::ORIGIN, local.cluster("test"), Config::lan(), [0; 32])
-}
-
-#[test]
-fn node_takes_no_address_of_others() {
-    for text in NOT_ASSIGNABLE {
-        assert_eq!(on_ip(text).unwrap_err(), ConfigError::NotAssignable, "{text}");
-        let error = on_ip("10.0.0.1:1").unwrap().set_address(at(1), text.parse().unwrap());
-        assert_eq!(error, Err(CommandError::NotAssignable), "{text}");
-    }
-    let error = ConfigError::NotAssignable.to_string();
-    assert_eq!(
-        error,
-        "no node can have this address; give the one at which others reach this node"
-    );
-}
-
-#[test]
-fn record_without_assignable_address_is_refused() {
-    let mut node = on_ip("10.0.0.1:1").unwrap();
-    let from = "10.0.0.2:1".parse().unwrap();
-    let stamp = node.stamp;
-    let mut hear = |number, address: &str| {
-        let mut buf = [0; 1_000];
-        let sender = Key::of_cluster("test").short(&id(2));
-        let mut writer = Writer::datagram(&mut buf, 1_000, stamp, sender);
-        let Claim { incarnation, phase, versions, meta, .. } = claim(0, number);
-        let address: core::net::SocketAddr = address.parse().unwrap();
-        let claim = Claim { incarnation, phase, versions, meta, address };
-        writer.put(RECORD, &(255u8, 0u32, id(2), claim, Option::<&Accusation>::None));
-        let (len, _) = writer.finish();
-        node.handle_datagram(at(1), &from, &mut buf[..len]).unwrap();
-        (node.live_peer_count(), node.stats().members.not_assignable)
-    };
-    for (count, text) in (1..).zip(NOT_ASSIGNABLE) {
-        assert_eq!(hear(0, text), (0, count), "{text}");
-    }
-    assert_eq!(hear(1, "10.0.0.2:1"), (1, 8));
-    assert_eq!(hear(2, "0.0.0.0:1"), (1, 9));
-    let known = node.member(&id(2)).unwrap();
-    assert_eq!((known.address(), known.incarnation().number), (&from, 1));
-}
-
 #[test]
 fn key_that_lives_longer_is_no_news() {
     let mut node = node(0, Config::lan());

@@ -2,6 +2,7 @@
 //! own takes seconds to build.
 
 mod absence;
+mod addresses;
 mod keys;
 mod keys_hostile;
 mod life;
