@@ -120,6 +120,9 @@ mod member;
 mod node;
 mod oldest;
 mod paths;
+#[cfg(all(feature = "precompiled", not(test)))]
+#[doc(hidden)]
+pub mod precompiled;
 // Without the feature no value of an identity exists, and most of this is unreachable.
 #[cfg_attr(not(feature = "signed"), allow(dead_code, unreachable_pub))]
 mod proof;

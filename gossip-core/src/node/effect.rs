@@ -53,6 +53,7 @@ pub(crate) enum Effect<A> {
 impl<A: Address> Node<A> {
     /// Runs the queued effects and computes the next deadline. Every input and command ends with
     /// it.
+    #[inline(never)]
     pub(crate) fn run_effects(&mut self) {
         if self.claim.has_next_meta() && !self.stopped {
             let situation = self.situation();

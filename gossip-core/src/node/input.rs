@@ -35,6 +35,7 @@ impl<A: Address> Node<A> {
     ///
     /// The datagram is not for this node or not well-formed. Only a counter changed, and perhaps the
     /// outcome of a join through `from`. The driver need not react.
+    #[inline(never)]
     pub fn handle_datagram(
         &mut self,
         now: Instant,
@@ -80,6 +81,7 @@ impl<A: Address> Node<A> {
     /// # Errors
     ///
     /// As for [`handle_datagram`](Self::handle_datagram); there is no reply then.
+    #[inline(never)]
     pub fn handle_request(
         &mut self,
         now: Instant,
@@ -121,6 +123,7 @@ impl<A: Address> Node<A> {
     /// As for [`handle_datagram`](Self::handle_datagram); [`Reject::Unexpected`] if the request
     /// has timed out or was answered before. After a malformed reply the request stays in flight
     /// until it times out.
+    #[inline(never)]
     pub fn handle_reply(
         &mut self,
         now: Instant,
@@ -177,6 +180,7 @@ impl<A: Address> Node<A> {
 
     /// Handles the failure of request `id`: the receiver did not answer, or the carrier broke. A
     /// request that is not in flight is ignored.
+    #[inline(never)]
     pub fn handle_request_failed(&mut self, now: Instant, id: RequestId) {
         self.advance(now);
         if let Some(request) = self.requests.close(id) {
@@ -187,6 +191,7 @@ impl<A: Address> Node<A> {
 
     /// Handles the deadline that [`poll_timeout`](Self::poll_timeout) returned. A call before the
     /// deadline does no harm.
+    #[inline(never)]
     pub fn handle_timeout(&mut self, now: Instant) {
         self.advance(now);
         if self.stopped {

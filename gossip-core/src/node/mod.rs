@@ -445,6 +445,7 @@ impl<A: Address> Node<A> {
 
     /// Moves the time forward. If the driver comes much later than the deadline, the pause is this
     /// node's own and extends the deadlines of others. Those of the application are the latest end.
+    #[inline(never)]
     pub(crate) fn advance(&mut self, now: Instant) {
         let now = now.min(Instant::LAST);
         if now <= self.state.now {

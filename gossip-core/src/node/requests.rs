@@ -194,6 +194,7 @@ impl<A: Address> Node<A> {
     /// Returns the next request to make, and writes its frame to `buf`, whose former content is
     /// lost.
     #[must_use = "a request that is not made fails at its deadline"]
+    #[inline(never)]
     pub fn poll_request(&mut self, now: Instant, buf: &mut Vec<u8>) -> Option<Request<A>> {
         self.advance(now);
         while let Some(id) = self.requests.waiting.pop_front() {

@@ -40,6 +40,7 @@ impl<A: Address> Swarm<A> {
     /// # Errors
     ///
     /// The reason why it was refused as a whole. Then only a counter has changed.
+    #[inline(never)]
     pub fn handle_datagram(
         &mut self,
         now: Instant,

@@ -122,6 +122,7 @@ impl<A: Address> Swarm<A> {
     ///
     /// A field of `config` is out of its bounds, the key ring does not require seals, or the member does not admit
     /// itself.
+    #[inline(never)]
     pub fn new(
         now: Instant,
         local: Local,
@@ -217,6 +218,7 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Does what is due. A call that comes too early does no harm.
+    #[inline(never)]
     pub fn handle_timeout(&mut self, now: Instant) {
         self.advance(now);
         if self.is_stopped() {

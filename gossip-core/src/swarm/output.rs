@@ -93,6 +93,7 @@ impl<A: Address> Swarm<A> {
     /// Returns `None` if no datagram waits, or if `buf` is shorter than
     /// [`Config::datagram_budget`](super::Config::datagram_budget).
     #[must_use = "a datagram that is not sent is lost"]
+    #[inline(never)]
     pub fn poll_transmit<'b>(
         &mut self,
         now: Instant,

@@ -81,6 +81,7 @@ impl<A: Address> Swarm<A> {
     /// # Errors
     ///
     /// See [`PublishError`].
+    #[inline(never)]
     pub fn publish(
         &mut self,
         now: Instant,
