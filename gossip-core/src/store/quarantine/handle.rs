@@ -1,37 +1,15 @@
-//! The quarantine of keys from an old keys file without a history.
-//!
-//! Such a file comes from the first release, whose members forget a removal when its tombstone expires. So if the
-//! file is older than the grace period, nobody may be able to refuse a key that was removed meanwhile.
-//!
-//! The application sees the keys of the file, but peers do not. This node therefore receives all keys of the cluster,
-//! and each key that a peer has as well leaves the quarantine. Once the keys have converged, the rest is dropped if
-//! the cluster has outlived the file: it has other keys of the file, and was running a grace period later. Otherwise
-//! the rest is released to the peers.
-//!
-//! A cluster counts as running until now, unless its own keys come from such a file. Members announce that in the
-//! reserved key [`RESTORED`], which also lets the member with the latest file decide first.
+//! The beginning of a quarantine, and the decision that ends it.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::message::KeyRecord;
-use super::reserved::RESTORED;
-use super::{Held, Holder, Saved, Scope, Store, saved};
+use super::Quarantine;
 use crate::node::Node;
-use crate::wire::NOT_A_RUMOR;
+use crate::store::reserved::RESTORED;
+use crate::store::{Holder, Saved, Scope, saved};
 use crate::{Address, Event, Instant, KeyEvent};
-
-/// A quarantine in progress.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Quarantine {
-    /// When the file was written, in milliseconds since 1970.
-    written_at: u64,
-    /// Whether a peer has a key of the file in the same version. A cluster that started empty has none.
-    has_common_key: bool,
-}
 
 /// The value of [`RESTORED`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -130,49 +108,5 @@ impl<A: Address> Node<A> {
         for key in keys {
             self.emit(Event::Key(KeyEvent::Removed { owner: None, key }));
         }
-    }
-}
-
-impl Store {
-    /// Releases a key in quarantine of which a peer has sent the same version or an earlier one: it was not removed.
-    pub(super) fn confirm(&mut self, now: Instant, slot: u32, is_same_version: bool) {
-        if let Some(quarantine) = &mut self.quarantine
-            && self.records.slot(slot).is_quarantined()
-        {
-            quarantine.has_common_key |= is_same_version;
-            self.release(now, slot);
-        }
-    }
-
-    /// Returns whether a time is more than the grace period later than another one.
-    fn is_later(&self, time: u64, than: u64) -> bool {
-        Duration::from_millis(time.saturating_sub(than)) > self.grace
-    }
-
-    /// Hides a key from peers if the store has this version of it. Returns whether it has.
-    fn put_in_quarantine(&mut self, now: Instant, record: &KeyRecord<'_>) -> bool {
-        let slot = self.find(Holder::Last(record.writer.short()), record.key);
-        let Some(slot) = slot.filter(|&slot| !record.deleted && self.order(slot, record).is_eq())
-        else {
-            return false;
-        };
-        self.records.slot_mut(slot).set_quarantined(true);
-        self.recount(slot);
-        // A peer that learnt this version from the history would take the key for a removed one.
-        self.history.remove(now, record.writer.sequence(), record.stamp);
-        true
-    }
-
-    fn release(&mut self, now: Instant, slot: u32) {
-        self.records.slot_mut(slot).set_quarantined(false);
-        self.recount(slot);
-        if let Some(KeyRecord { writer, stamp, .. }) = self.record(slot, NOT_A_RUMOR, now) {
-            self.history.add(now, writer, stamp);
-        }
-    }
-
-    fn quarantined_slots(&self) -> Vec<u32> {
-        let slots = 0..self.records.slots() as u32;
-        slots.filter(|&slot| self.records.get(slot).is_some_and(Held::is_quarantined)).collect()
     }
 }
