@@ -1,6 +1,7 @@
 //! The hosts file and the name server of the namespaces.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::net::UdpSocket;
 use std::process::Command;
 use std::time::Duration;
@@ -8,6 +9,9 @@ use std::time::Duration;
 /// The hosts file and the configuration of the resolver in these namespaces.
 const HOSTS: &str = "/etc/hosts";
 const RESOLVER: &str = "/etc/resolv.conf";
+
+/// Size of the hosts file, which is padded with empty lines.
+const HOSTS_SIZE: usize = 256;
 
 /// The address of a name server that never answers.
 const SILENT: &str = "127.0.0.53:53";
@@ -55,11 +59,14 @@ pub(crate) fn take_over() {
     let seconds = PATIENCE.as_secs();
     let text = format!("nameserver {address}\noptions timeout:{seconds} attempts:1\n");
     fs::write(RESOLVER, text).expect("the file is ours alone");
+    fs::write(HOSTS, "").expect("the file is ours alone");
 }
 
 /// Replaces the hosts file, one `address name` per line.
 pub(crate) fn set_hosts(lines: &str) {
-    fs::write(HOSTS, lines).expect("the file is ours alone");
+    // It is overwritten in place: a resolver that found it truncated would wait for the silent name server.
+    let mut file = File::options().write(true).open(HOSTS).expect("the file is ours alone");
+    file.write_all(format!("{lines:\n<HOSTS_SIZE$}").as_bytes()).expect("it has room");
 }
 
 /// Changes the network of these namespaces.
