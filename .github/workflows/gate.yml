@@ -27,7 +27,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - names circles formatting_and_lints documentation
+          - names circles scripts formatting_and_lints documentation
           - bare_metal firmware
           - tests page
           - msrv
