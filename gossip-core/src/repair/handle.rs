@@ -81,7 +81,7 @@ impl<A: Address> Node<A> {
         }
         if digests.keys == self.state.store.records.digest() {
             self.ask_for_history(with);
-            self.review_quarantine();
+            self.review_quarantine(with);
         }
     }
 

@@ -56,10 +56,10 @@ impl SavedKeys {
         Self { written_at, bytes }
     }
 
-    /// Returns the age of the file by the wall clock: zero if that is earlier, or either time is unknown.
-    pub(crate) fn age(&self, wall: Option<u64>) -> Duration {
-        let wall = wall.filter(|_| self.written_at > 0).unwrap_or(0);
-        Duration::from_millis(wall.saturating_sub(self.written_at))
+    /// Returns the age of the file by the wall clock, unless that is earlier or either time is unknown.
+    pub(crate) fn age(&self, wall: Option<u64>) -> Option<Duration> {
+        let wall = wall.filter(|_| self.written_at > 0)?;
+        wall.checked_sub(self.written_at).map(Duration::from_millis)
     }
 }
 

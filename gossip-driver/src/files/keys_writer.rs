@@ -107,9 +107,10 @@ impl KeysWriter {
     /// Restores the keys, however old the file is: the others know which of them were removed.
     fn restore(&mut self, clock: &Clock, node: &mut Node) -> Result<usize, KeysFileError> {
         let Some(saved) = self.file.load()? else { return Ok(0) };
-        let restored = node.restore_shared_keys(clock.now(), &saved.bytes, saved.age(clock.wall()));
+        let away = saved.age(clock.wall()).unwrap_or_default();
+        let restored = node.restore_shared_keys(clock.now(), &saved.bytes, away);
         let restored = restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))?;
-        self.quarantine(clock.now(), node, &saved)?;
+        self.quarantine(clock, node, &saved)?;
         Ok(restored)
     }
 
@@ -117,20 +118,31 @@ impl KeysWriter {
     /// the file outlives the next write.
     fn quarantine(
         &mut self,
-        now: Instant,
+        clock: &Clock,
         node: &mut Node,
         saved: &SavedKeys,
     ) -> Result<(), KeysFileError> {
-        let copy = self.file.quarantined();
-        if node.quarantine_shared_keys(now, &saved.bytes, saved.written_at) {
+        let (copy, id) = (self.file.quarantined(), node.local().id());
+        let is_fresh = saved.age(clock.wall()).is_some_and(|age| age <= node.config().keys.grace);
+        let mut begin =
+            |old: &SavedKeys| node.quarantine_shared_keys(clock.now(), &old.bytes, old.written_at);
+        if !is_fresh && begin(saved) {
             copy.save(saved)?;
-        } else if let Ok(Some(old)) = copy.load() {
-            node.quarantine_shared_keys(now, &old.bytes, old.written_at);
         } else {
-            return Ok(());
+            match copy.load() {
+                Ok(Some(old)) => _ = begin(&old),
+                Ok(None) => return Ok(()),
+                Err(error @ KeysFileError::File { .. }) => return Err(error),
+                Err(error) => {
+                    trace::keys_file(id, &error);
+                    return Ok(());
+                }
+            }
         }
         self.has_quarantined_file = true;
-        trace::keys_quarantined(node.local().id(), copy.path());
+        if node.keys().has_quarantine() {
+            trace::keys_quarantined(id, copy.path());
+        }
         Ok(())
     }
 
@@ -252,6 +264,21 @@ mod tests {
     }
 
     #[test]
+    fn file_without_a_history_is_quarantined_unless_it_is_known_to_be_fresh() {
+        let clock = Clock::new(std::time::Instant::now);
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/keys");
+        let old = KeysFile::new(stored, "shop", &Config::lan()).load().unwrap().unwrap();
+        for (ago, is_quarantined) in [(60, false), (3_700, true), (-60, true)] {
+            let folder = tempfile::tempdir().unwrap();
+            let written_at = clock.wall().unwrap().saturating_add_signed(-1_000 * ago);
+            file(folder.path()).save(&SavedKeys::new(written_at, old.bytes.clone())).unwrap();
+            let mut node = node();
+            KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
+            assert_eq!(node.keys().has_quarantine(), is_quarantined, "{ago} s");
+        }
+    }
+
+    #[test]
     fn quarantine_outlives_restarts_and_leaves_the_old_file() {
         let folder = tempfile::tempdir().unwrap();
         let old = include_bytes!("../../tests/stored/keys");
@@ -260,7 +287,6 @@ mod tests {
         let start = || {
             let (mut node, file) =
                 (node(), KeysFile::new(folder.path().join("keys"), "shop", &Config::lan()));
-            node.set_wall_clock(clock.now(), 1_900_000_000_000);
             KeysWriter::start(&clock, &mut node, file).map(|writer| (node, writer)).unwrap()
         };
         let copy = |name| std::fs::read(folder.path().join(name)).ok();

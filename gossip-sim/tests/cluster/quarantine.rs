@@ -33,7 +33,7 @@ fn restore(sim: &mut Sim, node: usize, keys: &str, hours: u64) -> bool {
     let bytes = file(keys);
     let is_quarantined = sim.command(node, |node, now| {
         assert_eq!(node.restore_shared_keys(now, &bytes, Duration::ZERO), Ok(keys.len()));
-        node.quarantine_shared_keys(now, &bytes, NOW - hours * HOUR)
+        hours > 0 && node.quarantine_shared_keys(now, &bytes, NOW - hours * HOUR)
     });
     assert_eq!(shown(sim, node), keys, "the file opens whole");
     is_quarantined
@@ -72,7 +72,7 @@ fn join(sim: &mut Sim, nodes: &[usize], keys: &str) -> Vec<(usize, KeyEvent)> {
 #[test]
 fn removed_key_yields_to_a_running_cluster_which_never_sees_it() {
     let mut sim = nodes(5);
-    assert!(!restore(&mut sim, 0, "ab", 0));
+    restore(&mut sim, 0, "ab", 0);
     join(&mut sim, &[0, 1, 2, 3], "ab");
     assert!(restore(&mut sim, 4, "abx", 2));
     sim.run_for(MINUTE);
@@ -111,6 +111,61 @@ fn no_key_yields_to_a_cluster_that_started_from_an_earlier_or_equally_old_file()
         restore(&mut sim, 2, "an", 5);
         join(&mut sim, &[1, 2, 0], "an");
     }
+}
+
+#[test]
+fn keys_of_the_latest_file_arrive_before_the_others_decide() {
+    let mut sim = nodes(60);
+    restore(&mut sim, 59, "an", 2);
+    (1..20).for_each(|node| assert!(restore(&mut sim, node, "ax", 9)));
+    join(&mut sim, &Vec::from_iter(0..60), "an");
+}
+
+#[test]
+fn member_whose_keys_were_all_replaced_leaves_the_cluster_its_age() {
+    let mut sim = nodes(3);
+    restore(&mut sim, 0, "a", 0);
+    set(&mut sim, 0, "b");
+    restore(&mut sim, 1, "b", 30);
+    join(&mut sim, &[0, 1], "ab");
+    restore(&mut sim, 2, "ax", 5);
+    join(&mut sim, &[0, 1, 2], "ab");
+}
+
+#[test]
+fn cluster_keeps_its_age_when_the_member_that_restored_it_dies() {
+    let mut sim = nodes(4);
+    restore(&mut sim, 0, "a", 5);
+    join(&mut sim, &[0, 1, 2], "a");
+    sim.crash(0);
+    sim.run_for(MINUTE);
+    restore(&mut sim, 3, "an", 5);
+    join(&mut sim, &[1, 2, 3], "an");
+}
+
+#[test]
+fn quarantine_ends_beside_a_busy_writer() {
+    let mut sim = nodes(5);
+    restore(&mut sim, 0, "a", 0);
+    restore(&mut sim, 4, "ax", 2);
+    (1..5).for_each(|node| _ = sim.join(node, [0]));
+    for count in 0..600u32 {
+        let value = count.to_le_bytes();
+        sim.command(1, |node, now| node.set_key(now, Scope::Own, b"c", &value, None)).unwrap();
+        sim.run_for(MINUTE / 600);
+    }
+    assert!((0..5).all(|node| shown(&sim, node) == "ac"));
+}
+
+#[test]
+fn earlier_version_at_a_peer_releases_a_key() {
+    let mut sim = nodes(2);
+    let mut earlier = file("a");
+    earlier[11] -= 1; // the lowest byte of the version
+    sim.command(0, |node, now| node.restore_shared_keys(now, &earlier, Duration::ZERO)).unwrap();
+    restore(&mut sim, 1, "an", 2);
+    join(&mut sim, &[0, 1], "an");
+    assert_eq!(sim.node(0).keys().get_shared(b"a").unwrap().version, b'a'.into());
 }
 
 #[test]

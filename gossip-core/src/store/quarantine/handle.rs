@@ -9,7 +9,11 @@ use super::Quarantine;
 use crate::node::Node;
 use crate::store::reserved::RESTORED;
 use crate::store::{Holder, Saved, Scope, saved};
-use crate::{Address, Event, Instant, KeyEvent};
+use crate::{Address, Event, Instant, KeyEvent, Member, NodeId};
+
+/// Number of contacts with equal keys before the decision: a few seconds' worth, because the first peers may be
+/// catching up themselves. They need not come in a row, which busy writers would prevent.
+const AGREEMENTS: u8 = 8;
 
 /// The value of [`RESTORED`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -22,55 +26,66 @@ struct Restored {
 
 impl<A: Address> Node<A> {
     /// Keeps the keys of an old export from spreading until it is known that nobody has removed them. Returns whether
-    /// there are such keys: only if `bytes` have no history, as those of the first release, and were written more than
-    /// [`KeysConfig::grace`](crate::KeysConfig::grace) ago. `written_at` is in milliseconds since 1970.
+    /// there are such keys: only if `bytes` have no history, as those of the first release. `written_at` is in
+    /// milliseconds since 1970.
     ///
-    /// Call it after [`restore_shared_keys`](Self::restore_shared_keys) and before this node joins, and with the same
-    /// bytes after each restart, until [`Keys::has_quarantine`](crate::Keys::has_quarantine) is false.
+    /// Call it unless the export is known to be younger than [`KeysConfig::grace`](crate::KeysConfig::grace): after
+    /// [`restore_shared_keys`](Self::restore_shared_keys), before this node joins, and with the same bytes after each
+    /// restart, until [`Keys::has_quarantine`](crate::Keys::has_quarantine) is false.
     ///
-    /// This node shows the keys meanwhile. It drops those that a cluster lacks which has other keys of the export and
-    /// was running later, and reports them in [`KeyEvent::Dropped`].
+    /// This node shows the keys meanwhile. If the cluster has one of them in the same version and was running later,
+    /// this node drops those that the cluster lacks, and reports them in [`KeyEvent::Dropped`].
     pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
         self.advance(now);
-        let (now, store) = (self.state.now, &mut self.state.store);
-        let is_old = store.clock.wall(now).is_some_and(|wall| store.is_later(wall, written_at));
         let keys = saved(bytes).map(|entry| match entry {
             Some(Saved::Key(record)) => Some(record),
             _ => None,
         });
-        if !is_old || self.stopped || keys.clone().any(|key| key.is_none()) {
+        if self.stopped || keys.clone().any(|key| key.is_none()) {
             return false;
         }
-        let mut has_keys = false;
+        let (store, mut has_keys) = (&mut self.state.store, false);
         for record in keys.flatten() {
-            has_keys |= store.put_in_quarantine(now, &record);
+            has_keys |= store.put_in_quarantine(self.state.now, &record);
         }
         if has_keys {
-            store.quarantine = Some(Quarantine { written_at, has_common_key: false });
+            store.quarantine =
+                Some(Quarantine { written_at, has_common_key: false, agreements: 0 });
             self.announce_restored(Some(Restored { written_at, is_released: false }));
         }
         self.run_effects();
         has_keys
     }
 
-    /// Ends the quarantine if this node has the keys of the cluster, and no member with a later file has yet to decide.
-    pub(crate) fn review_quarantine(&mut self) {
-        let Some(Quarantine { written_at, has_common_key }) = self.state.store.quarantine else {
-            return;
-        };
-        let (peers, reconcilers) = (self.live_peer_count(), &self.reconcilers);
-        let has_converged =
-            reconcilers.members.is_settled(peers) && reconcilers.keys.is_settled(peers);
-        let decides_first = |other: Restored| !other.is_released && other.written_at > written_at;
-        if peers == 0 || !has_converged || self.restored_peers().any(decides_first) {
+    /// Notes that a peer has equal keys. Ends the quarantine if that shows that this node has the keys of the cluster.
+    pub(crate) fn review_quarantine(&mut self, with: NodeId) {
+        let Some(quarantine) = &mut self.state.store.quarantine else { return };
+        quarantine.agreements = quarantine.agreements.saturating_add(1);
+        let Quarantine { written_at, has_common_key, agreements } = *quarantine;
+        if agreements < AGREEMENTS {
             return;
         }
-        let released = self.restored_peers().filter(|other| other.is_released);
-        let ran_until = released.map(|other| other.written_at).max().unwrap_or(u64::MAX);
+        // The live member with the latest file decides first. Its announcement can overtake its keys, so only its own
+        // digest shows that they have arrived.
+        let live = self.restored_members().filter(|(member, _)| member.status().is_live());
+        let latest = live.max_by_key(|(_, restored)| restored.written_at);
+        if let Some((member, restored)) = latest
+            && self.state.store.is_later(restored.written_at, written_at)
+            && !(restored.is_released && member.id == with)
+        {
+            let member = member.id;
+            if restored.is_released {
+                self.state.cx().compare(member);
+            }
+            return;
+        }
+        let released = self.restored_members().filter(|(_, restored)| restored.is_released);
+        let ran_until = released.map(|(_, restored)| restored.written_at).max();
         let store = &mut self.state.store;
         store.quarantine = None;
         let slots = store.quarantined_slots();
-        if has_common_key && store.is_later(ran_until, written_at) {
+        let is_outlived = ran_until.is_none_or(|ran_until| store.is_later(ran_until, written_at));
+        if is_outlived && (has_common_key || slots.is_empty()) {
             self.drop_keys(&slots);
             self.announce_restored(None);
         } else {
@@ -79,11 +94,11 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Iterates over the announcements of the live peers whose keys come from an old file.
-    fn restored_peers(&self) -> impl Iterator<Item = Restored> {
-        self.state.table.live().filter_map(|peer| {
-            let value = self.state.store.hidden(Holder::Owner(peer.member.id), RESTORED)?;
-            postcard::from_bytes(value).ok()
+    /// Iterates over the members whose keys come from an old file, dead ones included.
+    fn restored_members(&self) -> impl Iterator<Item = (&Member<A>, Restored)> {
+        self.members().filter_map(|member| {
+            let value = self.state.store.hidden(Holder::Owner(member.id), RESTORED)?;
+            Some((member, postcard::from_bytes(value).ok()?))
         })
     }
 

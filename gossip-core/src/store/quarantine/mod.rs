@@ -5,8 +5,8 @@
 //!
 //! The application sees the keys of the file, but peers do not. This node therefore receives all keys of the cluster,
 //! and each key that a peer has as well leaves the quarantine. Once the keys have converged, the rest is dropped if
-//! the cluster has outlived the file: it has other keys of the file, and was running a grace period later. Otherwise
-//! the rest is released to the peers.
+//! the cluster has outlived the file: it has a key of the file in the same version, and was running a grace period
+//! later. Otherwise the rest is released to the peers.
 //!
 //! A cluster counts as running until now, unless its own keys come from such a file. Members announce that in the
 //! reserved key [`RESTORED`](super::reserved::RESTORED),
@@ -29,6 +29,8 @@ pub(super) struct Quarantine {
     written_at: u64,
     /// Whether a peer has a key of the file in the same version. A cluster that started empty has none.
     has_common_key: bool,
+    /// Number of contacts with peers that had equal keys.
+    agreements: u8,
 }
 
 impl Store {
