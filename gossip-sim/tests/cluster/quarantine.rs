@@ -158,6 +158,18 @@ fn quarantine_ends_beside_a_busy_writer() {
 }
 
 #[test]
+fn burst_of_contacts_does_not_end_a_quarantine() {
+    let mut sim = nodes(40);
+    restore(&mut sim, 0, "a", 0);
+    restore(&mut sim, 39, "ax", 2);
+    (1..40).for_each(|node| _ = sim.join(node, [0]));
+    sim.run_for(Duration::from_secs(3));
+    assert_eq!(shown(&sim, 39), "ax", "its peers may be catching up");
+    sim.run_for(MINUTE);
+    assert_eq!(shown(&sim, 39), "a");
+}
+
+#[test]
 fn earlier_version_at_a_peer_releases_a_key() {
     let mut sim = nodes(2);
     let mut earlier = file("a");

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +12,12 @@ use crate::store::reserved::RESTORED;
 use crate::store::{Holder, Saved, Scope, saved};
 use crate::{Address, Event, Instant, KeyEvent, Member, NodeId};
 
-/// Number of contacts with equal keys before the decision: a few seconds' worth, because the first peers may be
-/// catching up themselves. They need not come in a row, which busy writers would prevent.
+/// Number of contacts with equal keys before the decision. The first peers may be catching up themselves. The contacts
+/// need not come in a row, which busy writers would prevent.
 const AGREEMENTS: u8 = 8;
+
+/// Minimum time between two contacts that count, because a join causes a burst of them.
+const SPACING: Duration = Duration::from_millis(500);
 
 /// The value of [`RESTORED`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -49,8 +53,12 @@ impl<A: Address> Node<A> {
             has_keys |= store.put_in_quarantine(self.state.now, &record);
         }
         if has_keys {
-            store.quarantine =
-                Some(Quarantine { written_at, has_common_key: false, agreements: 0 });
+            store.quarantine = Some(Quarantine {
+                written_at,
+                has_common_key: false,
+                agreements: 0,
+                next_count: self.state.now,
+            });
             self.announce_restored(Some(Restored { written_at, is_released: false }));
         }
         self.run_effects();
@@ -60,8 +68,11 @@ impl<A: Address> Node<A> {
     /// Notes that a peer has equal keys. Ends the quarantine if that shows that this node has the keys of the cluster.
     pub(crate) fn review_quarantine(&mut self, with: NodeId) {
         let Some(quarantine) = &mut self.state.store.quarantine else { return };
-        quarantine.agreements = quarantine.agreements.saturating_add(1);
-        let Quarantine { written_at, has_common_key, agreements } = *quarantine;
+        if self.state.now >= quarantine.next_count {
+            quarantine.agreements = quarantine.agreements.saturating_add(1);
+            quarantine.next_count = self.state.now + SPACING;
+        }
+        let Quarantine { written_at, has_common_key, agreements, .. } = *quarantine;
         if agreements < AGREEMENTS {
             return;
         }

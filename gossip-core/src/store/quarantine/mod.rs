@@ -31,6 +31,8 @@ pub(super) struct Quarantine {
     has_common_key: bool,
     /// Number of contacts with peers that had equal keys.
     agreements: u8,
+    /// When the next such contact counts.
+    next_count: Instant,
 }
 
 impl Store {
