@@ -171,6 +171,10 @@ pub(crate) fn keys_quarantined(node: NodeId, file: &Path) {
     info!(%node, file = %file.display(), "the keys of an old keys file stay local until they are compared with the cluster");
 }
 
+pub(crate) fn quarantine_ended(node: NodeId) {
+    info!(%node, "the keys of the old keys file are compared: all that were not dropped are shared with the cluster");
+}
+
 pub(crate) fn keys_restored(node: NodeId, restored: usize) {
     debug!(%node, restored, "shared keys of the last life");
 }
@@ -247,7 +251,7 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Key(KeyEvent::StoreFull) => warn!(%node, "the store of keys is full"),
         Event::Key(KeyEvent::Dropped { keys }) => {
             for key in keys.iter().map(|key| key.escape_ascii()) {
-                warn!(%node, %key, "dropped a key of the old keys file: the cluster has removed it");
+                warn!(%node, %key, "dropped a key of the old keys file that the cluster lacks; the file is kept as .old");
             }
         }
         Event::Key(KeyEvent::Changed { owner, key }) => key_changed(node, *owner, key, "set"),

@@ -152,11 +152,15 @@ impl KeysWriter {
 
     /// Begins to read the keys for a write.
     pub(crate) fn export(&self, node: &Node, now: Instant, wall: Option<u64>) -> Export {
+        let ends_quarantine = self.ends_quarantine(node);
+        if ends_quarantine {
+            trace::quarantine_ended(node.local().id());
+        }
         Export {
             saved: SavedKeys::new(wall.unwrap_or(0), Vec::new()),
             fingerprint: node.keys().shared_fingerprint(),
             at: now,
-            ends_quarantine: self.ends_quarantine(node),
+            ends_quarantine,
             next: Some(0),
         }
     }
