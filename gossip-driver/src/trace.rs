@@ -172,7 +172,7 @@ pub(crate) fn keys_quarantined(node: NodeId, file: &Path) {
 }
 
 pub(crate) fn quarantine_ended(node: NodeId) {
-    info!(%node, "the keys of the old keys file are compared: all that were not dropped are shared with the cluster");
+    info!(%node, "the quarantine has ended: the remaining restored keys replicate to the cluster");
 }
 
 pub(crate) fn keys_restored(node: NodeId, restored: usize) {
@@ -251,7 +251,7 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Key(KeyEvent::StoreFull) => warn!(%node, "the store of keys is full"),
         Event::Key(KeyEvent::Dropped { keys }) => {
             for key in keys.iter().map(|key| key.escape_ascii()) {
-                warn!(%node, %key, "dropped a key of the old keys file that the cluster lacks; the file is kept as .old");
+                warn!(%node, %key, "dropped a restored key that the cluster lacks; the old keys file is kept with the suffix .old");
             }
         }
         Event::Key(KeyEvent::Changed { owner, key }) => key_changed(node, *owner, key, "set"),

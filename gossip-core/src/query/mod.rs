@@ -72,7 +72,7 @@ pub(crate) struct Queries {
 
 /// Returns the largest payload of a question.
 ///
-/// Programs rely on this limit, so it does not follow the overhead of a broadcast. A question to all members that
+/// Programs rely on this limit, so it does not follow the overhead of a broadcast. A query to all members that
 /// exceeds one copy travels in fragments.
 pub(crate) fn max_question(config: &Config) -> usize {
     const RESERVED: usize = 72;
