@@ -110,11 +110,28 @@ impl History {
         self.digest = self.digest.wrapping_sub(hash(cluster, of, &line.seen));
         change(&mut line.seen);
         line.at = now;
-        while self.missing - known + line.seen.gaps() > 2 * self.capacity && line.seen.gaps() > 1 {
-            line.seen.blur();
-        }
         self.missing = self.missing - known + line.seen.gaps();
         self.digest = self.digest.wrapping_add(hash(cluster, of, &line.seen));
+        if self.missing > 2 * self.capacity {
+            self.shed_gaps();
+        }
+    }
+
+    /// Frees a quarter of the room for missing ranges. The lines that have most of them forget their oldest
+    /// versions, so a busy writer costs no other one its history.
+    fn shed_gaps(&mut self) {
+        let mut most = self.lines.values().map(|line| line.seen.gaps()).max().unwrap_or(0);
+        while most > 1 && 2 * self.missing > 3 * self.capacity {
+            most /= 2;
+            for (&of, line) in self.lines.iter_mut().filter(|(_, line)| line.seen.gaps() > most) {
+                self.digest = self.digest.wrapping_sub(hash(self.cluster, of, &line.seen));
+                for _ in most..line.seen.gaps() {
+                    line.seen.blur();
+                    self.missing -= 1;
+                }
+                self.digest = self.digest.wrapping_add(hash(self.cluster, of, &line.seen));
+            }
+        }
     }
 
     /// Begins a sequence of which this node has seen nothing.
@@ -376,5 +393,17 @@ mod tests {
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
         assert!(history.missing <= 32);
         assert!(history.has(sequence(1), version(1_998)), "the last ones are remembered");
+    }
+
+    #[test]
+    fn busy_writer_costs_a_quiet_one_nothing() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        for number in 1..1_000 {
+            history.add(NOW, writer(1), version(2 * number));
+            if number % 250 == 0 {
+                history.add(NOW, writer(2), version(number));
+            }
+        }
+        assert!([250, 500, 750].iter().all(|&number| history.has(sequence(2), version(number))));
     }
 }
