@@ -8,7 +8,7 @@ use super::history::{Extract, Place};
 use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant};
 use super::pieces::PIECES;
 use super::reserved::ANNOUNCED;
-use super::sequence::KeyWriter;
+use super::sequence::{KeyWriter, Sequence};
 use super::{Holder, KeyChange, KeyMerge, Refusal};
 use crate::node::Node;
 use crate::node::source::{Reply, Source, Via};
@@ -65,6 +65,12 @@ impl<A: Address> Node<A> {
         if record.writer.is_shared() && self.is_muted(record.stamp) {
             return self.on_key_refused(Refusal::Implausible);
         }
+        // Nobody checks the signature of a known record, so it must change neither age nor history.
+        if self.is_signed_sequence(&record.writer.sequence())
+            && self.state.store.knows(holder, record)
+        {
+            return self.on_key_merge(KeyMerge::Known, None, source);
+        }
         let is_rumor = record.round != NOT_A_RUMOR;
         let round = is_rumor.then(|| record.round.saturating_add(1));
         match self.state.store.merge(self.state.now, holder, record) {
@@ -74,6 +80,11 @@ impl<A: Address> Node<A> {
             }
             merge => self.on_key_merge(merge, round, source),
         }
+    }
+
+    /// Returns whether only a signature of their owner proves the versions of a sequence.
+    fn is_signed_sequence(&self, of: &Sequence) -> bool {
+        !of.is_shared && self.state.table.proofs.is_some()
     }
 
     /// Returns whether nodes of minor version 0 refuse a stamp, since it is far ahead of their clocks, and there are
@@ -302,12 +313,15 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Learns from extracts of another history, but not about this node, nor about owners that live.
+    /// Learns from extracts of another history, but not about this node, nor about owners that live or sign.
     pub(crate) fn learn_history(&mut self, extracts: &[u8]) {
         for extract in Extract::all(extracts) {
             let of = extract.of;
             let is_own = of.is_shared && self.state.store.is_own_name(of.writer);
-            if !is_own && !speaks_for_itself(&self.state.table, &of) {
+            if !is_own
+                && !self.is_signed_sequence(&of)
+                && !speaks_for_itself(&self.state.table, &of)
+            {
                 self.state.store.learn(self.state.now, &extract);
             }
         }

@@ -185,17 +185,21 @@ impl Store {
     /// Puts a record with a new version into its place.
     pub(crate) fn put(&mut self, now: Instant, holder: Holder, record: &KeyRecord<'_>) -> KeyMerge {
         let slot = self.find(holder, record.key);
+        let is_whole = matches!(record.value, Value::Whole(_));
         let merge = match slot {
             None if self.has_ended(record) => KeyMerge::Refused(Refusal::Ended),
             _ => match self.make_room(now, slot, holder, record) {
                 Err(refusal) => return KeyMerge::Refused(refusal),
-                Ok(_) if matches!(record.value, Value::Absent(_)) => {
+                Ok(_) if !is_whole => {
                     return KeyMerge::NeedsValue { short: self.short(holder, record.key) };
                 }
                 Ok(evicted) => KeyMerge::Changed(self.place(now, slot, holder, record, evicted)),
             },
         };
-        self.history.add(now, record.writer, record.stamp);
+        // A record without its value has no signature.
+        if is_whole {
+            self.history.add(now, record.writer, record.stamp);
+        }
         merge
     }
 

@@ -53,7 +53,8 @@ impl<'a> Message<'a> {
 }
 
 /// Milliseconds that a key lives beyond its time to live. They stand behind the record and its signature, where
-/// nodes of the minor version 0 ignore them, and take no bytes if the time is short.
+/// nodes of the minor version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they
+/// count only beside the greatest TTL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct More(pub(crate) u64);
 
@@ -203,7 +204,7 @@ impl<'a> KeyRecord<'a> {
         };
         let deleted = has(DELETED);
         let is_plain = !deleted || ttl.is_none() && value == Value::Whole(&[]);
-        let more = if has(LONG) && ttl.is_some() {
+        let more = if has(LONG) && ttl == Some(u32::MAX) {
             u64::from_le_bytes(*reader.0.last_chunk()?)
         } else {
             0

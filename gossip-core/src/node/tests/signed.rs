@@ -16,6 +16,7 @@ mod random;
 mod random_relay;
 mod relays;
 mod sessions;
+mod unsigned_fields;
 
 /// The lies are the end of the epochs, a rival, another address, and a leave with and without an age.
 #[test]
