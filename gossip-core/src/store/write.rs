@@ -45,7 +45,8 @@ impl Store {
         self.own.name == name
     }
 
-    /// Sets a key, with a time to live in milliseconds. Returns `None` if it already had the value, for good.
+    /// Sets a key, with a time to live in milliseconds. Returns `None` if an own key already had the value, for good.
+    /// A shared key is written all the same, since this node may have missed another write of it.
     pub(crate) fn set(
         &mut self,
         now: Instant,
@@ -57,10 +58,9 @@ impl Store {
         let slot = self.find(self.holder(scope), key);
         let is_same = slot.is_some_and(|slot| {
             let held = self.records.slot(slot);
-            let lasts = !held.is_quarantined() && self.timed.get(&slot).is_none();
-            held.is_set() && held.value() == value && lasts
+            held.is_set() && held.value() == value && self.timed.get(&slot).is_none()
         });
-        if is_same && ttl.is_none() {
+        if scope == Scope::Own && is_same && ttl.is_none() {
             return Ok(None);
         }
         // No key of the application may keep a node out of a rotation or a survey. Others have room for a little more.
