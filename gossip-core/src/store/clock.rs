@@ -2,8 +2,10 @@
 //!
 //! A stamp has 48 bits of milliseconds and 16 bits that count the writes of its writer. It is greater than
 //! all stamps that the writer has seen, and near the wall clock if no other clock is ahead
-//! (after Kulkarni et al., OPODIS 2014). A node that does not know the wall clock counts on from the
-//! greatest stamp, like a Lamport clock.
+//! (after Kulkarni et al., OPODIS 2014).
+//!
+//! While the greatest stamp is ahead of the wall clock, or the wall clock is unknown, the clock runs on from that stamp
+//! at half speed. So writers that do not hear of each other are still ordered by time, and the wall clock catches up.
 
 use core::time::Duration;
 
@@ -21,8 +23,9 @@ const LAST: u64 = (MAX_WALL << COUNTER) - (1 << 40);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clock {
-    /// The greatest stamp that this node has seen or was told of.
+    /// The last stamp that moved the clock, and the time of that in microseconds.
     last: u64,
+    moved_at: u64,
     /// Number of writes under the present name.
     writes: u16,
     /// Milliseconds of the wall clock at the origin of this node's clock.
@@ -42,10 +45,21 @@ impl Clock {
         self.origin.map(wall)
     }
 
+    /// Returns the stamp that the next write exceeds, whatever the wall clock says. It is 0 until the first stamp.
+    pub(crate) fn reading(&self, now: Instant) -> u64 {
+        let run = now.as_micros().saturating_sub(self.moved_at) / 2_000;
+        let run = if self.last == 0 { 0 } else { run.min((LAST - self.last) >> COUNTER) };
+        self.last + (run << COUNTER)
+    }
+
+    /// Returns the milliseconds by which a stamp is ahead of the wall clock, if that is known.
+    pub(crate) fn lead(&self, now: Instant, stamp: u64) -> Option<i64> {
+        self.wall(now).map(|wall| (stamp >> COUNTER) as i64 - wall as i64)
+    }
+
     /// Returns whether a stamp is more than `drift` ahead of the wall clock, if that is known.
     pub(crate) fn is_ahead(&self, now: Instant, stamp: u64, drift: Duration) -> bool {
-        let drift = drift.as_millis() as u64;
-        self.wall(now).is_some_and(|wall| stamp >> COUNTER > wall + drift)
+        self.lead(now, stamp).is_some_and(|lead| lead > drift.as_millis() as i64)
     }
 
     /// Begins to count the writes anew, since the writer has a new name.
@@ -56,12 +70,12 @@ impl Clock {
     /// Returns the stamp of a new write, which exceeds `above` and all that this node has seen.
     pub(crate) fn tick(&mut self, now: Instant, above: u64) -> u64 {
         self.writes += 1;
-        let least = self.last.max(above).saturating_add(1);
+        let least = self.reading(now).max(above).saturating_add(1);
         let least = least.max(self.wall(now).unwrap_or(0) << COUNTER);
         // The least stamp from there on that has the count in its lowest bits.
         let ahead = self.writes.wrapping_sub(least as u16);
         let stamp = least.saturating_add(ahead.into());
-        self.see(stamp);
+        self.see(now, stamp);
         stamp
     }
 
@@ -72,9 +86,9 @@ impl Clock {
     }
 
     /// Notes a stamp that this node has seen, or was told of. Returns whether it can be true.
-    pub(crate) fn see(&mut self, stamp: u64) -> bool {
-        if stamp <= LAST {
-            self.last = self.last.max(stamp);
+    pub(crate) fn see(&mut self, now: Instant, stamp: u64) -> bool {
+        if (self.reading(now) + 1..=LAST).contains(&stamp) {
+            (self.last, self.moved_at) = (stamp, now.as_micros());
         }
         stamp <= MAX_WALL << COUNTER
     }
@@ -94,8 +108,17 @@ mod tests {
         clock.set(at(0), 1_000_000);
         let first = clock.tick(at(5), 0);
         assert_eq!(first, 1_000_005 << 16 | 1);
-        clock.set(at(10), 900_000);
-        assert_eq!([clock.tick(at(10), 0), clock.tick(at(11), 0)], [first + 1, first + 2]);
+        clock.set(at(5), 900_000);
+        assert_eq!([clock.tick(at(5), 0), clock.tick(at(6), 0)], [first + 1, first + 2]);
+    }
+
+    #[test]
+    fn clock_that_is_ahead_runs_at_half_speed_until_the_wall_clock_catches_up() {
+        let mut clock = Clock::default();
+        clock.set(at(0), 1_000_000);
+        clock.see(at(0), 1_010_000 << 16);
+        let times = [4_000, 20_000, 30_000].map(|millis| clock.tick(at(millis), 0) >> 16);
+        assert_eq!(times, [1_012_000, 1_020_000, 1_030_000]);
     }
 
     #[test]
@@ -103,7 +126,7 @@ mod tests {
         let mut clock = Clock::default();
         clock.set(at(0), 1_000_000);
         for (write, seen) in (1..).zip([5, 2_000_000 << 16, 3_000_000 << 16 | 9_000]) {
-            assert!(clock.see(seen));
+            assert!(clock.see(at(0), seen));
             let stamp = clock.tick(at(0), 0);
             assert!(stamp > seen && stamp - seen < 1 << 36, "{stamp}");
             assert_eq!(stamp as u16, write);
@@ -115,10 +138,10 @@ mod tests {
     #[test]
     fn impossible_stamp_moves_no_clock() {
         let mut clock = Clock::default();
-        assert!(clock.see(MAX_WALL << COUNTER));
-        assert!(!clock.see(253_402_300_799_000 << COUNTER), "the year 9999");
-        assert!(!clock.see(u64::MAX), "no write could follow");
+        assert!(clock.see(at(0), MAX_WALL << COUNTER));
+        assert!(!clock.see(at(0), 253_402_300_799_000 << COUNTER), "the year 9999");
+        assert!(!clock.see(at(0), u64::MAX), "no write could follow");
         let stamp = clock.tick(at(0), 0);
-        assert!(Clock::default().see(stamp), "others believe later writes");
+        assert!(Clock::default().see(at(0), stamp), "others believe later writes");
     }
 }

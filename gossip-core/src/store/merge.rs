@@ -68,7 +68,7 @@ impl Store {
         holder: Holder,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        if record.stamp == 0 || record.writer.is_shared() && !self.clock.see(record.stamp) {
+        if record.stamp == 0 || record.writer.is_shared() && !self.clock.see(now, record.stamp) {
             return KeyMerge::Refused(Refusal::Implausible);
         }
         if record.writer.is_shared() {
@@ -158,7 +158,7 @@ impl Store {
 
     /// Learns from the history of a node that holds equal keys.
     pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
-        if !extract.of.is_shared || self.clock.see(extract.range.last) {
+        if !extract.of.is_shared || self.clock.see(now, extract.range.last) {
             self.history.learn(now, extract);
         }
     }
