@@ -162,6 +162,7 @@ pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
 pub use store::Scope;
 pub use store::command::{Keys, Value};
+pub use store::convergence::Barrier;
 #[doc(no_inline)]
 pub use swarm::Swarm;
 pub use tags::Tags;

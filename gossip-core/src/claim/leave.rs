@@ -26,8 +26,8 @@ pub(super) struct Farewell {
     next: Instant,
     /// When this stage ends at the earliest. Where others leave too, the news of it takes a moment.
     earliest: Instant,
-    /// Whether members may still lack messages of this node, for which this stage waits.
-    is_publishing: bool,
+    /// Whether members may still lack messages or keys of this node, for which this stage waits.
+    is_waiting: bool,
 }
 
 impl Farewell {
@@ -37,41 +37,41 @@ impl Farewell {
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Begins to leave, and has left once all have the messages of this node. A second call changes nothing.
-    pub(crate) fn leave(&mut self, state: &mut State<A>, is_publishing: bool) {
+    /// Begins to leave, and has left once it waits for no message or key. A second call changes nothing.
+    pub(crate) fn leave(&mut self, state: &mut State<A>, is_waiting: bool) {
         self.absence.cancel();
         if self.farewell.is_none() {
-            self.enter(state, Phase::Leaving, is_publishing);
+            self.enter(state, Phase::Leaving, is_waiting);
         }
     }
 
-    /// Returns whether leaving waits for messages of this node, if it is leaving.
-    pub(crate) fn is_publishing(&self) -> Option<bool> {
-        self.farewell.as_ref().map(|farewell| farewell.is_publishing)
+    /// Returns whether leaving waits for messages or keys of this node, if it is leaving.
+    pub(crate) fn is_waiting(&self) -> Option<bool> {
+        self.farewell.as_ref().map(|farewell| farewell.is_waiting)
     }
 
-    /// Notes whether members may still lack messages of this node, which is leaving.
-    pub(crate) fn set_publishing(&mut self, state: &mut State<A>, is_publishing: bool) {
+    /// Notes whether members may still lack messages or keys of this node, which is leaving.
+    pub(crate) fn set_waiting(&mut self, state: &mut State<A>, is_waiting: bool) {
         let has_left = state.table.local().member.claim.phase == Phase::Left;
         if let Some(farewell) = self.farewell.as_mut().filter(|_| !has_left) {
-            farewell.is_publishing = is_publishing;
+            farewell.is_waiting = is_waiting;
             self.check_farewell(state);
         }
     }
 
     /// Enters a stage of leaving.
-    pub(super) fn enter(&mut self, state: &mut State<A>, phase: Phase, is_publishing: bool) {
+    pub(super) fn enter(&mut self, state: &mut State<A>, phase: Phase, is_waiting: bool) {
         let now = state.now;
         state.table.claim(now, |claim| claim.phase = phase);
         state.cx().push(Effect::SpreadOwn);
-        // The messages of this node may need most of the time.
+        // The messages and keys of this node may need most of the time.
         let share = if phase == Phase::Leaving { 3 } else { 2 };
         let end = now + state.config.leave_timeout * share / 5;
         let others_leave = state.table.live().any(|slot| slot.member.claim.phase != Phase::Up);
         let waits = phase == Phase::Left && others_leave;
         let earliest = if waits { end.min(now + state.config.rumors.interval) } else { now };
         let witnesses = SmallVec::new();
-        self.farewell = Some(Farewell { witnesses, end, next: now, earliest, is_publishing });
+        self.farewell = Some(Farewell { witnesses, end, next: now, earliest, is_waiting });
         self.tell_farewell(state);
         self.check_farewell(state);
     }
@@ -100,7 +100,7 @@ impl<A: Address> OwnClaim<A> {
     /// Ends the present stage if enough members know of it, or its time is over.
     fn check_farewell(&mut self, state: &mut State<A>) {
         let Some(farewell) = &self.farewell else { return };
-        let is_told = !farewell.is_publishing
+        let is_told = !farewell.is_waiting
             && farewell.earliest <= state.now
             && has_enough(state, &farewell.witnesses);
         if !is_told && farewell.end > state.now {

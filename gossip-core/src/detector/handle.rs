@@ -133,8 +133,9 @@ impl<A: Address> Node<A> {
             self.check_zone(id);
         }
         let probed = probed.or_else(|| self.survey.on_ack(&mut self.state.cx(), ack.nonce));
+        let is_of_round = probed.is_none() && self.on_round_ack(source.member, ack.nonce, ack.keys);
         let table = &self.state.table;
-        let pinged = || source.member.filter(|id| ack.nonce == table.cookie(id, 0));
+        let pinged = || source.member.filter(|id| is_of_round || ack.nonce == table.cookie(id, 0));
         let Some(id) = probed.or_else(pinged) else {
             if !self.claim.on_rival_ack(&mut self.state, ack.nonce)
                 && let Some(from) = source.member

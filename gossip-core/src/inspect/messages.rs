@@ -82,10 +82,11 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Repair(_, message) => of_repair(fields, message),
         Read::Join(join::Message::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
-        Read::Join(join::Message::Welcome(join::Welcome { nonce, id, admitted })) => {
+        Read::Join(join::Message::Welcome(join::Welcome { nonce, id, admitted, stamp })) => {
             fields.hash("nonce", nonce);
             fields.id("sender", &id);
             fields.flag("admitted", admitted);
+            reading(fields, stamp);
         }
         Read::Direct(direct::Message::Payload(it)) => {
             let direct::Payload { from, target_tag, bytes, number } = it;
@@ -247,9 +248,10 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
             }
             fields.bytes("extracts", extracts);
         }
-        store::Message::Clock(store::WallClock { millis, asks }) => {
+        store::Message::Clock(store::WallClock { millis, asks, stamp }) => {
             fields.varint("ms since 1970", millis);
             fields.flag("asks for the receiver's", asks);
+            reading(fields, stamp);
         }
         store::Message::PieceWant(place) => place_in_value(fields, place),
         store::Message::Piece(store::Piece { at, bytes, record, signature: _ }) => {
@@ -257,6 +259,12 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
             fields.bytes("piece", bytes);
             key(fields, record);
         }
+    }
+}
+
+fn reading(fields: &mut Fields<'_>, reading: store::Reading) {
+    if let Some(stamp) = reading.0 {
+        fields.fixed("hybrid clock", 8, stamp);
     }
 }
 

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::rng::Rng;
+use crate::store::message::Reading;
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
@@ -36,7 +37,9 @@ impl Draft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                writer.put(WELCOME, &Welcome { nonce, id, admitted });
+                let has_keys = cx.store.records.len() + cx.store.history.len() > 0;
+                let stamp = Reading((admitted && has_keys).then(|| cx.store.clock.reading(cx.now)));
+                writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
                 if admitted {
                     introduce(cx, rng, receiver, writer);
                 }

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::wire::{Unread, take};
+use crate::store::message::Reading;
+use crate::wire::{Reader, Unread, take};
 
 /// Kinds of the messages of joining.
 pub(crate) const ROOM: u8 = 0x50;
@@ -21,7 +22,7 @@ impl Message {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
         match kind {
             JOIN => take(body).map(Self::Join),
-            WELCOME => take(body).map(Self::Welcome),
+            WELCOME => Welcome::read(body).map(Self::Welcome).ok_or(Unread::Malformed),
             _ => Err(Unread::Unknown),
         }
     }
@@ -35,7 +36,7 @@ pub(crate) struct Join {
 }
 
 /// The answer to a join.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Welcome {
     /// The nonce of the join.
     #[serde(with = "postcard::fixint::le")]
@@ -44,4 +45,14 @@ pub(crate) struct Welcome {
     pub(crate) id: NodeId,
     /// Whether the sender admitted the joiner. It refuses if its table is full.
     pub(crate) admitted: bool,
+    /// The reading of its hybrid clock, if it holds or has seen any key.
+    pub(crate) stamp: Reading,
+}
+
+impl Welcome {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (nonce, id, admitted) = (reader.fixed32()?, NodeId(reader.array()?), reader.flag()?);
+        Some(Self { nonce, id, admitted, stamp: Reading::take(&mut reader) })
+    }
 }

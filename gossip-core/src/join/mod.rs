@@ -160,7 +160,7 @@ impl<A: Address> Seeds<A> {
             None => return,
         }
         if welcome.admitted {
-            cx.push(Effect::CatchUp);
+            cx.push(Effect::CatchUp { seed: welcome.id, stamp: welcome.stamp });
         }
         self.try_joins(cx);
     }

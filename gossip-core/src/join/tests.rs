@@ -2,10 +2,19 @@
 
 use super::*;
 use crate::node::outbox;
+use crate::store::message::Reading;
 use crate::testing::{World, id};
 
 fn seeds(world: &World) -> Seeds<u32> {
     Seeds::new(world.now, &world.config, &[3; 32])
+}
+
+fn answer(nonce: u32, seed: u32, admitted: bool) -> Welcome {
+    Welcome { nonce, id: id(seed), admitted, stamp: Reading(None) }
+}
+
+fn catch_up(seed: u32) -> Effect<u32> {
+    Effect::CatchUp { seed: id(seed), stamp: Reading(None) }
 }
 
 /// Takes what the node asks of the seeds: address and nonce.
@@ -40,9 +49,9 @@ fn join_contacts_silent_seeds_again() {
     let first = asked(&mut world);
     assert_eq!(first.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [7, 8]);
 
-    let welcome = Welcome { nonce: first[0].1, id: id(7), admitted: true };
+    let welcome = answer(first[0].1, 7, true);
     seeds.on_welcome(&mut world.cx(), welcome);
-    assert_eq!(world.effects(), [Effect::CatchUp]);
+    assert_eq!(world.effects(), [catch_up(7)]);
 
     world.now = seeds.next_timeout(&world).unwrap();
     seeds.on_timeout(&mut world);
@@ -90,10 +99,10 @@ fn refusal_counts_at_end_of_join() {
     let join = seeds.join(&mut world.cx(), [7, 8].into());
     let seeds_asked = asked(&mut world);
     let [(_, first), (_, second)] = seeds_asked[..] else { panic!("{seeds_asked:?}") };
-    let forged = Welcome { nonce: first.wrapping_add(1), id: id(9), admitted: true };
+    let forged = answer(first.wrapping_add(1), 9, true);
     seeds.on_welcome(&mut world.cx(), forged);
     for (nonce, index) in [(first, 7), (second, 8)] {
-        let refusal = Welcome { nonce, id: id(index), admitted: false };
+        let refusal = answer(nonce, index, false);
         seeds.on_welcome(&mut world.cx(), refusal);
     }
     assert_eq!(world.effects(), []);
@@ -101,9 +110,9 @@ fn refusal_counts_at_end_of_join() {
     world.now = world.now + world.config.detector.probe_timeout;
     seeds.on_timeout(&mut world);
     assert_eq!(asked(&mut world), seeds_asked, "both are asked again");
-    seeds.on_welcome(&mut world.cx(), Welcome { nonce: first, id: id(7), admitted: true });
-    seeds.on_welcome(&mut world.cx(), Welcome { nonce: first, id: id(7), admitted: false });
-    assert_eq!(world.effects(), [Effect::CatchUp], "late refusals are void");
+    seeds.on_welcome(&mut world.cx(), answer(first, 7, true));
+    seeds.on_welcome(&mut world.cx(), answer(first, 7, false));
+    assert_eq!(world.effects(), [catch_up(7)], "late refusals are void");
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
@@ -119,10 +128,10 @@ fn node_of_another_cluster_is_no_silence() {
     let nonces: Vec<_> = asked(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
     (7..=9).for_each(|address| seeds.on_foreign(&address));
     // A sender that forges an address cannot spoil the answer of the seed there.
-    seeds.on_welcome(&mut world.cx(), Welcome { nonce: nonces[1], id: id(8), admitted: true });
-    seeds.on_welcome(&mut world.cx(), Welcome { nonce: nonces[2], id: id(9), admitted: false });
+    seeds.on_welcome(&mut world.cx(), answer(nonces[1], 8, true));
+    seeds.on_welcome(&mut world.cx(), answer(nonces[2], 9, false));
     seeds.on_foreign(&9);
-    assert_eq!(world.effects(), [Effect::CatchUp]);
+    assert_eq!(world.effects(), [catch_up(8)]);
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
@@ -163,7 +172,7 @@ fn silent_seeds_of_joins_are_contacted_later() {
     for first in [100, 110] {
         seeds.join(&mut world.cx(), (first..first + 40).collect());
         let nonce = asked(&mut world)[0].1;
-        let welcome = Welcome { nonce, id: id(first), admitted: true };
+        let welcome = answer(nonce, first, true);
         seeds.on_welcome(&mut world.cx(), welcome);
         world.now = world.now + world.config.join.timeout;
         seeds.on_timeout(&mut world);

@@ -147,6 +147,7 @@ impl<A: Address> Node<A> {
         self.reconcilers.members.on_change();
         if before == Some(Status::Dead) && after.is_live() {
             self.reconcilers.members.catch_up(cx);
+            self.convergence.fall_behind(cx, None);
             self.broadcast.on_return(cx, id);
         }
         if after == Status::Dead && before != Some(Status::Dead) {

@@ -21,7 +21,7 @@ use crate::{Epoch, Incarnation, NodeId, tags};
 pub(crate) type Meta = SmallVec<[u8; 16]>;
 
 /// The lowest and the highest minor version of the wire format that this build understands.
-pub(crate) const VERSIONS: [u8; 2] = [0, 1];
+pub(crate) const VERSIONS: [u8; 2] = [0, 2];
 
 /// The stage of its life that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -89,6 +89,11 @@ impl<A, M> Claim<A, M> {
     /// version 1 on. Earlier ones also refuse the stamps of clocks that are ahead.
     pub(crate) fn knows_histories(&self) -> bool {
         self.versions[1] >= 1
+    }
+
+    /// Returns whether the member tells its history also to nodes with other keys, as all do from the minor version 2 on.
+    pub(crate) fn always_tells_history(&self) -> bool {
+        self.versions[1] >= 2
     }
 
     /// Returns whether the member remembers a question until its end, as all do from the minor version 1

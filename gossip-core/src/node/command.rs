@@ -61,6 +61,8 @@ impl<A: Address> Node<A> {
     ///
     /// Ends with [`LocalEvent::Left`](crate::LocalEvent::Left) when enough members have
     /// acknowledged, after [`Config::leave_timeout`](crate::Config::leave_timeout) at the latest.
+    /// First it waits until members have its messages, and until one that stays has its shared keys, or it reports
+    /// [`KeyEvent::NotHandedOver`](crate::KeyEvent::NotHandedOver).
     /// The other members see this node leave, not fail. A join in progress ends, and its seeds hear
     /// that this node left. A second call changes nothing.
     pub fn leave(&mut self, now: Instant) {
@@ -71,8 +73,11 @@ impl<A: Address> Node<A> {
                 self.enqueue(seed, None, Draft::record(self.own_id));
             }
             self.broadcast.leave(&mut self.state.cx());
-            let is_publishing = !self.broadcast.is_heard();
-            self.claim.leave(&mut self.state, is_publishing);
+            if self.claim.is_waiting().is_none() {
+                self.hand_over();
+            }
+            let is_waiting = self.has_undelivered_data();
+            self.claim.leave(&mut self.state, is_waiting);
             self.run_effects();
         }
     }

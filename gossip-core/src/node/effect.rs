@@ -9,6 +9,7 @@ use super::outbox::{Draft, InFlight, RequestKind};
 use crate::detector::draft::Draft as DetectorDraft;
 use crate::member::Accusation;
 use crate::replica::Set;
+use crate::store::message::Reading;
 use crate::{Address, DetectorEvent, Event, LocalEvent, NodeId, queue};
 
 /// Something that a machine wants done.
@@ -26,8 +27,10 @@ pub(crate) enum Effect<A> {
     RequestFailed(InFlight),
     /// Exchange all records that differ with a member, by request if datagrams are `in_doubt`.
     Exchange { set: Set, with: NodeId, in_doubt: bool },
-    /// Compare all records with the cluster that admitted this node.
-    CatchUp,
+    /// Compare all records with the cluster, whose member `seed` has admitted this node.
+    CatchUp { seed: NodeId, stamp: Reading },
+    /// Go on with the comparison of keys, whose time has come.
+    Converge,
     /// Merge an accusation of this node.
     Accuse { id: NodeId, accusation: Accusation },
     /// Spread the record of a member once more, since others may have missed it.
@@ -59,20 +62,26 @@ impl<A: Address> Node<A> {
             let situation = self.situation();
             self.claim.claim_meta(&mut self.state, situation);
         }
-        if let Some(was_publishing) = self.claim.is_publishing()
-            && was_publishing == self.broadcast.is_heard()
-        {
-            self.claim.set_publishing(&mut self.state, !was_publishing);
-        }
         if self.state.store.renew(self.state.table.local_tag()) {
-            self.reconcilers.keys.on_change();
+            self.on_keys_changed();
             self.sign_keys();
         }
         self.drain_effects();
+        if let Some(was_waiting) = self.claim.is_waiting()
+            && was_waiting != self.has_undelivered_data()
+        {
+            self.claim.set_waiting(&mut self.state, !was_waiting);
+            self.drain_effects();
+        }
         for machine in machines!(self, mut) {
             machine.cache_timeout(&self.state);
         }
         self.next_deadline = self.compute_deadline();
+    }
+
+    /// Returns whether peers may lack messages or shared keys of this node, for which leaving waits.
+    pub(crate) fn has_undelivered_data(&self) -> bool {
+        !self.broadcast.is_heard() || self.convergence.is_handing_over()
     }
 
     fn drain_effects(&mut self) {
@@ -95,10 +104,13 @@ impl<A: Address> Node<A> {
             }
             Effect::RequestFailed(request) => self.on_request_failed(request),
             Effect::Exchange { set, with, in_doubt } => self.begin_sync(set, with, in_doubt),
-            Effect::CatchUp => {
+            Effect::CatchUp { seed, stamp } => {
                 self.reconcilers.members.catch_up(&self.state.cx());
                 self.reconcilers.keys.catch_up_if_different();
+                self.on_reading(stamp);
+                self.convergence.fall_behind(&self.state.cx(), stamp.0.map(|_| seed));
             }
+            Effect::Converge => self.converge(),
             Effect::Accuse { id, accusation } => self.accuse(id, &accusation),
             Effect::Spread { id } => self.spread(id, 0, None),
             Effect::SpreadOwn => {
@@ -118,6 +130,7 @@ impl<A: Address> Node<A> {
             Effect::Leave => {
                 self.drain_effects();
                 let last = (take(&mut self.outbox), take(&mut self.broadcasts));
+                self.report_handover();
                 self.emit(Event::Local(LocalEvent::Left));
                 self.stop();
                 (self.outbox, self.broadcasts) = last;

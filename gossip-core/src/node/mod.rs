@@ -12,7 +12,7 @@
 /// survey of zones have none: the node looks at them when another deadline has come.
 macro_rules! machines {
     ($node:ident $(, $mut:tt)?) => {{
-        let machines: [&$($mut)? dyn $crate::context::Machine<A>; 12] = [
+        let machines: [&$($mut)? dyn $crate::context::Machine<A>; 13] = [
             &$($mut)? $node.claim,
             &$($mut)? $node.seeds,
             &$($mut)? $node.requests,
@@ -21,6 +21,7 @@ macro_rules! machines {
             &$($mut)? $node.rumors.keys,
             &$($mut)? $node.reconcilers.members,
             &$($mut)? $node.reconcilers.keys,
+            &$($mut)? $node.convergence,
             &$($mut)? $node.broadcast,
             &$($mut)? $node.queries,
             &$($mut)? $node.pieces,
@@ -81,8 +82,8 @@ use crate::replica::PerSet;
 use crate::rng::Rng;
 use crate::rumor::Rumors;
 use crate::seal::Seal;
+use crate::store::convergence::Convergence;
 use crate::store::drift::Clocks;
-use crate::store::exchange::HistoryQuestion;
 use crate::store::pieces::Pieces;
 use crate::store::{OwnWriter, Store};
 use crate::zone::survey::Survey;
@@ -222,7 +223,7 @@ pub struct Node<A = core::net::SocketAddr> {
     pub(crate) next_deadline: Option<Instant>,
     pub(crate) table_full_reported: bool,
     pub(crate) store_full_reported: bool,
-    pub(crate) history_question: HistoryQuestion,
+    pub(crate) convergence: Dormant<Convergence>,
     pub(crate) pieces: Dormant<Pieces>,
     /// Whether there are live members of minor version 0, and until when this counts.
     pub(crate) old_peers: (Instant, bool),
@@ -320,7 +321,7 @@ impl<A: Address> Node<A> {
             next_deadline: None,
             table_full_reported: false,
             store_full_reported: false,
-            history_question: HistoryQuestion::new(now),
+            convergence: Dormant::new(Convergence::new(now, &seed)),
             pieces: Dormant::new(Pieces::new(now)),
             old_peers: (now, false),
             clocks: Clocks::new(now, config.keys.max_clock_drift),

@@ -100,7 +100,7 @@ impl Requests {
     }
 
     /// Returns whether a comparison of versions of a set is in flight.
-    fn is_syncing(&self, of: Set) -> bool {
+    pub(crate) fn is_syncing(&self, of: Set) -> bool {
         let is_sync =
             |kind: &RequestKind| matches!(kind, RequestKind::Sync { set, .. } if *set == of);
         self.in_flight.values().any(|request| is_sync(&request.kind))

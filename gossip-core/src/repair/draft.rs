@@ -8,12 +8,15 @@ use crate::context::Context;
 use crate::id::{ShortId, ShortIds};
 use crate::replica::{Prefix, Prefixes, Set};
 use crate::view::View;
-use crate::wire::{HEADER, Items, Writer};
+use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 
 /// Number of records below a prefix up to which repair lists them instead of their digests.
 /// Sixteen versions of eight bytes take the place of two lists of digests and save half a round
 /// trip.
-pub(super) const LISTED: usize = 16;
+pub(crate) const LISTED: usize = 16;
+
+/// Length of a request whose answer may have sixteen full lists.
+const PADDED: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
 
 /// Number of items in a page. The reply to a page can be several times as long.
 const PAGE: usize = 4_096;
@@ -32,6 +35,9 @@ pub(crate) enum Content {
     Sync { first: ShortId },
     /// The versions or digests below each of these prefixes.
     Descend(Prefixes),
+    /// A request for the versions or digests below some children of a prefix, one bit for each. Padded, it brings all
+    /// answers also from a peer that has not verified this node's address.
+    Describe { parent: Prefix, digits: u16, is_padded: bool },
     /// The reply to a page that came by request, and whether there are `more` differences.
     Answer { records: ShortIds, wants: ShortIds, more: bool },
 }
@@ -49,6 +55,12 @@ impl Draft {
         match &mut self.content {
             Content::Sync { first } => write_page(set, view, writer, first, scratch),
             Content::Descend(prefixes) => write_descent(set, view, writer, prefixes, scratch),
+            &mut Content::Describe { parent, digits, is_padded } => {
+                // A peer describes the children whose digests differ from its own.
+                write_digests(set, view, writer, parent, digits);
+                writer.pad(if is_padded { PADDED } else { 0 });
+                false
+            }
             Content::Answer { .. } => false,
         }
     }
@@ -104,9 +116,7 @@ fn write_descent<A: Address>(
         let written = if view.count(prefix) <= LISTED {
             write_list(set, view, writer, prefix, scratch)
         } else {
-            let digests = view.digests(prefix).map(u32::to_le_bytes);
-            let (first, _) = prefix.range();
-            writer.put(set.kind(DIGESTS), &Digests { first, digits: prefix.digits(), digests })
+            write_digests(set, view, writer, prefix, 0)
         };
         if !written {
             // A message that does not fit into an empty datagram never will.
@@ -115,6 +125,21 @@ fn write_descent<A: Address>(
         prefixes.pop();
     }
     false
+}
+
+/// Writes the digests of the children of a prefix, those of the `inverted` ones with all bits flipped.
+fn write_digests<A: Address>(
+    set: Set,
+    view: View<'_, A>,
+    writer: &mut Writer<'_>,
+    prefix: Prefix,
+    inverted: u16,
+) -> bool {
+    let ours = view.digests(prefix);
+    let digest = |digit: usize| if inverted >> digit & 1 == 1 { !ours[digit] } else { ours[digit] };
+    let digests = core::array::from_fn(|digit| digest(digit).to_le_bytes());
+    let (first, _) = prefix.range();
+    writer.put(set.kind(DIGESTS), &Digests { first, digits: prefix.digits(), digests })
 }
 
 fn write_list<A: Address>(

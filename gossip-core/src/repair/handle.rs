@@ -33,6 +33,12 @@ impl<A: Address> Node<A> {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
+        if set == Set::Keys
+            && source.via == Via::Datagram
+            && self.on_sweep_answer(source.member, &message)
+        {
+            return;
+        }
         match message {
             RepairMessage::Sync(sync) => self.on_sync(set, sync, source, reply),
             RepairMessage::Roots(roots) => self.on_roots(set, &roots, source),
@@ -79,10 +85,7 @@ impl<A: Address> Node<A> {
         for set in Set::ALL {
             self.on_digest(set, with, digests[set]);
         }
-        if digests.keys == self.state.store.records.digest() {
-            self.ask_for_history(with);
-            self.review_quarantine(with);
-        }
+        self.on_keys_contact(with, digests.keys);
     }
 
     /// Notes the digest of one of a member's sets.

@@ -117,6 +117,11 @@ impl Reconciler {
         self.is_new = true;
     }
 
+    /// Stops catching up, because a sweep has done that.
+    pub(crate) fn end_catch_up(&mut self) {
+        (self.next_catch_up, self.is_new) = (None, false);
+    }
+
     /// Handles a change of this node's table. Members that agreed before may now differ.
     pub(crate) fn on_change(&mut self) {
         self.agreed.clear();

@@ -28,6 +28,23 @@ impl Prefix {
         Self { first: first & !below(digits), digits }
     }
 
+    /// Returns the prefix of one short id.
+    pub(crate) fn of(short: ShortId) -> Self {
+        Self::new(short.0, DIGITS)
+    }
+
+    /// Returns the prefix of exactly these short ids, if there is one.
+    pub(crate) fn of_range(first: ShortId, last: ShortId) -> Option<Self> {
+        let prefix = Self::new(first.0, ((first.0 ^ last.0).leading_zeros() / 4) as u8);
+        (prefix.range() == (first, last)).then_some(prefix)
+    }
+
+    /// Returns the prefix without its last digit, and that digit.
+    pub(crate) fn split(self) -> Option<(Self, usize)> {
+        let digits = self.digits.checked_sub(1)?;
+        Some((Self::new(self.first, digits), digit(ShortId(self.first), digits)))
+    }
+
     /// Returns the first and the last short id with this prefix.
     pub(crate) fn range(self) -> (ShortId, ShortId) {
         (ShortId(self.first), ShortId(self.first | below(self.digits)))
@@ -73,5 +90,10 @@ mod tests {
         assert_eq!(Prefix::ROOT.range(), (ShortId(0), ShortId(u32::MAX)));
         assert_eq!(Prefix::new(7, 200).range(), (ShortId(7), ShortId(7)));
         assert_eq!(Prefix::new(7, 8).child(0), None);
+        assert_eq!(child.split(), Some((Prefix::new(0xa000_0000, 1), 3)));
+        for prefix in [Prefix::ROOT, child, Prefix::of(ShortId(7))] {
+            assert_eq!(Prefix::of_range(prefix.range().0, prefix.range().1), Some(prefix));
+        }
+        assert_eq!(Prefix::of_range(ShortId(1), ShortId(15)), None);
     }
 }

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::convergence::Barrier;
 use super::drift::difference;
 use super::reserved::is_reserved;
 use super::saved::aged;
@@ -89,12 +90,27 @@ impl<'a, A: Address> Keys<'a, A> {
         self.store().shared
     }
 
-    /// Returns whether the last few members that this node heard from had the same keys, and no
-    /// rumour or catch-up of keys is in progress here.
+    /// Returns whether the keys have converged: peers have the writes of this node, and this node has their keys.
+    ///
+    /// Either the last few peers had the same keys and no rumour is in progress, or, beside busy writers, this node has
+    /// compared all keys with a peer since its last write, which it does every 25 repair intervals. A node that writes
+    /// without a pause uses [`Node::keys_barrier`] instead.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        let Node { rumors, reconcilers, .. } = self.0;
-        rumors.keys.is_idle() && reconcilers.keys.is_settled(self.0.live_peer_count())
+        self.0.are_keys_settled()
+    }
+
+    /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
+    /// itself. It has also learnt which keys were removed, so another member may now be stopped.
+    #[must_use]
+    pub fn is_caught_up(self) -> bool {
+        self.0.is_caught_up()
+    }
+
+    /// Returns whether this node has passed a barrier of [`Node::keys_barrier`], or has no live peer.
+    #[must_use]
+    pub fn has_passed(self, barrier: Barrier) -> bool {
+        self.0.has_passed(barrier)
     }
 
     /// Returns whether this node has yet to decide on the keys of [`Node::quarantine_shared_keys`].
@@ -133,7 +149,8 @@ impl<A: Address> Node<A> {
     }
 
     /// Sets a key, which all members will see. With a time to live, the key ends by itself after it, on
-    /// all members, unless it is set again. Setting a key to the value that it has changes nothing.
+    /// all members, unless it is set again. Setting a key to the value that it has causes no event. For a shared key it
+    /// is a write like any other: it wins over earlier writes that this node has not heard of.
     ///
     /// Related values that must change together belong into one key: the order of changes of
     /// different keys is not kept.
@@ -207,7 +224,9 @@ impl<A: Address> Node<A> {
     ) -> Result<(), CommandError> {
         let result = match written {
             Ok(Some(change)) => {
+                let is_shared = self.state.store.records.slot(change.slot).is_shared();
                 self.on_key_change(change, Some(0), None);
+                self.on_key_written(is_shared);
                 Ok(())
             }
             Ok(None) => Ok(()),

@@ -1,18 +1,23 @@
 //! The messages about histories, clocks and large values that a node wants to send.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
-use super::history::Place;
+use super::history::{Place, Told};
 use super::message::{
-    CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, PIECE, PIECE_WANT, Piece, PieceWant, Value,
-    WallClock,
+    CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, PIECE, PIECE_WANT, Piece, PieceWant, Reading,
+    Value, WallClock,
 };
 use super::sequence::Sequence;
-use crate::Address;
 use crate::context::Context;
 use crate::member::Table;
 use crate::replica::Set;
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
+use crate::{Address, Instant};
+
+/// Time after its last new version for which a sequence is busy. Its gaps are many then, and the history of its writer
+/// closes them.
+const BUSY: Duration = Duration::from_secs(10);
 
 /// A message about histories, clocks or large values, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,10 +26,11 @@ pub(crate) enum Draft {
     Question {
         from: Place,
     },
-    /// A page of this node's history, without the shared keys if the receiver has seen the same.
+    /// A page of this node's history, and what the receiver has in common with this node.
     Page {
         from: Place,
-        is_equal: bool,
+        has_same_history: bool,
+        has_same_keys: bool,
     },
     /// The wall clock of this node, and whether it asks for that of the receiver.
     Clock {
@@ -50,7 +56,9 @@ impl Draft {
     ) -> bool {
         match self {
             Self::Question { from } => write_question(cx, *from, writer),
-            Self::Page { from, is_equal } => write_page(cx, *from, *is_equal, writer, scratch),
+            &mut Self::Page { from, has_same_history, has_same_keys } => {
+                write_page(cx, from, has_same_history, has_same_keys, writer, scratch);
+            }
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Ended(record) => _ = writer.put(KEY, &Rest(record)),
             Self::WantPieces(want) => _ = writer.put(PIECE_WANT, want),
@@ -65,15 +73,23 @@ fn write_question<A>(cx: &Context<'_, A>, from: Place, writer: &mut Writer<'_>) 
     writer.put(HISTORY, &page(cx, false, Some(from), &[]));
 }
 
-/// Writes a page of this node's history, without the shared keys if the receiver `is_equal`.
+/// Writes a page of this node's history, without the shared keys if the receiver has seen the same.
 fn write_page<A: Address>(
     cx: &Context<'_, A>,
     from: Place,
-    is_equal: bool,
+    has_same_history: bool,
+    has_same_keys: bool,
     writer: &mut Writer<'_>,
     scratch: &mut Vec<u8>,
 ) {
-    let tells = |of: &Sequence| !(of.is_shared && is_equal || speaks_for_itself(cx.table, of));
+    let tells = |of: &Sequence, changed: Instant| {
+        let is_busy = !has_same_keys && cx.now < changed + BUSY;
+        match of.is_shared && has_same_history || speaks_for_itself(cx.table, of) {
+            true => Told::Nothing,
+            false if is_busy => Told::UpToFirstGap,
+            false => Told::All,
+        }
+    };
     let room = writer.room().saturating_sub(HEADER + HistoryPage::OVERHEAD);
     scratch.clear();
     let next = cx.store.history.write(from, tells, room, scratch);
@@ -98,8 +114,10 @@ pub(super) fn speaks_for_itself<A: Address>(table: &Table<A>, of: &Sequence) -> 
 
 /// Writes this node's clock. Returns whether it is known, and fits.
 pub(super) fn write_clock<A>(cx: &Context<'_, A>, asks: bool, writer: &mut Writer<'_>) -> bool {
-    let millis = cx.store.clock.wall(cx.now);
-    millis.is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks }))
+    let clock = &cx.store.clock;
+    let stamp = Some(clock.reading(cx.now));
+    let stamp = Reading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
+    clock.wall(cx.now).is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks, stamp }))
 }
 
 /// Writes the next piece of a value. Returns whether there are more to send.

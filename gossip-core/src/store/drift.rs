@@ -10,7 +10,7 @@ use super::draft::{Draft, write_clock};
 use super::message::WallClock;
 use crate::context::Context;
 use crate::wire::Writer;
-use crate::{Address, DetectorEvent, Event, Instant, NodeId};
+use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
 
 /// Time between two messages with this node's clock, but for the first ones after it was set.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -28,11 +28,13 @@ pub(crate) struct Clocks {
     due: Instant,
     /// The difference from which on two clocks differ.
     drift: Duration,
+    /// Whether the application knows that stamps are far ahead of the wall clocks.
+    has_reported_stamps: bool,
 }
 
 impl Clocks {
     pub(crate) fn new(now: Instant, drift: Duration) -> Self {
-        Self { heard: VecDeque::new(), told: 0, due: now, drift }
+        Self { heard: VecDeque::new(), told: 0, due: now, drift, has_reported_stamps: false }
     }
 
     fn is_far(&self, ahead: i64) -> bool {
@@ -100,8 +102,21 @@ impl Clocks {
         } else if differed && !differs {
             cx.emit(Event::Detector(DetectorEvent::ClockAgrees { id: from }));
         }
+        if !differs {
+            self.check_stamps(cx);
+        }
         if clock.asks || differs && !differed {
             cx.send(from, Draft::Clock { asks: false });
+        }
+    }
+
+    /// Reports once that the hybrid clock is far ahead of a wall clock that a peer has confirmed.
+    fn check_stamps<A>(&mut self, cx: &mut Context<'_, A>) {
+        let lead = cx.store.clock.lead(cx.now, cx.store.clock.reading(cx.now));
+        let ahead = lead.filter(|&lead| lead > 0 && self.is_far(lead));
+        let was_reported = core::mem::replace(&mut self.has_reported_stamps, ahead.is_some());
+        if let Some(ahead) = ahead.filter(|_| !was_reported) {
+            cx.emit(Event::Key(KeyEvent::StampsAhead { ahead: ahead.unsigned_abs() }));
         }
     }
 }

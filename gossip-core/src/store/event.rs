@@ -41,6 +41,14 @@ pub enum KeyEvent {
         /// The keys.
         keys: Vec<Box<[u8]>>,
     },
+    /// The stamps of shared keys are far ahead of the wall clock, because a member wrote while its clock was wrong.
+    /// Until the wall clock has caught up, a write of a node that has yet to meet a peer may lose to an earlier one.
+    StampsAhead {
+        /// Milliseconds by which they are ahead. That shrinks by half a second per second.
+        ahead: u64,
+    },
+    /// This node has left before a peer confirmed that it has all shared keys, so some may be lost.
+    NotHandedOver,
 }
 
 /// Writes one line, such as `key service/web of 2f02fd80 changed`.
@@ -51,6 +59,13 @@ impl Display for KeyEvent {
             Self::Removed { owner, key } => (owner, key, "was removed"),
             Self::Voided { owner } => return write!(f, "the keys of {owner:.8} are void"),
             Self::StoreFull => return f.write_str("the store of keys is full"),
+            Self::StampsAhead { ahead } => {
+                let seconds = ahead / 1_000;
+                return write!(f, "stamps of shared keys are {seconds} s ahead of the wall clock");
+            }
+            Self::NotHandedOver => {
+                return f.write_str("left before a peer confirmed that it has all shared keys");
+            }
             Self::Dropped { keys } => {
                 return write!(f, "keys of an old keys file were dropped: {}", keys.len());
             }

@@ -1,46 +1,202 @@
 //! The spread of histories: what one member has seen of keys outlives it in the others.
 //!
-//! A node asks a member that holds equal keys, page by page. Of a member with other keys it would learn that it
-//! has seen keys that only the other one holds, and would take them for removed ones.
+//! A node requests the history of a peer, page by page. It may learn a page only if it has all keys that the peer had
+//! then, or it would take the missing ones for removed. So it learns a page at once if both hold equal keys. Otherwise
+//! it keeps the page until it has swept that peer.
 
+use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::draft::Draft;
 use super::history::Place;
+use super::message::HistoryPage;
 use crate::context::Context;
 use crate::{Address, Instant, NodeId};
 
-/// Time after which a node asks again if nobody has answered: the keys may have changed on the way.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// Number of requests for one page before a node gives the peer up.
+const TRIES: u8 = 3;
 
-/// The next question of this node about the histories of others.
+/// Number of exchanges that follow the first one soon, because a peer that is new itself has little to tell.
+const REPEATS: u8 = 3;
+
+/// The least time between two exchanges, for each page.
+const REST: Duration = Duration::from_secs(1);
+
+/// Number of new gaps among the versions of shared keys for which a node asks early, and the least time until then.
+const GAPS: usize = 64;
+const GAP_REST: Duration = Duration::from_secs(10);
+
+/// Number of pages that may wait for a sweep.
+const MAX_PAGES: usize = 64;
+
+/// A peer that tells its history, and the tag of its life.
+type Teller = (NodeId, u32);
+
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct HistoryQuestion {
-    due: Instant,
-    /// Where the next page begins.
-    place: Place,
+enum Stage {
+    /// The next exchange begins at `due`, or from `rested` on if the history has more than this many `gaps`.
+    Idle {
+        due: Instant,
+        rested: Instant,
+        gaps: usize,
+    },
+    Asking {
+        teller: Teller,
+        timeout: Instant,
+        tries: u8,
+    },
+    /// Pages wait for a sweep that begins after `ready`. By then no earlier answer of the peer is still on its way.
+    Waiting {
+        teller: Teller,
+        ready: Instant,
+    },
 }
 
-impl HistoryQuestion {
-    /// Begins with the first member that has equal keys.
-    pub(crate) fn new(now: Instant) -> Self {
-        Self { due: now, place: Place::FIRST }
+/// The exchange of this node with the history of a peer.
+#[derive(Clone, Debug)]
+pub(super) struct Exchange {
+    stage: Stage,
+    /// Where the next page begins, or `None` after the last one.
+    place: Option<Place>,
+    /// The pages that wait for a sweep, and the number of all pages so far.
+    pages: Vec<Box<[u8]>>,
+    count: u32,
+    /// Number of exchanges that have ended.
+    ended: u8,
+}
+
+impl Exchange {
+    pub(super) fn new(now: Instant) -> Self {
+        let stage = Stage::Idle { due: now, rested: now, gaps: 0 };
+        Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0 }
     }
 
-    /// Returns the question for a member that has equal keys, if it is time.
-    pub(crate) fn ask<A: Address>(&mut self, cx: &Context<'_, A>, with: NodeId) -> Option<Draft> {
-        let knows = || cx.table.get(&with).is_some_and(|slot| slot.member.claim.knows_histories());
-        (self.due <= cx.now && knows()).then(|| {
-            self.due = cx.now + PATIENCE;
-            Draft::Question { from: self.place }
-        })
+    /// Returns whether the first exchange is in progress.
+    pub(super) fn is_first(&self) -> bool {
+        self.ended == 0 && !matches!(self.stage, Stage::Idle { .. })
     }
 
-    /// Goes on at the next page of an answer, or anew after a while if that was the last one.
-    pub(super) fn on_answer<A>(&mut self, cx: &Context<'_, A>, next: Option<Place>) {
-        *self = match next {
-            Some(place) => Self { due: cx.now, place },
-            None => Self::new(cx.now + cx.config.keys.grace),
-        };
+    /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
+    pub(super) fn awaited(&self) -> Option<(NodeId, Instant)> {
+        match self.stage {
+            Stage::Waiting { teller, ready } => Some((teller.0, ready)),
+            _ => None,
+        }
     }
+
+    /// Begins an exchange if it is time, with a peer whose keys are equal or were swept.
+    pub(super) fn ask<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        with: NodeId,
+        is_equal: bool,
+    ) {
+        let Stage::Idle { due, rested, gaps } = self.stage else { return };
+        let has_gaps = rested <= cx.now && cx.store.history.shared_gaps() > gaps;
+        if due > cx.now && !has_gaps {
+            return;
+        }
+        let claim = cx.table.get(&with).map(|slot| &slot.member.claim);
+        if claim.is_some_and(|it| it.always_tells_history() || is_equal && it.knows_histories())
+            && let Some(teller) = teller(cx, with)
+        {
+            (self.place, self.count) = (Some(Place::FIRST), 0);
+            self.request(cx, teller, 0);
+        }
+    }
+
+    fn request<A>(&mut self, cx: &mut Context<'_, A>, teller: Teller, tries: u8) {
+        let timeout = cx.now + cx.config.detector.probe_timeout;
+        self.stage = Stage::Asking { teller, timeout, tries: tries + 1 };
+        cx.send(teller.0, Draft::Question { from: self.place.unwrap_or(Place::FIRST) });
+    }
+
+    /// Handles a page, which this node has learnt already if its sender's keys are `equal`.
+    pub(super) fn on_page<A>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        page: &HistoryPage<'_>,
+        is_equal: bool,
+    ) {
+        let Stage::Asking { teller, .. } = self.stage else { return };
+        let is_repeated = page.place.is_some() && page.place <= self.place;
+        if teller.0 != from || is_repeated {
+            return;
+        }
+        (self.place, self.count) = (page.place, self.count.saturating_add(1));
+        if !is_equal && !page.extracts.is_empty() {
+            self.pages.push(page.extracts.into());
+        }
+        self.stage = Stage::Waiting { teller, ready: cx.now + cx.config.detector.probe_timeout };
+        if self.pages.is_empty() || self.place.is_some() && self.pages.len() < MAX_PAGES {
+            self.proceed(cx);
+        }
+    }
+
+    /// Returns the pages that waited for a peer, which was swept in a round that `began` then.
+    /// [`proceed`](Self::proceed) must follow.
+    pub(super) fn take_pages<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        peer: NodeId,
+        began: Instant,
+    ) -> Option<Vec<Box<[u8]>>> {
+        let Stage::Waiting { teller: told, ready } = self.stage else { return None };
+        if told.0 != peer || began < ready {
+            return None;
+        }
+        if teller(cx, peer) != Some(told) {
+            // It has restarted, and may have lost the keys.
+            self.give_up(cx.now);
+            return None;
+        }
+        Some(core::mem::take(&mut self.pages))
+    }
+
+    /// Requests the next page, or ends the exchange after the last one.
+    pub(super) fn proceed<A>(&mut self, cx: &mut Context<'_, A>) {
+        let Stage::Waiting { teller, .. } = self.stage else { return };
+        if self.place.is_some() {
+            return self.request(cx, teller, 0);
+        }
+        let rest = REST.saturating_mul(self.count);
+        let pause =
+            if self.ended < REPEATS { rest * (1 << self.ended) } else { cx.config.keys.grace };
+        let gaps = cx.store.history.shared_gaps() + GAPS;
+        self.stage = Stage::Idle { due: cx.now + pause, rested: cx.now + GAP_REST + rest, gaps };
+        self.ended = self.ended.saturating_add(1);
+    }
+
+    /// Drops the pages of a peer that does not answer, and asks another one soon.
+    pub(super) fn give_up(&mut self, now: Instant) {
+        self.stage = Stage::Idle { due: now + REST, rested: now + REST, gaps: 0 };
+        self.pages = Vec::new();
+        self.ended = self.ended.max(1);
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        match self.stage {
+            Stage::Asking { timeout, .. } => Some(timeout),
+            _ => None,
+        }
+    }
+
+    pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
+        match self.stage {
+            Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
+                self.give_up(cx.now)
+            }
+            Stage::Asking { teller, timeout, tries } if timeout <= cx.now => {
+                self.request(cx, teller, tries);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn teller<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Teller> {
+    let slot = cx.table.get(&id)?;
+    Some((id, cx.table.target_tag(&id, slot.member.incarnation())))
 }

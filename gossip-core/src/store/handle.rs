@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::draft::{Draft as KeysDraft, speaks_for_itself};
 use super::history::{Extract, Place};
-use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant};
+use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant, Reading};
 use super::pieces::PIECES;
 use super::reserved::ANNOUNCED;
 use super::sequence::{KeyWriter, Sequence};
@@ -28,14 +28,22 @@ impl<A: Address> Node<A> {
         match message {
             Message::Key(record) => self.on_key(&record, source, reply),
             Message::Want(want) => self.on_want(Set::Keys, want, source, reply),
-            Message::History(page) => self.on_history(&page, source),
+            Message::History(page) => self.on_history(&page, source, reply),
             Message::Clock(clock) => {
                 if let Some(from) = source.member.filter(|_| source.is_verified) {
+                    self.on_reading(clock.stamp);
                     self.clocks.on_clock(&mut self.state.cx(), clock, from);
                 }
             }
             Message::PieceWant(want) => self.on_piece_want(want, source),
             Message::Piece(piece) => self.on_piece(&piece, source, reply),
+        }
+    }
+
+    /// Moves the hybrid clock to the reading of a peer.
+    pub(crate) fn on_reading(&mut self, reading: Reading) {
+        if let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(stamp)) {
+            self.state.store.clock.see(self.state.now, stamp);
         }
     }
 
@@ -59,11 +67,28 @@ impl<A: Address> Node<A> {
                 }
             },
         };
+        self.merge_key(holder, record, source, reply);
+        self.on_swept_record(source.member, holder, record);
+    }
+
+    fn merge_key(
+        &mut self,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         if holder == Holder::Owner(self.local().id) {
             return self.on_own_key(record);
         }
         if record.writer.is_shared() && self.is_muted(record.stamp) {
             return self.on_key_refused(Refusal::Implausible);
+        }
+        if record.writer.is_shared() && self.convergence.is_newcomer() {
+            let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
+            if let Some(change) = self.state.store.repeat_write(now, record, drift) {
+                self.on_key_change(change, Some(0), None);
+            }
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.
         if self.is_signed_sequence(&record.writer.sequence())
@@ -216,7 +241,7 @@ impl<A: Address> Node<A> {
     ) {
         let KeyChange { slot, was_shown, is_same, evicted } = change;
         self.keep_signature(slot);
-        self.reconcilers.keys.on_change();
+        self.on_keys_changed();
         if let Some(round) = round {
             self.rumors.keys.spread(&mut self.state.cx(), slot, round, from);
         }
@@ -245,7 +270,7 @@ impl<A: Address> Node<A> {
         let owner = shown.filter(|member| member.status() != Status::Left);
         let life = owner.map(|member| table.target_tag(&id, member.incarnation()));
         if self.state.store.void(id, life) {
-            self.reconcilers.keys.on_change();
+            self.on_keys_changed();
             self.emit(Event::Key(KeyEvent::Voided { owner: id }));
         }
     }
@@ -262,7 +287,7 @@ impl<A: Address> Node<A> {
     /// Ends tombstones and keys that have had their time.
     pub(crate) fn expire_keys(&mut self) {
         while let Some(((owner, key), was_shown)) = self.state.store.expire(self.state.now) {
-            self.reconcilers.keys.on_change();
+            self.on_keys_changed();
             if was_shown {
                 self.emit(Event::Key(KeyEvent::Removed { owner, key }));
             }
@@ -288,28 +313,19 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Answers a question for the history of this node, or learns from a page of another one.
-    fn on_history(&mut self, page: &HistoryPage<'_>, source: &Source<'_, A>) {
-        let Some(from) = source.member.filter(|_| source.is_verified) else { return };
-        let store = &self.state.store;
-        if page.keys != store.records.fingerprint() {
-            return;
-        }
-        if page.is_answer {
-            self.learn_history(page.extracts);
-            self.history_question.on_answer(&self.state.cx(), page.place);
-            self.ask_for_history(from);
-        } else {
-            let is_equal = page.digest == store.history.digest();
-            let place = page.place.unwrap_or(Place::FIRST);
-            self.enqueue_to(from, KeysDraft::Page { from: place, is_equal }.into());
-        }
-    }
-
-    /// Asks a member that has equal keys for its history, if it is time.
-    pub(crate) fn ask_for_history(&mut self, with: NodeId) {
-        if let Some(question) = self.history_question.ask(&self.state.cx(), with) {
-            self.enqueue_to(with, question.into());
+    /// Answers a request for the history of this node, or handles a page of another one.
+    fn on_history(&mut self, page: &HistoryPage<'_>, source: &Source<'_, A>, reply: &mut Reply) {
+        let Some(from) = source.member else { return };
+        if !page.is_answer {
+            let store = &self.state.store;
+            let page = KeysDraft::Page {
+                from: page.place.unwrap_or(Place::FIRST),
+                has_same_history: page.digest == store.history.digest(),
+                has_same_keys: page.keys == store.records.fingerprint(),
+            };
+            self.respond(source, reply, page.into());
+        } else if source.is_verified && source.via == Via::Datagram {
+            self.on_history_page(from, page);
         }
     }
 

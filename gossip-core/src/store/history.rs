@@ -30,6 +30,14 @@ impl Place {
         Self { of: Sequence { is_shared: false, writer: ShortId(0), life: 0 }, version: 1 };
 }
 
+/// How much of a sequence a page tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Told {
+    Nothing,
+    UpToFirstGap,
+    All,
+}
+
 /// Number of sequences at which a node looks for one page.
 const LINES: usize = 4_096;
 
@@ -44,18 +52,44 @@ struct Line {
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     lines: BTreeMap<Sequence, Line>,
-    /// Number of missing ranges in all lines.
-    missing: usize,
-    /// Sum of the hashes of all lines.
+    sums: Sums,
+    capacity: usize,
+}
+
+/// Sums over all lines.
+#[derive(Clone, Debug)]
+struct Sums {
+    /// Number of missing ranges, and of those among shared keys.
+    gaps: usize,
+    shared_gaps: usize,
+    /// Sum of the hashes.
     digest: u64,
     cluster: Key,
-    capacity: usize,
+}
+
+impl Sums {
+    fn add(&mut self, of: Sequence, seen: &Seen) {
+        self.gaps += seen.gaps();
+        if of.is_shared {
+            self.shared_gaps += seen.gaps();
+            self.digest = self.digest.wrapping_add(hash(self.cluster, of, seen));
+        }
+    }
+
+    fn remove(&mut self, of: Sequence, seen: &Seen) {
+        self.gaps -= seen.gaps();
+        if of.is_shared {
+            self.shared_gaps -= seen.gaps();
+            self.digest = self.digest.wrapping_sub(hash(self.cluster, of, seen));
+        }
+    }
 }
 
 impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
     pub(crate) fn new(cluster: Key, capacity: usize) -> Self {
-        Self { lines: BTreeMap::new(), missing: 0, digest: 0, cluster, capacity }
+        let sums = Sums { gaps: 0, shared_gaps: 0, digest: 0, cluster };
+        Self { lines: BTreeMap::new(), sums, capacity }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -65,7 +99,12 @@ impl History {
     /// Returns a hash by which two nodes find out whether they have seen the same shared keys. It may miss a
     /// difference for a while.
     pub(crate) fn digest(&self) -> u64 {
-        self.digest
+        self.sums.digest
+    }
+
+    /// Returns the number of missing ranges among the versions of shared keys.
+    pub(crate) fn shared_gaps(&self) -> usize {
+        self.sums.shared_gaps
     }
 
     /// Returns whether this node has seen a version.
@@ -95,8 +134,7 @@ impl History {
     /// Forgets a sequence.
     pub(crate) fn forget(&mut self, of: Sequence) {
         if let Some(line) = self.lines.remove(&of) {
-            self.missing -= line.seen.gaps();
-            self.digest = self.digest.wrapping_sub(hash(self.cluster, of, &line.seen));
+            self.sums.remove(of, &line.seen);
         }
     }
 
@@ -104,15 +142,12 @@ impl History {
         if !self.knows(of) {
             self.open(now, of);
         }
-        let cluster = self.cluster;
         let Some(line) = self.lines.get_mut(&of) else { return };
-        let known = line.seen.gaps();
-        self.digest = self.digest.wrapping_sub(hash(cluster, of, &line.seen));
+        self.sums.remove(of, &line.seen);
         change(&mut line.seen);
         line.at = now;
-        self.missing = self.missing - known + line.seen.gaps();
-        self.digest = self.digest.wrapping_add(hash(cluster, of, &line.seen));
-        if self.missing > 2 * self.capacity {
+        self.sums.add(of, &line.seen);
+        if self.sums.gaps > 2 * self.capacity {
             self.shed_gaps();
         }
     }
@@ -121,15 +156,12 @@ impl History {
     /// versions, so a busy writer costs no other one its history.
     fn shed_gaps(&mut self) {
         let mut most = self.lines.values().map(|line| line.seen.gaps()).max().unwrap_or(0);
-        while most > 1 && 2 * self.missing > 3 * self.capacity {
+        while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
             most /= 2;
             for (&of, line) in self.lines.iter_mut().filter(|(_, line)| line.seen.gaps() > most) {
-                self.digest = self.digest.wrapping_sub(hash(self.cluster, of, &line.seen));
-                for _ in most..line.seen.gaps() {
-                    line.seen.blur();
-                    self.missing -= 1;
-                }
-                self.digest = self.digest.wrapping_add(hash(self.cluster, of, &line.seen));
+                self.sums.remove(of, &line.seen);
+                (most..line.seen.gaps()).for_each(|_| line.seen.blur());
+                self.sums.add(of, &line.seen);
             }
         }
     }
@@ -140,8 +172,7 @@ impl History {
             self.drop_oldest();
         }
         let seen = Seen::default();
-        self.missing += seen.gaps();
-        self.digest = self.digest.wrapping_add(hash(self.cluster, of, &seen));
+        self.sums.add(of, &seen);
         self.lines.insert(of, Line { seen, at: now });
     }
 
@@ -161,12 +192,12 @@ impl History {
         oldest.into_iter().for_each(|of| self.forget(of));
     }
 
-    /// Appends extracts of all sequences from `place` on that `tells` accepts, as many as fit into `room`
-    /// bytes. Returns the next place, if there is one.
+    /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `tells` gets each with the time
+    /// of its last new version. Returns the next place, if there is one.
     pub(crate) fn write(
         &self,
         place: Place,
-        tells: impl Fn(&Sequence) -> bool,
+        tells: impl Fn(&Sequence, Instant) -> Told,
         room: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<Place> {
@@ -176,17 +207,21 @@ impl History {
             if index == LINES {
                 return Some(Place { of, version: first });
             }
-            if first > line.seen.last() || !tells(&of) {
+            let told = tells(&of, line.at);
+            let gap = line.seen.missing_from(first).next().filter(|_| told == Told::UpToFirstGap);
+            let end_of_line = gap.map_or(line.seen.last(), |gap| gap.first - 1);
+            if first > end_of_line || told == Told::Nothing {
                 continue;
             }
             let room = end.saturating_sub(bytes.len() + Extract::HEAD);
             if room < Extract::RANGE {
                 return Some(Place { of, version: first });
             }
-            let mut missing = line.seen.missing_from(first);
+            let mut missing =
+                line.seen.missing_from(first).take_while(|gap| gap.first <= end_of_line);
             let listed: Vec<Range> = missing.by_ref().take(room / Extract::RANGE).collect();
             let rest = missing.next();
-            let last = rest.map_or(line.seen.last(), |rest| rest.first - 1);
+            let last = rest.map_or(end_of_line, |rest| rest.first - 1);
             Extract::write(of, Range { first, last }, &listed, bytes);
             if let Some(rest) = rest {
                 return Some(Place { of, version: rest.first });
@@ -276,17 +311,14 @@ fn to_range(bytes: [u8; Extract::RANGE]) -> Range {
     Range { first: word(0), last: word(8) }
 }
 
-/// Returns a line's share of the digest. Of the missing versions only the first ones count.
+/// Returns a line's share of the digest. Of the missing ranges, the first one and the number of further ones count.
 fn hash(cluster: Key, of: Sequence, seen: &Seen) -> u64 {
-    if !of.is_shared {
-        return 0;
-    }
     let first = seen.missing_from(0).next().map_or(0, |range| range.first);
     let mut bytes = [0; 20];
     bytes[..4].copy_from_slice(&of.writer.0.to_le_bytes());
     bytes[4..12].copy_from_slice(&seen.last().to_le_bytes());
     bytes[12..].copy_from_slice(&first.to_le_bytes());
-    cluster.hash(&bytes)
+    cluster.hash(&bytes).wrapping_add(seen.gaps().saturating_sub(1) as u64)
 }
 
 #[cfg(test)]
@@ -326,7 +358,7 @@ mod tests {
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
             let mut page = Vec::new();
-            place = from.write(next, |_| true, room, &mut page);
+            place = from.write(next, |_, _| Told::All, room, &mut page);
             assert!(page.len() <= room);
             let mut reader = Reader(&page);
             while !reader.0.is_empty() {
@@ -362,7 +394,7 @@ mod tests {
         #[test]
         fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut page = Vec::new();
-            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_| true, 1_000, &mut page);
+            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _| Told::All, 1_000, &mut page);
             let index = flip.index(page.len());
             page[index] = page[index].wrapping_add(bytes.len() as u8);
             bytes.truncate(100);
@@ -384,14 +416,14 @@ mod tests {
         assert!((14..=16).contains(&history.len()) && !history.knows(sequence(0)));
         assert!((90..100).all(|tag| history.knows(sequence(tag))));
         (0..100).for_each(|tag| history.forget(sequence(tag)));
-        assert_eq!((history.missing, history.digest), (0, 0));
+        assert_eq!((history.sums.gaps, history.digest()), (0, 0));
     }
 
     #[test]
     fn number_of_missing_ranges_is_bounded() {
         let mut history = History::new(Key::new(1, 2), 16);
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
-        assert!(history.missing <= 32);
+        assert!(history.sums.gaps <= 32);
         assert!(history.has(sequence(1), version(1_998)), "the last ones are remembered");
     }
 

@@ -44,7 +44,7 @@ impl<'a> Message<'a> {
             KEY => KeyRecord::read(body).map(Self::Key).ok_or(Unread::Malformed),
             WANT => take(body).map(Self::Want),
             HISTORY => take(body).map(Self::History),
-            CLOCK => take(body).map(Self::Clock),
+            CLOCK => WallClock::read(body).map(Self::Clock).ok_or(Unread::Malformed),
             PIECE_WANT => take(body).map(Self::PieceWant),
             PIECE => Piece::read(body).map(Self::Piece).ok_or(Unread::Malformed),
             _ => Err(Unread::Unknown),
@@ -106,12 +106,41 @@ impl HistoryPage<'_> {
 }
 
 /// The wall clock of the sender, which orders its writes of shared keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct WallClock {
     /// Milliseconds since 1970.
     pub(crate) millis: u64,
     /// Whether the sender asks for the clock of the receiver.
     pub(crate) asks: bool,
+    /// The reading of its hybrid clock, if that is ahead.
+    pub(crate) stamp: Reading,
+}
+
+impl WallClock {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (millis, asks) = (reader.varint()?, reader.flag()?);
+        Some(Self { millis, asks, stamp: Reading::take(&mut reader) })
+    }
+}
+
+/// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reading(pub(crate) Option<u64>);
+
+impl Reading {
+    pub(crate) fn take(reader: &mut Reader<'_>) -> Self {
+        Self(reader.array().map(u64::from_le_bytes))
+    }
+}
+
+impl Serialize for Reading {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            None => ().serialize(serializer),
+            Some(stamp) => stamp.to_le_bytes().serialize(serializer),
+        }
+    }
 }
 
 /// A place in the value of a key. As a message it requests the pieces of a large value from there on.

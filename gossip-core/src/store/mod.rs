@@ -10,12 +10,13 @@
 
 mod clock;
 pub(crate) mod command;
+pub(crate) mod convergence;
 pub(crate) mod draft;
 pub(crate) mod drift;
 mod end;
 mod entry;
 pub(crate) mod event;
-pub(crate) mod exchange;
+mod exchange;
 mod handle;
 pub(crate) mod history;
 mod merge;

@@ -3,8 +3,9 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::history::{Extract, Place};
+use super::history::{Extract, Place, Told};
 use super::message::{KeyRecord, More, Value};
+use super::sequence::Sequence;
 use super::{Held, Store, millis};
 use crate::Instant;
 use crate::wire::{NOT_A_RUMOR, Reader};
@@ -63,9 +64,10 @@ impl Store {
         }
         let start = bytes.len() + LENGTH;
         bytes.resize(start, 0);
+        let tells = |of: &Sequence, _| if of.is_shared { Told::All } else { Told::Nothing };
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
-            place = self.history.write(next, |of| of.is_shared, HISTORY as usize / 2, bytes);
+            place = self.history.write(next, tells, HISTORY as usize / 2, bytes);
         }
         let len = (bytes.len() - start) as u32 | HISTORY;
         bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());

@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
+use core::time::Duration;
 
 use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::message::{KeyRecord, More, Value};
@@ -113,6 +114,28 @@ impl Store {
             Some(_) => self.write(now, scope, key, None, None),
             None => Ok(None),
         }
+    }
+
+    /// Repeats a recent write of this node that a record would beat only because its stamp is more than `drift` ahead of
+    /// the wall clock. A newcomer may write before it hears how far the clock of the cluster is ahead.
+    pub(crate) fn repeat_write(
+        &mut self,
+        now: Instant,
+        record: &KeyRecord<'_>,
+        drift: Duration,
+    ) -> Option<KeyChange> {
+        let slot = self.find(self.holder(Scope::Shared), record.key)?;
+        let own = self.record(slot, NOT_A_RUMOR, now)?;
+        let lead = self.clock.lead(now, own.stamp)?;
+        let is_recent = u128::from(lead.unsigned_abs()) <= drift.as_millis();
+        let is_own = self.is_own_name(own.writer.short());
+        if !(is_own && is_recent && self.clock.is_ahead(now, record.stamp, drift)) {
+            return None;
+        }
+        let value = (!own.deleted).then(|| self.records.slot(slot).value().to_vec());
+        let ttl = own.ttl.map(|ttl| u64::from(ttl.saturating_sub(own.age)) + own.more.0);
+        self.clock.see(now, record.stamp);
+        self.write(now, Scope::Shared, record.key, value.as_deref(), ttl).ok()?
     }
 
     /// Writes a value, or a tombstone.

@@ -31,10 +31,10 @@ use crate::repair::message::{
 use crate::replica::{Advert, Entry, Set, Want};
 use crate::rumor::message::{ADVERTS, Message as RumorMessage, write_names};
 use crate::seal::message::{KEY_SHARE, KeyShare, Message as SealMessage};
-use crate::store::history::{History, Place};
+use crate::store::history::{History, Place, Told};
 use crate::store::message::{
     CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, Message as StoreMessage, More, PIECE, PIECE_WANT,
-    Piece, PieceWant, Value, WANT as KEY_WANT, WallClock,
+    Piece, PieceWant, Reading, Value, WANT as KEY_WANT, WallClock,
 };
 use crate::store::sequence::KeyWriter;
 use crate::store::{Holder, KeyMerge, OwnWriter, Store};
@@ -276,7 +276,15 @@ fn vector_join() {
 #[test]
 fn vector_welcome() {
     let vector = include_str!("../../../tests/vectors/welcome.hex");
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true };
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp: Reading(None) };
+    check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
+}
+
+#[test]
+fn vector_welcome_with_stamp() {
+    let vector = include_str!("../../../tests/vectors/welcome_with_stamp.hex");
+    let stamp = Reading(Some(1_700_000_000_000 << 16 | 5));
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
@@ -619,6 +627,7 @@ fn every_message<'a>(
     };
     let fragment = Fragment { distance: sequence - 1, index: 0, count: 2 };
     let fragment = Copy { fragment: Some(fragment), part: Part::Pulled, ..whole };
+    let stamp = Reading(flag.then_some(sequence));
     [
         Message::Padding,
         Message::Detector(DetectorMessage::Ping(Ping {
@@ -642,7 +651,7 @@ fn every_message<'a>(
         Message::Rumor(RumorMessage::Adverts(set, Items(bytes))),
         Message::Member(MemberMessage::Want(Want { items: Items(bytes) })),
         Message::Join(JoinMessage::Join(Join { nonce })),
-        Message::Join(JoinMessage::Welcome(Welcome { nonce, id, admitted: flag })),
+        Message::Join(JoinMessage::Welcome(Welcome { nonce, id, admitted: flag, stamp })),
         Message::Repair(
             set,
             RepairMessage::Sync(Sync {
@@ -680,7 +689,11 @@ fn every_message<'a>(
             place: flag.then_some(Place { of: shared.writer.sequence(), version: sequence }),
             extracts: bytes,
         })),
-        Message::Store(StoreMessage::Clock(WallClock { millis: u64::from(nonce), asks: flag })),
+        Message::Store(StoreMessage::Clock(WallClock {
+            millis: u64::from(nonce),
+            asks: flag,
+            stamp,
+        })),
         Message::Store(StoreMessage::PieceWant(at)),
         Message::Store(StoreMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),

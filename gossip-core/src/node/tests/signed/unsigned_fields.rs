@@ -3,6 +3,7 @@
 use super::*;
 use crate::Scope;
 use crate::store::Holder;
+use crate::store::history::{Place, Told};
 use crate::store::message::{KEY, KeyRecord, More, Value};
 use crate::wire::NOT_A_RUMOR;
 
@@ -96,8 +97,12 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     set(&mut cluster, b"next", b"1", None);
     crash_unheard_by_witness(&mut cluster);
     let mut extracts = Vec::new();
-    let first = crate::store::history::Place::FIRST;
-    cluster.nodes[LIAR].state.store.history.write(first, |_| true, 1_000, &mut extracts);
+    cluster.nodes[LIAR].state.store.history.write(
+        Place::FIRST,
+        |_, _| Told::All,
+        1_000,
+        &mut extracts,
+    );
     let victim = cluster.id(VICTIM);
     let dead = Accusation::nobodys(cluster.claim(VICTIM).incarnation, Level::Dead);
     cluster.nodes[WITNESS].accuse(victim, &dead);

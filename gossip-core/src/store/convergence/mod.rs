@@ -1,0 +1,284 @@
+//! How a node knows that it has the keys of the cluster, and that the cluster has its own.
+//!
+//! In a quiet cluster the digests in pings show that, at no cost. Beside busy writers they hardly ever agree, so the
+//! node runs a [`round`] of [`sweep`]s every few seconds, which also repairs what rumours have missed. The application
+//! asks for a round with a [`Barrier`], and a node that leaves runs one to hand its shared keys over.
+
+mod handle;
+mod round;
+mod sweep;
+
+use core::time::Duration;
+
+use round::{Round, Step};
+use sweep::Sweep;
+
+use super::exchange::Exchange;
+use crate::context::{Context, Machine, State};
+use crate::node::effect::Effect;
+use crate::rng::Rng;
+use crate::{Address, Config, Instant, NodeId, time};
+
+/// Number of peers that confirm a barrier, or the keys of a node that was behind. Otherwise one is enough.
+const QUORUM: usize = 3;
+
+/// Repair intervals from a change to a round, unless digests agree by then: for a node that is behind, and for others.
+const FIRST_DELAY: u32 = 5;
+const PERIOD: u32 = 25;
+
+/// Number of periods without agreement or a finished round after which a node has fallen behind.
+const TRUSTED_PERIODS: u32 = 3;
+
+/// A point in time up to which a node exchanges keys with its peers; see [`Node::keys_barrier`](crate::Node::keys_barrier).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Barrier(u64);
+
+/// How far a node's keys can be trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Standing {
+    /// The node has started or joined, or a partition has healed.
+    Behind,
+    /// The digests agreed, and nothing has happened since.
+    Quiet,
+    /// Keys change. Peers had all writes of this node at the last round if it `is_confirmed`.
+    Busy { trusted_until: Instant, is_confirmed: bool },
+}
+
+/// The state of the hand-over of a node that leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Handover {
+    Running,
+    Confirmed,
+    /// No peer stays.
+    Impossible,
+}
+
+/// The rounds of one node, and what they have shown.
+#[derive(Clone, Debug)]
+pub(crate) struct Convergence {
+    rng: Rng,
+    standing: Standing,
+    /// Whether the node has never had the keys of a cluster.
+    is_newcomer: bool,
+    /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
+    seed: Option<NodeId>,
+    round: Option<Round>,
+    /// The timeout of the round, or the beginning of the next one.
+    due: Option<Instant>,
+    /// The last barrier that was set, the last one before the present round, and the last one that was passed.
+    set: Barrier,
+    covered: Barrier,
+    passed: Barrier,
+    /// Whether the application has written since the last round began.
+    has_written: bool,
+    handover: Option<Handover>,
+    history: Exchange,
+}
+
+impl Convergence {
+    pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
+        Self {
+            rng: Rng::new(entropy, "convergence"),
+            standing: Standing::Behind,
+            is_newcomer: true,
+            seed: None,
+            round: None,
+            due: None,
+            set: Barrier(0),
+            covered: Barrier(0),
+            passed: Barrier(0),
+            has_written: false,
+            handover: None,
+            history: Exchange::new(now),
+        }
+    }
+
+    pub(crate) fn is_newcomer(&self) -> bool {
+        self.is_newcomer
+    }
+
+    /// Returns whether leaving waits for a peer to confirm the shared keys.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.handover == Some(Handover::Running)
+    }
+
+    /// Notes that peers may have keys that this node lacks, and that `seed` surely has some.
+    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>, seed: Option<NodeId>) {
+        let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
+        (self.standing, self.seed) = (Standing::Behind, self.seed.or(seed));
+        if self.handover.is_none() {
+            self.round = None;
+        }
+        if self.set > self.passed {
+            self.schedule(cx.now);
+        } else if self.seed.is_some() || self.due.is_some() {
+            self.schedule(cx.now + cx.config.repair.interval * FIRST_DELAY);
+        }
+    }
+
+    /// Returns the sweep, if it is with this peer.
+    fn sweep_with(&mut self, peer: Option<NodeId>) -> Option<&mut Sweep> {
+        self.round.as_mut()?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
+    }
+
+    /// Notes a change of the keys, or a peer with other keys.
+    fn doubt(&mut self, now: Instant, config: &Config) {
+        if self.standing == Standing::Quiet {
+            self.standing = busy(now, config, false);
+        }
+        if self.due.is_none() {
+            let intervals = if self.standing == Standing::Behind { FIRST_DELAY } else { PERIOD };
+            self.schedule(now + config.repair.interval * intervals);
+        }
+    }
+
+    /// Begins the next round at this time at the latest.
+    fn schedule(&mut self, at: Instant) {
+        if self.round.is_none() && self.handover.is_none() {
+            self.due = time::earliest([self.due, Some(at)]);
+        }
+    }
+
+    /// Notes a write of the application.
+    fn on_write(&mut self) {
+        self.has_written = true;
+        if let Standing::Busy { is_confirmed, .. } = &mut self.standing {
+            *is_confirmed = false;
+        }
+    }
+
+    /// Notes that this node has all keys of a peer, since both are `equal` or the peer was swept.
+    fn on_confirmed<A: Address>(&mut self, cx: &mut Context<'_, A>, peer: NodeId, is_equal: bool) {
+        self.seed.take_if(|seed| *seed == peer);
+        if self.seed.is_none() && self.handover.is_none() {
+            self.history.ask(cx, peer, is_equal);
+        }
+    }
+
+    /// Notes that the last few peers had the same keys as this node.
+    fn on_agreement(&mut self, now: Instant) {
+        self.is_newcomer &= self.seed.is_some();
+        if self.standing == Standing::Behind {
+            self.standing = Standing::Quiet;
+        }
+        if self.seed.is_some() || self.set > self.passed {
+            self.schedule(now);
+        }
+    }
+
+    /// Returns the peer without which the present round does not finish.
+    fn required<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
+        let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
+        let is_live = |id: &NodeId| cx.table.get(id).is_some_and(|it| it.member.status().is_live());
+        self.seed = self.seed.filter(is_live);
+        let teller = self.history.awaited().filter(|(_, ready)| *ready <= began);
+        let teller = teller.map(|(teller, _)| teller);
+        if teller.is_some_and(|teller| !is_live(&teller)) {
+            self.history.give_up(cx.now);
+            return self.seed;
+        }
+        self.seed.or(teller)
+    }
+
+    fn begin_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let is_urgent = self.set > self.passed || self.standing == Standing::Behind;
+        let has_teller = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
+        let quorum = match self.handover {
+            None if is_urgent => QUORUM,
+            None if has_teller || self.seed.is_some() => 0,
+            _ => 1,
+        };
+        let round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
+        (self.round, self.covered, self.has_written) = (Some(round), self.set, false);
+    }
+
+    /// Lets the round do what needs no waiting, and restarts its timeout.
+    fn advance<A: Address>(&mut self, cx: &mut Context<'_, A>) -> Option<Step> {
+        let required = self.required(cx);
+        let round = self.round.as_mut()?;
+        let step = round.advance(cx, &mut self.rng, required);
+        self.due = Some(cx.now + round.timeout(cx));
+        if step == Some(Step::Finished) {
+            self.finish_round(cx);
+        }
+        step
+    }
+
+    fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let is_confirmed = self.round.take().is_some_and(|round| !round.confirmed.is_empty());
+        self.due = None;
+        if let Some(handover) = &mut self.handover {
+            *handover = if is_confirmed { Handover::Confirmed } else { Handover::Impossible };
+            return;
+        }
+        if is_confirmed {
+            (self.passed, self.is_newcomer) = (self.covered, false);
+            self.standing = busy(cx.now, cx.config, !self.has_written);
+        }
+        if cx.table.live().len() == 0 {
+            return;
+        }
+        let ready = self.history.awaited().map(|(_, ready)| ready);
+        if self.set > self.passed || ready.is_some_and(|ready| ready <= cx.now) {
+            self.begin_round(cx);
+        } else {
+            self.due = time::earliest([Some(cx.now + cx.config.repair.interval * PERIOD), ready]);
+        }
+    }
+
+    /// Begins a round if one is needed, or repeats what the present one has no answer to. Returns whether there is a round.
+    fn on_due<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        is_quiet: bool,
+        is_syncing: bool,
+    ) -> bool {
+        let is_needed = self.set > self.passed
+            || self.seed.is_some()
+            || self.history.awaited().is_some()
+            || self.is_handing_over()
+            || !is_quiet && !cx.store.records.is_overflowing();
+        if !is_needed {
+            (self.round, self.due) = (None, None);
+            if is_quiet && cx.table.live().len() > 0 {
+                self.standing = Standing::Quiet;
+            }
+            return false;
+        }
+        let required = self.required(cx);
+        match &mut self.round {
+            None => self.begin_round(cx),
+            Some(round) => {
+                if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
+                    self.seed.take_if(|seed| *seed == peer && round.is_exhausted());
+                    if self.history.awaited().is_some_and(|(teller, _)| teller == peer) {
+                        self.history.give_up(cx.now);
+                    }
+                }
+            }
+        }
+        true
+    }
+}
+
+fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Standing {
+    let trusted_until = now + config.repair.interval * PERIOD * TRUSTED_PERIODS;
+    Standing::Busy { trusted_until, is_confirmed }
+}
+
+impl<A: Address> Machine<A> for Convergence {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        time::earliest([self.due, self.history.next_timeout()])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        let cx = &mut state.cx();
+        self.history.on_timeout(cx);
+        if self.due.is_some_and(|due| due <= cx.now) {
+            cx.push(Effect::Converge);
+        }
+    }
+
+    // Nobody is judged by them.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}

@@ -1,0 +1,270 @@
+//! Barriers, convergence of keys, hand-over and histories, beside writers that never rest.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use gossip_core::{Config, Event, KeyEvent, Scope};
+use gossip_sim::{Fault, Network, Sim, SimConfig, local};
+
+fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+fn cluster(seed: u64, nodes: usize, config: &Config) -> Sim {
+    let mut sim = Sim::formed_cluster(nodes, SimConfig::new(seed), config);
+    sim.run_for(ms(12_000));
+    sim
+}
+
+fn set(sim: &mut Sim, node: usize, key: &str, value: &[u8]) {
+    sim.command(node, |node, now| node.set_key(now, Scope::Shared, key.as_bytes(), value, None))
+        .unwrap();
+}
+
+fn has(sim: &Sim, node: usize, key: &str) -> bool {
+    sim.node(node).keys().get_shared(key.as_bytes()).is_some()
+}
+
+fn add(sim: &mut Sim, seed: usize) -> usize {
+    let node = sim.add(local(sim.len()), sim.node(seed).config().clone());
+    sim.join(node, [seed]);
+    node
+}
+
+/// Members that take turns to count in an own and a shared key each.
+struct Writers {
+    nodes: VecDeque<usize>,
+    pause: Duration,
+    count: u64,
+}
+
+impl Writers {
+    fn new(nodes: impl IntoIterator<Item = usize>, pause: Duration) -> Self {
+        Self { nodes: nodes.into_iter().collect(), pause, count: 0 }
+    }
+
+    /// Writes until a condition holds, and returns how long that took.
+    fn until(
+        &mut self,
+        sim: &mut Sim,
+        limit: Duration,
+        done: impl Fn(&Sim) -> bool,
+    ) -> Option<Duration> {
+        let begin = sim.now();
+        while sim.now() < begin + limit {
+            self.count += 1;
+            let (writer, count) =
+                (self.nodes[self.count as usize / 2 % self.nodes.len()], self.count);
+            let scope = if count.is_multiple_of(2) { Scope::Own } else { Scope::Shared };
+            let key = format!("counter {writer}");
+            sim.command(writer, |node, now| {
+                node.set_key(now, scope, key.as_bytes(), &count.to_le_bytes(), None).unwrap();
+            });
+            if sim.run_until(self.pause, &done).is_some() {
+                return Some(sim.now().saturating_duration_since(begin));
+            }
+        }
+        None
+    }
+
+    fn run_for(&mut self, sim: &mut Sim, time: Duration) {
+        self.until(sim, time, |_| false);
+    }
+
+    fn pass_barrier(&mut self, sim: &mut Sim, node: usize, limit: Duration) {
+        let barrier = sim.command(node, |node, now| node.keys_barrier(now));
+        let passed = self.until(sim, limit, |sim| sim.node(node).keys().has_passed(barrier));
+        assert!(passed.is_some(), "node {node} has not passed after {limit:?}");
+    }
+}
+
+#[test]
+fn barrier_passes_within_two_seconds_at_a_hundred_writes_a_second() {
+    let mut sim = cluster(1, 20, &Config::lan());
+    sim.apply(&Fault::Loss(0.01));
+    let mut writers = Writers::new(0..20, ms(10));
+    writers.run_for(&mut sim, ms(2_000));
+    for node in 0..20 {
+        let key = format!("limit {node}");
+        set(&mut sim, node, &key, b"100");
+        writers.pass_barrier(&mut sim, node, ms(2_000));
+        assert!((0..20).filter(|&node| has(&sim, node, &key)).count() > 3);
+    }
+}
+
+#[test]
+fn barrier_exchanges_what_rumours_have_missed_however_busy_the_writers_are() {
+    for seed in 0..8_u64 {
+        let config = Config::lan().with(|config| config.requests.enabled = seed.is_multiple_of(2));
+        let network = Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() };
+        let mut sim =
+            Sim::formed_cluster(4, SimConfig { network, ..SimConfig::new(seed) }, &config);
+        sim.run_for(ms(5_000));
+        let mut writers = Writers::new(0..4, ms(1));
+        sim.apply(&Fault::Partition(vec![0]));
+        let large = if config.requests.enabled { 3_000 } else { 1_000 };
+        let keys: Vec<String> = (0..400).map(|key| format!("key {key}")).collect();
+        for (index, key) in keys.iter().enumerate() {
+            set(&mut sim, index % 4, key, &vec![7; if index % 99 == 0 { large } else { 9 }]);
+        }
+        writers.run_for(&mut sim, ms(900));
+        sim.heal();
+        sim.apply(&Fault::Loss(0.05));
+        writers.pass_barrier(&mut sim, 0, ms(20_000));
+        assert!(keys.iter().all(|key| has(&sim, 0, key)), "seed {seed}");
+        let mut own = keys.iter().step_by(4);
+        assert!(own.all(|key| (1..4).all(|node| has(&sim, node, key))), "seed {seed}");
+    }
+}
+
+#[test]
+fn barrier_passes_behind_a_nat() {
+    let mut sim = cluster(1, 4, &Config::lan());
+    (0..200).for_each(|key| set(&mut sim, 1, &format!("key {key}"), b"1"));
+    sim.apply(&Fault::Translate { node: 0, source: 99 });
+    let mut writers = Writers::new(1..4, ms(2));
+    writers.run_for(&mut sim, ms(2_000));
+    writers.pass_barrier(&mut sim, 0, ms(10_000));
+}
+
+#[test]
+fn barrier_waits_while_the_node_is_cut_off() {
+    let mut sim = cluster(1, 5, &Config::lan());
+    sim.apply(&Fault::Partition(vec![0]));
+    set(&mut sim, 0, "mine", b"1");
+    let barrier = sim.command(0, |node, now| node.keys_barrier(now));
+    let has_passed = |sim: &Sim| sim.node(0).keys().has_passed(barrier);
+    assert_eq!(sim.run_until(ms(30_000), has_passed), None);
+    assert!(!sim.node(0).keys().is_caught_up());
+    sim.heal();
+    sim.run_until(ms(15_000), has_passed).unwrap();
+    assert!((1..5).filter(|&node| has(&sim, node, "mine")).count() >= 3);
+}
+
+#[test]
+fn keys_settle_beside_busy_writers_and_stay_so() {
+    let mut sim = cluster(1, 5, &Config::lan());
+    let mut writers = Writers::new(1..5, ms(10));
+    set(&mut sim, 0, "limit", b"100");
+    assert!(!sim.node(0).keys().is_settled());
+    let newcomer = add(&mut sim, 1);
+    let is_fine = |sim: &Sim| {
+        let is_joined = sim.node(newcomer).live_peer_count() > 0;
+        let are_settled = [0, newcomer].iter().all(|&node| sim.node(node).keys().is_settled());
+        is_joined && are_settled && sim.present().all(|node| sim.node(node).keys().is_caught_up())
+    };
+    writers.until(&mut sim, ms(6_000), is_fine).unwrap();
+    assert!(has(&sim, newcomer, "limit"));
+    assert_eq!(writers.until(&mut sim, ms(20_000), |sim| !is_fine(sim)), None);
+}
+
+#[test]
+fn newcomers_that_agree_with_each_other_wait_for_the_keys_of_their_seed() {
+    let mut sim = cluster(1, 1, &Config::lan());
+    (0..300).for_each(|key| set(&mut sim, 0, &format!("key {key}"), &[7; 4_000]));
+    let newcomers: Vec<usize> = (0..8).map(|_| add(&mut sim, 0)).collect();
+    let is_ready = |sim: &Sim, node| {
+        let (node, keys) = (sim.node(node), sim.node(node).keys());
+        let is_ready = node.live_peer_count() > 0 && (keys.is_caught_up() || keys.is_settled());
+        assert!(!is_ready || keys.iter().count() == 300, "{} keys", keys.iter().count());
+        is_ready
+    };
+    sim.run_until(ms(20), |sim| newcomers.iter().all(|&node| sim.knows(node, 0))).unwrap();
+    sim.apply(&Fault::Partition(vec![0]));
+    let ready = |sim: &Sim| newcomers.iter().filter(|&&node| is_ready(sim, node)).count();
+    assert_eq!(sim.run_until(ms(1_500), |sim| ready(sim) > 0), None);
+    sim.heal();
+    sim.run_until(ms(30_000), |sim| ready(sim) == newcomers.len()).unwrap();
+}
+
+/// Lets a node leave. Returns whether it warned.
+fn leave(sim: &mut Sim, node: usize) -> bool {
+    sim.record(|logged| logged.event == Event::Key(KeyEvent::NotHandedOver));
+    sim.leave(node);
+    sim.run_for(ms(5_100));
+    !sim.take_log().is_empty()
+}
+
+#[test]
+fn leaver_hands_its_shared_keys_to_a_newcomer() {
+    let mut sim = cluster(1, 1, &Config::lan());
+    (0..1_000).for_each(|key| set(&mut sim, 0, &format!("key {key}"), &[7; 4_000]));
+    for old in 0..3 {
+        let new = add(&mut sim, old);
+        sim.run_until(ms(100), |sim| sim.knows(old, new)).unwrap();
+        assert!(!leave(&mut sim, old));
+        assert_eq!(sim.node(new).keys().iter().count(), 1_000);
+    }
+    assert!(!leave(&mut sim, 3), "the last member has nobody to wait for");
+}
+
+#[test]
+fn leaver_that_reaches_nobody_warns() {
+    let mut sim = cluster(1, 3, &Config::lan());
+    sim.apply(&Fault::Partition(vec![0]));
+    set(&mut sim, 0, "mine", b"1");
+    assert!(leave(&mut sim, 0));
+}
+
+/// Removes a key while member 0 is cut off, replaces all others several times, and lets member 0 return.
+fn check_removed_key_after_churn(seed: u64, pause: Option<Duration>) {
+    let config = Config::lan().with(|config| config.keys.grace = ms(20_000));
+    let mut sim = cluster(seed, 5, &config);
+    set(&mut sim, 1, "zombie", b"alive");
+    sim.run_for(ms(3_000));
+    sim.cut(|from, to| from == 0 || to == 0);
+    sim.command(2, |node, now| node.remove_key(now, Scope::Shared, b"zombie")).unwrap();
+    let mut members = Writers::new(1..5, pause.unwrap_or_default());
+    for _ in 0..20 {
+        let new = add(&mut sim, members.nodes[3]);
+        sim.leave(members.nodes.pop_front().unwrap());
+        members.nodes.push_back(new);
+        match pause {
+            Some(_) => members.run_for(&mut sim, ms(3_000)),
+            None => sim.run_for(ms(3_000)),
+        }
+    }
+    sim.heal();
+    sim.join(0, [members.nodes[0]]);
+    sim.run_for(ms(10_000));
+    assert!(sim.present().all(|node| !has(&sim, node, "zombie")), "seed {seed}");
+}
+
+#[test]
+fn removed_key_stays_removed_under_churn() {
+    (0..24).for_each(|seed| check_removed_key_after_churn(seed, None));
+}
+
+#[test]
+fn removed_key_stays_removed_under_churn_beside_busy_writers() {
+    (0..2).for_each(|seed| check_removed_key_after_churn(seed, Some(ms(5))));
+}
+
+#[test]
+fn busy_counters_do_not_push_a_removal_out_of_the_history() {
+    for scope in [Scope::Own, Scope::Shared] {
+        let config = Config::lan().with(|config| {
+            (config.keys.max, config.keys.max_per_member) = (256, 32);
+            config.keys.grace = ms(10_000);
+        });
+        let mut sim = cluster(1, 4, &config);
+        set(&mut sim, 0, "zombie", b"alive");
+        sim.run_for(ms(3_000));
+        sim.sleep(3);
+        sim.command(0, |node, now| node.remove_key(now, Scope::Shared, b"zombie")).unwrap();
+        for round in 0..60_u8 {
+            for (writer, count) in (0..3).flat_map(|writer| (0..32).map(move |it| (writer, it))) {
+                let (key, value) = ([writer as u8, count / 2], [round, count]);
+                sim.command(writer, |node, now| node.set_key(now, scope, &key, &value, None))
+                    .unwrap();
+            }
+            sim.run_for(ms(250));
+        }
+        sim.run_for(ms(30_000));
+        sim.restart(0);
+        sim.join(0, [1]);
+        sim.resume(3);
+        sim.run_for(ms(30_000));
+        assert!((0..4).all(|node| !has(&sim, node, "zombie")), "{scope:?}");
+    }
+}

@@ -1,0 +1,98 @@
+//! An accepted write of a shared key wins over all earlier ones.
+
+use std::time::Duration;
+
+use gossip_core::{Config, Event, KeyEvent, Scope};
+use gossip_sim::{Fault, Sim, SimConfig, local};
+
+const KEY: &[u8] = b"mode";
+
+fn seconds(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+fn set(sim: &mut Sim, node: usize, value: &[u8]) {
+    sim.command(node, |node, now| node.set_key(now, Scope::Shared, KEY, value, None)).unwrap();
+}
+
+/// Returns five members that hold the value `on`, written by a clock that was some seconds `ahead` for a moment.
+fn cluster(ahead: i64) -> Sim {
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &Config::lan());
+    sim.keep_keys_files();
+    sim.apply(&Fault::WallClock { node: 4, ahead });
+    sim.run_for(seconds(3));
+    set(&mut sim, 4, b"on");
+    sim.apply(&Fault::WallClock { node: 4, ahead: 0 });
+    sim.run_for(seconds(20));
+    sim
+}
+
+#[track_caller]
+fn assert_ends_as(sim: &mut Sim, value: &[u8]) {
+    sim.run_for(seconds(30));
+    for node in sim.present() {
+        assert_eq!(sim.node(node).keys().get_shared(KEY).map(|key| key.value), Some(value));
+    }
+}
+
+#[test]
+fn value_that_was_removed_during_a_restart_can_be_set_again() {
+    let mut sim = cluster(0);
+    sim.exit(0);
+    sim.command(1, |node, now| node.remove_key(now, Scope::Shared, KEY)).unwrap();
+    sim.run_for(seconds(60));
+    sim.restart(0);
+    set(&mut sim, 0, b"on");
+    sim.join(0, [1]);
+    assert_ends_as(&mut sim, b"on");
+}
+
+#[test]
+fn later_side_of_a_partition_wins_also_with_the_value_that_it_held() {
+    for ahead in [0, 86_400] {
+        let mut sim = cluster(ahead);
+        sim.apply(&Fault::Partition(vec![0, 2]));
+        (0..9).for_each(|_| set(&mut sim, 1, b"off"));
+        sim.run_for(seconds(20));
+        set(&mut sim, 0, b"on");
+        sim.heal();
+        assert_ends_as(&mut sim, b"on");
+    }
+}
+
+#[test]
+fn setting_the_same_value_causes_no_event() {
+    let mut sim = cluster(0);
+    sim.record(|logged| matches!(logged.event, Event::Key(_)));
+    set(&mut sim, 0, b"on");
+    assert_ends_as(&mut sim, b"on");
+    assert!(sim.log().is_empty());
+}
+
+#[test]
+fn newcomer_wins_after_a_clock_was_far_ahead() {
+    for waits_for_a_peer in [true, false] {
+        let mut sim = cluster(86_400);
+        set(&mut sim, 1, b"old");
+        sim.run_for(seconds(60));
+        let newcomer = sim.add(local(5), Config::lan());
+        sim.join(newcomer, [0]);
+        if waits_for_a_peer {
+            sim.run_until(seconds(1), |sim| sim.node(newcomer).live_peer_count() > 0).unwrap();
+        }
+        set(&mut sim, newcomer, b"new");
+        assert_ends_as(&mut sim, b"new");
+    }
+}
+
+#[test]
+fn stamps_that_are_ahead_of_all_clocks_are_reported_once() {
+    let mut sim = Sim::formed_cluster(3, SimConfig::new(1), &Config::lan());
+    sim.record(|logged| matches!(logged.event, Event::Key(KeyEvent::StampsAhead { .. })));
+    sim.apply(&Fault::WallClock { node: 2, ahead: 86_400 });
+    sim.run_for(seconds(3));
+    set(&mut sim, 2, b"on");
+    sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
+    sim.run_for(seconds(600));
+    assert_eq!(sim.log().len(), 3);
+}
