@@ -249,6 +249,9 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Seal(event) => info!(%node, "{event}"),
         Event::Local(LocalEvent::Left) => info!(%node, "left"),
         Event::Key(KeyEvent::StoreFull) => warn!(%node, "the store of keys is full"),
+        Event::Key(event @ (KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver)) => {
+            warn!(%node, "{event}");
+        }
         Event::Key(KeyEvent::Dropped { keys }) => {
             for key in keys.iter().map(|key| key.escape_ascii()) {
                 warn!(%node, %key, "dropped a restored key that the cluster lacks; the old keys file is kept with the suffix .old");

@@ -149,7 +149,9 @@ fn kind(update: &Update) -> &'static str {
         Update::Warning(_)
         | Update::Event(
             Event::Member(MemberEvent::TableFull)
-            | Event::Key(KeyEvent::StoreFull)
+            | Event::Key(
+                KeyEvent::StoreFull | KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver,
+            )
             | Event::Detector(
                 DetectorEvent::DatagramsBlocked { .. }
                 | DetectorEvent::ClockDiffers { .. }

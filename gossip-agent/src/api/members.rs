@@ -52,7 +52,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         pid: std::process::id(),
         uptime_s: agent.started.elapsed().as_secs_f64(),
         members,
-        settled: gossip.is_settled(),
+        settled: gossip.is_settled() && gossip.keys().is_caught_up(),
         isolated,
         health,
         seal: gossip.seal().mode().to_string(),

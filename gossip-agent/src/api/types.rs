@@ -51,7 +51,7 @@ pub(crate) struct Info {
     pub(crate) uptime_s: f64,
     /// Number of members by status, this node included.
     pub(crate) members: BTreeMap<String, usize>,
-    /// Whether the cluster has settled, as far as the node can see.
+    /// Whether the members have converged as far as the node can see, and its keys have arrived.
     pub(crate) settled: bool,
     pub(crate) isolated: bool,
     /// Lifeguard's local health score: 0 is healthy.

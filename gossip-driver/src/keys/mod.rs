@@ -115,18 +115,28 @@ impl<'a> Keys<'a> {
         self.0.command_node(|node, now| node.remove_key(now, scope, key.as_ref()))
     }
 
-    /// Returns whether the last few members that this node heard from had the same keys; see
-    /// [`settled`](Self::settled).
+    /// Returns whether the keys have converged: peers have the writes of this node, and this node has their keys. See
+    /// [`Keys::is_settled`](gossip_core::Keys::is_settled) of the core.
     #[must_use]
     pub fn is_settled(self) -> bool {
         self.0.view(State::keys_are_settled)
     }
 
-    /// Waits until the keys have settled as far as this node can see: the last few members that it
-    /// heard from had the same ones. A joiner then knows all keys. Completes with `false` if the node
+    /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
+    /// itself. Another member may then be stopped.
+    #[must_use]
+    pub fn is_caught_up(self) -> bool {
+        self.0.view(|state| state.node.keys().is_caught_up() && !state.is_on_its_way())
+    }
+
+    /// Waits until three peers, or all of a smaller cluster, have what this node wrote before the call, and this node
+    /// has what they had then. That takes a few RTTs, however busy other writers are. A joiner then knows all keys.
+    ///
+    /// It waits for a join in progress, but a node without peers has converged. Completes with `false` if the node
     /// stopped before.
     pub fn settled(self) -> Pending<bool> {
-        self.0.until(State::keys_are_settled)
+        let barrier = self.0.command(|state, now| state.node.keys_barrier(now));
+        self.0.until(move |state| state.node.keys().has_passed(barrier) && !state.is_on_its_way())
     }
 
     /// Follows the keys that begin with `prefix`, of all owners and shared: first those that are there,

@@ -21,9 +21,9 @@
 //! | `gossip_live_peers` | other members that are live |
 //! | `gossip_local_health` | Lifeguard's local health score: 0 is healthy |
 //! | `gossip_isolated` | 1 if no member answers this node |
-//! | `gossip_settled` | 1 if the cluster has settled as far as this node can see |
+//! | `gossip_settled` | 1 if the members have converged as far as this node can see, and it has the keys |
 //! | `gossip_keys` | replicated keys, tombstones included |
-//! | `gossip_keys_settled` | 1 if the keys have settled as far as this node can see |
+//! | `gossip_keys_settled` | 1 if peers also have the last write of this node |
 //! | `gossip_clocks_differing` | members whose clocks differ from that of this machine |
 //!
 //! With the `metrics` crate `gossip_members` counts all members, and `gossip_members_by_status` has those of each status.
@@ -65,7 +65,11 @@ impl Reading {
             ("gossip_live_peers", "Other members that are live.", node.live_peer_count()),
             ("gossip_local_health", "Local health score: 0 is healthy.", node.health().into()),
             ("gossip_isolated", "1 if no member answers this node.", node.is_isolated().into()),
-            ("gossip_settled", "1 if the cluster has settled.", is_settled.into()),
+            (
+                "gossip_settled",
+                "1 if the members have converged and this node has the keys.",
+                (is_settled && node.keys().is_caught_up()).into(),
+            ),
             ("gossip_keys", "Replicated keys, tombstones included.", node.keys().records()),
             ("gossip_keys_settled", "1 if the keys have settled.", node.keys().is_settled().into()),
             (
