@@ -30,6 +30,8 @@ mod fairness;
 mod hidden_difference;
 mod payload;
 #[cfg(feature = "signed")]
+mod replays;
+#[cfg(feature = "signed")]
 mod signed;
 mod time;
 mod trust;

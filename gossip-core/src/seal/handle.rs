@@ -6,7 +6,7 @@ use core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use crate::id::ShortId;
-use crate::member::Slot;
+use crate::member::{Slot, Table};
 use crate::node::Node;
 use crate::node::effect::Effect;
 use crate::node::source::Source;
@@ -239,7 +239,7 @@ impl<A: Address> Node<A> {
         let asked = to.filter(|_| self.seal.has_choice());
         let receiver = Receiver {
             member: slot.map(life),
-            place: state.table.address_hash(address),
+            place: slot.map_or(0, |slot| place(&state.table, &slot.member, address)),
             announced: asked.and_then(|id| announcement(state, &id)),
             answered,
         };
@@ -368,6 +368,22 @@ impl<A: Address> Node<A> {
             self.emit(Event::Seal(SealEvent::KeyPromoted { id }));
             self.announce_keys();
         }
+    }
+}
+
+/// Returns what selects the session for a member at an address.
+///
+/// A member has two. The private one is for the address that it claims, and for the one from which it has answered
+/// behind a NAT. All other addresses share the second: anybody can replay or redirect a query from there, and a session
+/// for each would flush the member's replay windows.
+fn place<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
+    let (hash, claimed) = (table.address_hash(address), &member.claim.address);
+    if address == claimed {
+        hash
+    } else if table.proofs.as_ref().is_some_and(|proofs| proofs.answers_from(&member.id, hash)) {
+        table.address_hash(claimed)
+    } else {
+        0
     }
 }
 

@@ -53,9 +53,11 @@ const REQUESTS: usize = 64;
 /// Number of sessions with a window for their requests.
 const MAX_REQUESTERS: usize = 1_024;
 
-/// Number of further sessions that a node remembers at least, however few members it may know: each restart of
-/// a member begins one.
-const MIN_CLOSED: usize = 256;
+/// Number of sessions in which one member encrypts for another.
+const SESSIONS_PER_MEMBER: usize = 2;
+
+/// Number of sessions that a node remembers besides those of all members: each restart or reseed ends some.
+const ENDED_SESSIONS: usize = 256;
 
 /// The authentication tag of a sealed datagram or frame, or zeros without a seal.
 pub(crate) type SealTag = [u8; SEAL_TAG];
@@ -105,7 +107,7 @@ impl<'b> Unsealed<'b> {
 pub(crate) struct Receiver<'a> {
     /// The member and the tag of its life, if it is known.
     pub(crate) member: Option<(ShortId, u32)>,
-    /// A secret hash of the address to which the bytes go.
+    /// Selects one of the receiver's sessions: a secret hash of its address, or 0.
     pub(crate) place: u64,
     /// The keys that the member has announced.
     pub(crate) announced: Option<Announcement<'a>>,
@@ -160,7 +162,7 @@ impl Seal {
         secret: Key,
         max_members: usize,
     ) -> Self {
-        let max_closed = max_members.max(MIN_CLOSED);
+        let max_closed = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS;
         Self {
             keys: ring.keys.into_iter().map(Held::new).collect(),
             mode: ring.mode,

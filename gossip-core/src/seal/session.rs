@@ -10,9 +10,9 @@ const FRAME: u64 = 1 << 47;
 /// The nonces of this process: the life of the receiver, the session and a counter.
 ///
 /// A nonce names the life to which it goes, so no other node, and no later life, takes a recorded datagram
-/// for its own. The session follows from the entropy of the process, its id, epoch and address. So it
-/// differs after a restart, and between nodes with equal entropy. No counter is ever reset, not by
-/// another key either.
+/// for its own. The session follows from the entropy and the name of the process: its cluster or swarm, id and
+/// start time, and in a cluster its epoch and address. So it differs between nodes with equal entropy. A counter
+/// is shared by all receivers, and a new key does not reset it.
 ///
 /// Each receiver hears a session of its own, which no other one can compute. All members have the key of the
 /// seal, so one that knew the session could use up its numbers.

@@ -5,24 +5,24 @@ use crate::seal::Carrier;
 use crate::wire::{ENVELOPE, Envelope, SEALED};
 use crate::{SealKey, Suite};
 
-/// Returns the sessions in which the victim has sealed what the liar can read: its datagrams to the liar, and
-/// its answers to questions that the liar asks in the name of the witness.
-fn sessions_heard(cluster: &mut Cluster) -> Vec<Vec<u8>> {
+/// Returns the sessions in which `sender` has encrypted what the liar can read: its datagrams to the liar, and
+/// its answers to the liar's queries in the name of `receiver`.
+fn sessions_heard(cluster: &mut Cluster, sender: usize, receiver: usize) -> Vec<Vec<u8>> {
     let session = |sealed: &[u8]| sealed[ENVELOPE + 8..ENVELOPE + 22].to_vec();
-    let (liar, witness) = (cluster.id(LIAR), cluster.nodes[WITNESS].own_id);
+    let (liar, witness) = (cluster.id(LIAR), cluster.nodes[receiver].own_id);
     let mut buf = [0; 1_200];
-    let envelope = cluster.nodes[VICTIM].envelope(Some(liar), None, Carrier::Datagram);
+    let envelope = cluster.nodes[sender].envelope(Some(liar), None, Carrier::Datagram);
     let (len, _) = Writer::datagram(&mut buf, 1_200, envelope, witness).finish();
     let mut heard = vec![session(&buf[..len])];
 
-    let victim = cluster.id(VICTIM);
+    let victim = cluster.id(sender);
     let liar = &mut cluster.nodes[LIAR];
     let envelope = liar.envelope(Some(victim), None, Carrier::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, witness);
     assert!(writer.put(JOIN, &Join { nonce: 1 }));
     let (len, _) = writer.finish();
     liar.close(&mut buf[..len], Carrier::Datagram);
-    let victim = &mut cluster.nodes[VICTIM];
+    let victim = &mut cluster.nodes[sender];
     victim.handle_datagram(cluster.now, &(LIAR as u32), &mut buf[..len]).unwrap();
     while let Some(sent) = victim.poll_transmit(cluster.now, &mut buf) {
         assert_eq!((sent.to, sent.bytes[0]), (LIAR as u32, SEALED));
@@ -32,17 +32,18 @@ fn sessions_heard(cluster: &mut Cluster) -> Vec<Vec<u8>> {
     heard
 }
 
-/// A member could move the window of another sender beyond all that this one will send. Then the others would
-/// refuse its datagrams, which this cluster does not allow, and declare it dead.
-#[test]
-fn member_cannot_use_up_the_numbers_of_another() {
+fn signed_and_encrypted() -> Cluster {
     let key = SealKey::new(Suite::default(), [7; 32]);
-    let mut cluster = Cluster::of(LIAR + 1, |index, local| {
+    Cluster::of(LIAR + 1, |index, local| {
         local.signed(Identity::new([index; 32])).key_ring(key.clone())
-    });
+    })
+}
+
+/// Sends the other honest nodes an almost last number in each session of `sender` that the liar can read.
+fn use_up_numbers(cluster: &mut Cluster, sender: usize, receiver: usize) {
     let last = ((1u64 << 47) - 3).to_le_bytes();
-    for session in sessions_heard(&mut cluster) {
-        for to in [WITNESS, 2, 3] {
+    for session in sessions_heard(cluster, sender, receiver) {
+        for to in (0..LIAR).filter(|to| *to != sender) {
             let (receiver, liar) = (cluster.id(to), &mut cluster.nodes[LIAR]);
             let mut envelope = liar.envelope(Some(receiver), None, Carrier::Datagram);
             let Envelope::Seal { marks, .. } = &mut envelope else { panic!("it seals") };
@@ -55,6 +56,28 @@ fn member_cannot_use_up_the_numbers_of_another() {
             node.handle_datagram(cluster.now, &(LIAR as u32), &mut buf[..len]).unwrap();
         }
     }
+}
+
+/// A member could move the window of another sender beyond all that this one will send. Then the others would
+/// refuse its datagrams, which this cluster does not allow, and declare it dead.
+#[test]
+fn member_cannot_use_up_the_numbers_of_another() {
+    let mut cluster = signed_and_encrypted();
+    use_up_numbers(&mut cluster, VICTIM, WITNESS);
+    cluster.run_for(30_000);
+    assert!(cluster.nodes.iter().all(|node| node.live_peer_count() == LIAR));
+}
+
+#[test]
+fn member_cannot_use_up_the_numbers_of_answers_through_a_nat() {
+    let mut cluster = signed_and_encrypted();
+    cluster.translate_victim();
+    // The others verify an address when it changes.
+    cluster.nodes[VICTIM].set_address(cluster.now, ELSEWHERE).unwrap();
+    cluster.run_for(500);
+    cluster.nodes[VICTIM].set_address(cluster.now, VICTIM as u32).unwrap();
+    cluster.run_for(30_000);
+    use_up_numbers(&mut cluster, WITNESS, VICTIM);
     cluster.run_for(30_000);
     assert!(cluster.nodes.iter().all(|node| node.live_peer_count() == LIAR));
 }

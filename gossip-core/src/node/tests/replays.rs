@@ -1,0 +1,78 @@
+//! An on-path attacker without the encryption key, who replays packets and changes their source addresses.
+
+use alloc::collections::BTreeSet;
+
+use super::cluster::Cluster;
+use super::*;
+use crate::seal::Carrier;
+use crate::wire::ENVELOPE;
+use crate::{Delivery, Identity, Reject, SealKey, Suite};
+
+const SENDER: usize = 0;
+const RECEIVER: usize = 1;
+
+/// More addresses than the receiver remembers sessions.
+const SOURCES: core::ops::Range<u32> = 1_000..2_000;
+
+fn key() -> SealKey {
+    SealKey::new(Suite::default(), [7; 32])
+}
+
+fn pair(is_signed: bool) -> Cluster {
+    let mut config = datagrams_only();
+    config.members.max = 16;
+    Cluster::with(&config, 2, |index, local| {
+        let local = local.key_ring(key());
+        if is_signed { local.signed(Identity::new([index; 32])) } else { local }
+    })
+}
+
+/// Returns a join of the receiver, encrypted for this node or for an unknown seed.
+fn join(cluster: &mut Cluster, to: Option<usize>) -> Vec<u8> {
+    let (to, mut buf) = (to.map(|to| cluster.id(to)), [0; 1_200]);
+    let node = &mut cluster.nodes[RECEIVER];
+    let envelope = node.envelope(to, None, Carrier::Datagram);
+    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, node.own_id);
+    assert!(writer.put(JOIN, &Join { nonce: 1 }));
+    let (len, _) = writer.finish();
+    node.close(&mut buf[..len], Carrier::Datagram);
+    buf[..len].to_vec()
+}
+
+/// Shows the sender a join from each source, and the receiver all answers. Then replays an earlier message.
+fn check_replay_after(mut cluster: Cluster, mut join: impl FnMut(&mut Cluster) -> Vec<u8>) {
+    let (now, to, mut buf) = (cluster.now, cluster.id(RECEIVER), [0; 1_200]);
+    cluster.nodes[SENDER].send(now, to, b"pay 100", Delivery::Datagram).unwrap();
+    let message = cluster.nodes[SENDER].poll_transmit(now, &mut buf).unwrap().bytes.to_vec();
+    let deliver = |cluster: &mut Cluster, bytes: &[u8]| {
+        cluster.nodes[RECEIVER].handle_datagram(now, &(SENDER as u32), &mut bytes.to_vec())
+    };
+    assert_eq!(deliver(&mut cluster, &message), Ok(()));
+    let mut sessions = BTreeSet::new();
+    for source in SOURCES {
+        let mut join = join(&mut cluster);
+        cluster.nodes[SENDER].handle_datagram(now, &source, &mut join).unwrap();
+        let answer = cluster.nodes[SENDER].poll_transmit(now, &mut buf).unwrap();
+        assert_eq!(answer.to, source);
+        sessions.insert(answer.bytes[ENVELOPE + 8..ENVELOPE + 22].to_vec());
+        assert_eq!(deliver(&mut cluster, answer.bytes), Ok(()));
+    }
+    assert_eq!(deliver(&mut cluster, &message), Err(Reject::Replayed));
+    assert_eq!(sessions.len(), 1);
+}
+
+#[test]
+fn replayed_joins_flush_no_replay_window() {
+    for is_signed in [false, true] {
+        let mut cluster = pair(is_signed);
+        let recorded = join(&mut cluster, None);
+        check_replay_after(cluster, |_| recorded.clone());
+    }
+}
+
+#[test]
+fn redirected_queries_flush_no_replay_window() {
+    for is_signed in [false, true] {
+        check_replay_after(pair(is_signed), |cluster| join(cluster, Some(SENDER)));
+    }
+}
