@@ -26,7 +26,8 @@ use hashbrown::HashMap;
 use key::{SealKey, SealKeyId};
 use ring::{KeyRing, MAX_KEYS, SealError, SealMode};
 use rotation::Rotation;
-use session::{Origin, Session};
+pub(crate) use session::Origin;
+use session::Session;
 use window::Windows;
 
 use crate::hash::Key;
@@ -144,7 +145,7 @@ pub(crate) struct Seal {
     newest: Option<SealKeyId>,
     removed: VecDeque<SealKeyId>,
     session: Session,
-    datagrams: Windows<DATAGRAMS>,
+    pub(crate) datagrams: Windows<DATAGRAMS>,
     requests: Windows<REQUESTS>,
     /// The key with which each member last sealed, noted as long as there is a choice.
     heard: HashMap<ShortId, SealKeyId, Key>,

@@ -1,7 +1,7 @@
 //! The nonces of one process: none repeats.
 
-use super::NONCE;
 use super::key::derive;
+use super::{HEAD, NONCE};
 use crate::hash::Key;
 
 /// The bit of a counter that tells frames from datagrams, which are counted apart.
@@ -60,16 +60,21 @@ impl Session {
 
 /// The parts of a received nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Origin {
+pub(crate) struct Origin {
     /// The life of the receiver.
     pub(super) target: u32,
     /// The session of the sender: a part of it, which is enough to tell sessions apart.
-    pub(super) session: u64,
-    pub(super) number: u64,
+    pub(crate) session: u64,
+    pub(crate) number: u64,
     pub(super) is_frame: bool,
 }
 
 impl Origin {
+    /// Reads the nonce of an encrypted packet.
+    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
+        bytes.get(..HEAD)?.last_chunk().map(Self::read)
+    }
+
     pub(super) fn read(nonce: &[u8; NONCE]) -> Self {
         let [a, b, c, d, session @ .., u, v, w, x, y, z] = *nonce;
         let [e, f, g, h, i, j, k, l, ..] = session;

@@ -47,12 +47,18 @@ impl<const WORDS: usize> Window<WORDS> {
 ///
 /// A session without a window keeps its highest number, and refuses what is not above that.
 #[derive(Clone, Debug)]
-pub(super) struct Windows<const WORDS: usize> {
+pub(crate) struct Windows<const WORDS: usize> {
     windows: HashMap<u64, Window<WORDS>, Key>,
     max: usize,
     /// The highest numbers of the sessions that lost their windows: of the latest, and of those before.
     closed: [HashMap<u64, u64, Key>; 2],
     max_closed: usize,
+    /// When the latest closed sessions last became the earlier ones.
+    rotated_at: Option<Instant>,
+    /// A time after which no forgotten session was heard, or `None` if none is forgotten.
+    forgotten_until: Option<Instant>,
+    /// The session of each peer of a swarm, which keeps its window.
+    pinned: HashMap<u64, u64, Key>,
 }
 
 impl<const WORDS: usize> Windows<WORDS> {
@@ -60,7 +66,15 @@ impl<const WORDS: usize> Windows<WORDS> {
     /// `max_closed` sessions are remembered after that.
     pub(super) fn new(max: usize, max_closed: usize, secret: Key) -> Self {
         let closed = [(); 2].map(|()| HashMap::with_hasher(secret));
-        Self { windows: HashMap::with_hasher(secret), max, closed, max_closed }
+        Self {
+            windows: HashMap::with_hasher(secret),
+            max,
+            closed,
+            max_closed,
+            rotated_at: None,
+            forgotten_until: None,
+            pinned: HashMap::with_hasher(secret),
+        }
     }
 
     /// Returns whether a number of a session has not come, as far as this memory tells.
@@ -75,7 +89,7 @@ impl<const WORDS: usize> Windows<WORDS> {
     pub(super) fn mark(&mut self, now: Instant, session: u64, number: u64) {
         if !self.windows.contains_key(&session) {
             if self.windows.len() >= self.max {
-                self.close_half();
+                self.close_half(now);
             }
             let before = self.closed_at(session);
             let window = Window { before, highest: before, seen: [0; WORDS], heard: now };
@@ -87,22 +101,53 @@ impl<const WORDS: usize> Windows<WORDS> {
         }
     }
 
+    /// Returns whether a number that passes as new in this session of a peer is certainly no replay.
+    pub(crate) fn is_reliable(&self, peer: u64, session: u64) -> bool {
+        self.forgotten_until.is_none() || self.pinned.get(&peer) == Some(&session)
+    }
+
+    /// Returns whether all numbers that came at or after a time are still refused.
+    pub(crate) fn remembers_since(&self, time: Instant) -> bool {
+        self.forgotten_until.is_none_or(|until| until < time)
+    }
+
+    /// Keeps the window of a session, in place of the peer's former one. `number` has just come, and is certainly no
+    /// replay. Earlier numbers are refused from now on if they may have been forgotten.
+    pub(crate) fn pin(&mut self, peer: u64, session: u64, number: u64) {
+        if !self.is_reliable(peer, session)
+            && let Some(window) = self.windows.get_mut(&session)
+        {
+            window.before = number;
+        }
+        self.pinned.insert(peer, session);
+    }
+
+    pub(crate) fn unpin(&mut self, peer: u64) {
+        self.pinned.remove(&peer);
+    }
+
     /// Returns the highest number of a session when it lost its window, or 0.
     fn closed_at(&self, session: u64) -> u64 {
         let known = self.closed.iter().filter_map(|closed| closed.get(&session));
         known.copied().max().unwrap_or(0)
     }
 
-    /// Takes their windows from the sessions heard least recently: about half of all.
-    fn close_half(&mut self) {
+    /// Takes their windows from the sessions heard least recently: about half of those that are not pinned.
+    fn close_half(&mut self, now: Instant) {
+        let pinned = self.pinned.values().filter_map(|session| self.windows.remove_entry(session));
+        let pinned: Vec<_> = pinned.collect();
         let heard: Vec<_> = self.windows.values().map(|window| window.heard).collect();
         let median = nth_time(&heard, heard.len() / 2);
         for (session, window) in self.windows.extract_if(|_, window| window.heard <= median) {
             if self.closed[0].len() >= self.max_closed {
                 self.closed.swap(0, 1);
                 self.closed[0].clear();
+                self.forgotten_until = self.rotated_at.replace(now);
             }
             self.closed[0].insert(session, window.highest);
+        }
+        for (session, window) in pinned {
+            self.windows.insert(session, window);
         }
     }
 }
@@ -152,5 +197,25 @@ mod tests {
         }
         windows.mark(Instant::from_micros(1_000), 960, 9);
         assert_eq!([7, 8, 9].map(|number| windows.is_new(960, number)), [false, true, false]);
+    }
+
+    #[test]
+    fn replay_passes_only_where_the_memory_admits_a_gap() {
+        let (mut windows, at) = (Windows::<4>::new(10, 50, Key::new(1, 2)), Instant::from_micros);
+        for session in 0..300 {
+            windows.mark(at(session), session, 7);
+            for forgotten in (0..session).filter(|known| windows.is_new(*known, 7)) {
+                assert!(!windows.remembers_since(at(forgotten)));
+                assert!(!windows.is_reliable(1, forgotten));
+            }
+            assert!(windows.remembers_since(at(session.saturating_sub(40))));
+        }
+        windows.mark(at(300), 0, 9);
+        windows.pin(1, 0, 9);
+        (300..600).for_each(|session| windows.mark(at(session), session, 7));
+        assert!(windows.is_reliable(1, 0));
+        assert_eq!([7, 9, 10].map(|number| windows.is_new(0, number)), [false, false, true]);
+        windows.unpin(1);
+        assert!(!windows.is_reliable(1, 0));
     }
 }

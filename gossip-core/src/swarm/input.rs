@@ -1,11 +1,13 @@
 //! Datagrams that arrive, and what a member believes of whom.
 
+use core::time::Duration;
+
 use super::Swarm;
 use super::event::Parting;
 use super::subtree::Name;
-use super::wire::{Message, Peer};
+use super::wire::{Ack, Message, Peer};
 use crate::broadcast::message::Ask;
-use crate::seal::Unsealed;
+use crate::seal::{Origin, Seal, Unsealed};
 use crate::wire::{AMPLIFICATION, Unread, frames};
 use crate::{Address, Instant, Reject};
 
@@ -23,6 +25,8 @@ struct Source<A> {
     is_walk: bool,
     /// Whether the datagram was made for this life of this member, or has no seal.
     is_ours: bool,
+    /// The nonce of the datagram, in an encrypted swarm.
+    origin: Option<Origin>,
     /// Bytes that an answer may have. One ping, ack or punch of a datagram counts.
     allowance: Option<usize>,
     answers: usize,
@@ -49,11 +53,12 @@ impl<A: Address> Swarm<A> {
     ) -> Result<(), Reject> {
         self.advance(now);
         let len = bytes.len();
+        let origin = self.seal.as_ref().and_then(|_| Origin::of(bytes));
         let content =
             self.open(bytes).inspect_err(|reject| self.state.stats.rejected.count(*reject))?;
         self.state.stats.datagrams.received += 1;
         self.state.stats.datagrams.bytes_received += len as u64;
-        let mut source = self.source(from.clone().canonical(), &content, len);
+        let mut source = self.source(from.clone().canonical(), &content, origin, len);
         for (kind, body) in frames(content.messages).flatten() {
             let Ok(message) = Message::read(kind, body) else { continue };
             let is_believed =
@@ -82,15 +87,36 @@ impl<A: Address> Swarm<A> {
         Ok(content)
     }
 
-    fn source(&mut self, address: A, content: &Unsealed<'_>, len: usize) -> Source<A> {
+    fn source(
+        &mut self,
+        address: A,
+        content: &Unsealed<'_>,
+        origin: Option<Origin>,
+        len: usize,
+    ) -> Source<A> {
         let is_ours = content.is_ours;
-        let contact =
-            self.table.sender(content.sender, &address).filter(|_| is_ours).map(|contact| {
-                contact.on_heard();
-                contact.name
-            });
+        let is_new = |name: Name| {
+            let encrypted = self.seal.as_ref().zip(origin);
+            encrypted.is_none_or(|(seal, origin)| {
+                seal.datagrams.is_reliable(name.position(), origin.session)
+            })
+        };
+        let sender = self.table.sender(content.sender, &address);
+        let contact = sender.filter(|contact| is_ours && is_new(contact.name)).map(|contact| {
+            contact.on_heard();
+            contact.name
+        });
         let (allowance, answers) = (Some(AMPLIFICATION * len), MAX_ANSWERS);
-        Source { address, contact, verified: contact, is_walk: false, is_ours, allowance, answers }
+        Source {
+            address,
+            contact,
+            verified: contact,
+            is_walk: false,
+            is_ours,
+            origin,
+            allowance,
+            answers,
+        }
     }
 
     /// Handles a message. Returns `None` if its sender has no right to it.
@@ -106,13 +132,12 @@ impl<A: Address> Swarm<A> {
             _ if !source.is_ours => return None,
             Message::Ack(ack) => {
                 source.allowance.take()?;
-                let Some(round_trip) =
-                    ack.echo.round_trip(self.secret, self.state.now, &source.address)
-                else {
+                let Some(round_trip) = self.round_trip_of(&ack, source) else {
                     self.on_stray_ack(peer(ack.from));
                     return None;
                 };
                 source.contact = self.on_ack(peer(ack.from), ack, round_trip).then_some(ack.from);
+                self.pin_session(source);
                 (source.verified, source.is_walk) = (Some(ack.from), ack.is_walk);
             }
             Message::Referral(referred) => {
@@ -157,5 +182,25 @@ impl<A: Address> Swarm<A> {
             }
         }
         Some(())
+    }
+
+    /// Returns the RTT of an ack, if it proves its source and cannot be a replay from a forgotten session.
+    fn round_trip_of(&self, ack: &Ack, source: &Source<A>) -> Option<Duration> {
+        let now = self.state.now;
+        let round_trip = ack.echo.round_trip(self.secret, now, &source.address)?;
+        let is_new = |seal: &Seal| {
+            source.contact == Some(ack.from)
+                || seal.datagrams.remembers_since(now.saturating_sub(round_trip))
+        };
+        self.seal.as_deref().is_none_or(is_new).then_some(round_trip)
+    }
+
+    /// Keeps the replay window of the session in which a peer has just sent an ack.
+    fn pin_session(&mut self, source: &Source<A>) {
+        if let (Some(seal), Some(peer), Some(origin)) =
+            (&mut self.seal, source.contact, source.origin)
+        {
+            seal.datagrams.pin(peer.position(), origin.session, origin.number);
+        }
     }
 }

@@ -1,4 +1,8 @@
 //! The seal around the datagrams of a swarm, and the commands that change its keys.
+//!
+//! Replay windows cannot be kept for all senders: a swarm has any number of members, and each answers a replayed ping
+//! from any address in a new session. So a member pins the session in which each peer last answered a ping. Once it
+//! has forgotten any session, datagrams of other sessions have only the rights of strangers.
 
 use alloc::boxed::Box;
 
@@ -99,3 +103,6 @@ impl<A: Address> Swarm<A> {
         marks.map_or(self.stamp.into(), |marks| Envelope::Seal { cluster: self.stamp.tag, marks })
     }
 }
+
+#[cfg(test)]
+mod tests;

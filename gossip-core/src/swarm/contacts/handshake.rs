@@ -118,6 +118,9 @@ impl<A: Address> Swarm<A> {
     /// Drops a contact. Nobody else is told.
     pub(crate) fn part(&mut self, name: Name, why: Parting) {
         let Some(contact) = self.table.remove(name) else { return };
+        if let Some(seal) = &mut self.seal {
+            seal.datagrams.unpin(name.position());
+        }
         let address = contact.address().clone();
         // A member that has moved is refused by all, until they find its old address silent.
         if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {
