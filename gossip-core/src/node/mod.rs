@@ -157,11 +157,12 @@ impl<A> Local<A> {
     }
 
     /// Returns bytes that distinguish this process from all others with its entropy.
-    fn process_name(&self) -> Vec<u8>
+    fn process_name(&self, cluster: Key, start: Instant) -> Vec<u8>
     where
         A: Address,
     {
-        let mut name = Vec::from(self.id.0);
+        let mut name = [cluster.to_bytes(), self.id.0].concat();
+        name.extend(start.as_micros().to_le_bytes());
         name.extend(self.epoch.get().to_le_bytes());
         let mut address = [0; MAX_ADDRESS];
         name.extend_from_slice(postcard::to_slice(&self.address, &mut address).unwrap_or(&mut []));
@@ -235,8 +236,10 @@ pub struct Node<A = core::net::SocketAddr> {
 impl<A: Address> Node<A> {
     /// Creates a node that knows no other member.
     ///
-    /// `seed` is entropy that must be fresh for each start of a process. It determines all random
-    /// choices, the nonces of probes and the keys of the hash tables.
+    /// `seed` is 32 secret bytes from a cryptographic random number generator, fresh for each start of a process. It
+    /// determines all random choices, all nonces and the keys of the hash tables. The nodes and swarms of a process may
+    /// share a seed: two nodes repeat encryption nonces only if their seed, cluster name, id, epoch, address and `now`
+    /// are all equal.
     ///
     /// # Errors
     ///
@@ -264,7 +267,11 @@ impl<A: Address> Node<A> {
         if local.meta.len() > limit {
             return Err(ConfigError::Meta { limit });
         }
-        let process = local.process_name();
+        let cluster = match &identity {
+            Some(_) => Key::of_signed_cluster(&local.cluster),
+            None => Key::of_cluster(&local.cluster),
+        };
+        let process = local.process_name(cluster, now);
         let address = local.address.canonical();
         if !fits(&address) {
             return Err(ConfigError::Address { limit: MAX_ADDRESS });
@@ -274,10 +281,6 @@ impl<A: Address> Node<A> {
         }
         let mut keys = Rng::new(&seed, "keys");
         let secret = Key::new(keys.next_u64(), keys.next_u64());
-        let cluster = match &identity {
-            Some(_) => Key::of_signed_cluster(&local.cluster),
-            None => Key::of_cluster(&local.cluster),
-        };
         let proofs = identity.map(|identity| Proofs::new(identity, cluster, secret));
         if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
             return Err(ConfigError::NotAdmitted);

@@ -115,8 +115,12 @@ enum Phase {
 }
 
 impl<A: Address> Swarm<A> {
-    /// Creates a member without contacts. `seed` is entropy that must be fresh for each start of a process: else others
-    /// take its messages for those that they have.
+    /// Creates a member without contacts.
+    ///
+    /// `seed` is 32 secret bytes from a cryptographic random number generator, fresh each time that this id joins this
+    /// swarm. A swarm has no epoch, so only the seed tells a restart from the run before it. With a reused seed, peers
+    /// drop new messages as duplicates, and if `now` is equal too, encryption nonces repeat, which reveals plaintext.
+    /// Swarms with different names, and nodes, may share a seed.
     ///
     /// # Errors
     ///
@@ -143,11 +147,14 @@ impl<A: Address> Swarm<A> {
         }
         let author = Author::own(local.id, keys.next_u32(), proofs.as_deref());
         let name = author.name();
+        let swarm = Key::of_swarm(&local.name, proofs.is_some());
+        let process =
+            [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
         Ok(Self {
             name,
-            stamp: Key::of_swarm(&local.name, proofs.is_some()).stamp(),
+            stamp: swarm.stamp(),
             secret,
-            seal: seal::of(local.key_ring, &seed, author.id, tables)?,
+            seal: seal::of(local.key_ring, &seed, &process, tables)?,
             proofs,
             table: Table::new(name),
             search: Search::new(now),

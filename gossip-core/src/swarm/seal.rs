@@ -11,21 +11,19 @@ use super::{Swarm, token};
 use crate::hash::Key;
 use crate::seal::{Carrier, Form, Receiver, Seal, Unsealed};
 use crate::wire::{self, Envelope, SEALED};
-use crate::{
-    Address, ConfigError, KeyRing, NodeId, Reject, SealError, SealKey, SealKeyId, SealMode,
-};
+use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode};
 
 /// Number of senders whose datagrams may overtake each other.
 const MAX_SESSIONS: usize = 1_024;
 
-/// Returns the seal of a key ring, if that has keys.
+/// Returns the seal of a key ring, if that has keys. `process` is as in [`Seal::new`].
 pub(super) fn of(
     ring: KeyRing,
     entropy: &[u8; 32],
-    id: NodeId,
+    process: &[u8],
     secret: Key,
 ) -> Result<Option<Box<Seal>>, ConfigError> {
-    let seal = Seal::new(ring, entropy, &id.0, secret, MAX_SESSIONS);
+    let seal = Seal::new(ring, entropy, process, secret, MAX_SESSIONS);
     if seal.is_off() {
         return Ok(None);
     }

@@ -5,7 +5,7 @@ use alloc::collections::BTreeSet;
 use super::cluster::Cluster;
 use super::*;
 use crate::seal::Carrier;
-use crate::wire::ENVELOPE;
+use crate::wire::{ENVELOPE, Envelope};
 use crate::{Delivery, Identity, Reject, SealKey, Suite};
 
 const SENDER: usize = 0;
@@ -75,4 +75,20 @@ fn redirected_queries_flush_no_replay_window() {
     for is_signed in [false, true] {
         check_replay_after(pair(is_signed), |cluster| join(cluster, Some(SENDER)));
     }
+}
+
+#[test]
+fn nodes_with_equal_entropy_repeat_no_nonce() {
+    let starts = [("one", 1, 0), ("other", 1, 0), ("one", 2, 0), ("one", 1, 1)];
+    let nonces = starts.map(|(cluster, epoch, micros)| {
+        let local = Local::new(id(1), Epoch::new(epoch).unwrap(), 1_u32).cluster(cluster);
+        let now = Instant::from_micros(micros);
+        let mut node = Node::new(now, local.key_ring(key()), Config::lan(), [1; 32]).unwrap();
+        let Envelope::Seal { marks, .. } = node.envelope(None, None, Carrier::Datagram) else {
+            panic!("it encrypts")
+        };
+        // AES-256-GCM-SIV takes only this part.
+        *marks.last_chunk::<12>().unwrap()
+    });
+    assert_eq!(BTreeSet::from(nonces).len(), starts.len());
 }

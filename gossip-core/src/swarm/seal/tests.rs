@@ -1,12 +1,13 @@
 //! An encrypted swarm beside an on-path attacker without the key.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::*;
 use crate::swarm::output::Draft;
 use crate::swarm::{Config, Event, Local};
-use crate::{Instant, Order, Suite};
+use crate::{Instant, NodeId, Order, Suite};
 
 /// The addresses of two members, and their places in a [`Pair`].
 const SEED: u32 = 0;
@@ -143,4 +144,18 @@ fn new_session_of_a_peer_counts_at_once_or_after_a_handshake() {
     pair.publish();
     pair.run_for(2);
     assert_eq!(pair.received(), 1);
+}
+
+#[test]
+fn swarms_with_equal_entropy_repeat_no_nonce() {
+    let starts = [("weather", 0), ("admin", 0), ("weather", 1)];
+    let nonces = starts.map(|(name, micros)| {
+        let mut member = member(Instant::from_micros(micros), name, 1);
+        let Envelope::Seal { marks, .. } = member.envelope(&SEED, None) else {
+            panic!("it encrypts")
+        };
+        // AES-256-GCM-SIV takes only this part.
+        *marks.last_chunk::<12>().unwrap()
+    });
+    assert_eq!(BTreeSet::from(nonces).len(), starts.len());
 }
