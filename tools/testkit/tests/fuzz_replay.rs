@@ -14,6 +14,7 @@ use testkit::fuzz::frames::{self, frames};
 use testkit::fuzz::node_ops::{self, node_ops};
 use testkit::fuzz::reconcile::{self, reconcile};
 use testkit::fuzz::sealed::sealed;
+use testkit::fuzz::signed::{self, signed};
 use testkit::fuzz::snapshot::snapshot;
 use testkit::fuzz::socket_addr::{self, socket_addr};
 use testkit::fuzz::store::{self, store};
@@ -148,6 +149,19 @@ fn stored_attempts_of_outsiders_are_refused() {
     }
     let reasons = ["too_short", "unsealed", "unknown_key", "forged", "replayed"];
     assert!(reasons.iter().all(|reason| refused[reason] > 0), "{refused:?}");
+}
+
+#[test]
+fn stored_signed_lies_speak_for_no_honest_member() {
+    let _alone = alone();
+    let runs: Vec<_> = corpus("signed").iter().map(|input| signed(input)).collect();
+    let reached = |count: fn(&signed::Run) -> u32| runs.iter().any(|run| count(run) > 0);
+    assert!(reached(|run| run.zones));
+    assert!(reached(|run| run.expiring_keys));
+    assert!(reached(|run| run.quarantines));
+    let stats = || runs.iter().flat_map(|run| &run.stats);
+    assert!(stats().any(|stats| stats.proofs.forged > 0));
+    assert!(stats().any(|stats| stats.proofs.unfounded > 0));
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod prepared;
 pub mod reconcile;
 mod record;
 pub mod sealed;
+pub mod signed;
 pub mod snapshot;
 pub mod socket_addr;
 pub mod store;
