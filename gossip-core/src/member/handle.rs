@@ -12,6 +12,10 @@ use crate::replica::Set;
 use crate::wire::NOT_A_RUMOR;
 use crate::{Address, Event, NodeId, Status};
 
+/// Number of repair intervals for which a peer may retain an expired member without a reaction. It must exceed the
+/// latency, which ages do not include: nodes would otherwise prolong each other's retention indefinitely.
+const EXPIRY_TOLERANCE: u32 = 10;
+
 impl<A: Address> Node<A> {
     pub(crate) fn on_member_message(
         &mut self,
@@ -52,7 +56,9 @@ impl<A: Address> Node<A> {
             state.stats.members.not_assignable += 1;
             return;
         }
-        let known = state.table.get(id).map(|slot| slot.member.incarnation().epoch);
+        let slot = state.table.get(id);
+        let known = slot.map(|slot| slot.member.incarnation().epoch);
+        let was_expired = slot.is_some_and(|slot| slot.expired);
         let (epoch, own) = (claim.incarnation.epoch, &state.table.local().member);
         let is_plausible = if state.table.proofs.is_some() {
             // Nobody but the member itself can use up its epochs.
@@ -83,12 +89,7 @@ impl<A: Address> Node<A> {
             accusation.and_then(|accusation| self.detector.weigh(&mut state.cx(), id, accusation));
         let accusation = weighed.as_ref().or(accusation);
         match state.table.merge(state.now, *id, claim, accusation, age) {
-            Merge::Known => {
-                state.stats.members.records_known += 1;
-                if state.table.has_outlived(record) && reply.take_items(1) > 0 {
-                    reply.differences[Set::Members].records.push(state.table.short(id));
-                }
-            }
+            Merge::Known => state.stats.members.records_known += 1,
             Merge::Refused { full } => {
                 source.was_refused = true;
                 source.was_live_refused |= record.displaces_departed();
@@ -103,6 +104,30 @@ impl<A: Address> Node<A> {
                 let round = is_rumor.then(|| record.round.saturating_add(1));
                 self.on_change(*id, change, round, source.member);
             }
+        }
+        if was_expired && self.state.table.visible(id).is_none() {
+            self.on_expired_record(record, reply);
+        }
+    }
+
+    /// Handles the record of a member whose retention has ended here, but not at the sender.
+    ///
+    /// A sender that lists the member as live hears of its departure. Otherwise the two nodes date the departure
+    /// differently, and neither can prove its date. So the first expiry hides the member on all nodes, and the last
+    /// one removes it from their fingerprints.
+    #[cold]
+    fn on_expired_record(&mut self, record: &Record<A, &[u8]>, reply: &mut Reply) {
+        let state = &mut self.state;
+        let age = Duration::from_millis(u64::from(record.age));
+        let tolerance = state.config.repair.interval * EXPIRY_TOLERANCE;
+        if record.is_live() {
+            if reply.take_items(1) > 0 {
+                reply.differences[Set::Members].records.push(state.table.short(&record.id));
+            }
+        } else if state.table.retain_forgotten(state.now, &record.id, age, tolerance) {
+            self.reconcilers.members.on_change();
+            let round = if record.round == NOT_A_RUMOR { 0 } else { record.round + 1 };
+            self.spread(record.id, round, None);
         }
     }
 

@@ -110,9 +110,23 @@ impl<A: Address> Table<A> {
         self.expiry.next()
     }
 
-    /// Returns whether a record shows a member as live after the end of its retention here.
-    pub(crate) fn has_outlived<M>(&self, record: &Record<A, M>) -> bool {
-        record.is_live() && self.get(&record.id).is_some_and(|slot| slot.expired)
+    /// Retains an expired member again, until the departure that was `age` ago is as old as the retention. The
+    /// member is marked as forgotten, so it stays hidden. Returns whether the table changed: it does not if less
+    /// than `least` of the retention is left.
+    pub(crate) fn retain_forgotten(
+        &mut self,
+        now: Instant,
+        id: &NodeId,
+        age: Duration,
+        least: Duration,
+    ) -> bool {
+        let slot = self.find(id).filter(|_| age + least < self.retention);
+        let Some(slot) = slot else { return false };
+        let member = &mut self.slot_mut(slot).member;
+        member.accuse(&Accusation::nobodys(member.incarnation(), Level::Forgotten));
+        self.set_departed(now, slot, age);
+        self.recount(slot);
+        true
     }
 
     /// Returns whether the table knows the subject of a record, or has room for it.

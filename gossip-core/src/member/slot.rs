@@ -22,7 +22,7 @@ pub(crate) struct Slot<A> {
     /// When the member last answered from the address that it claims, in [`tenths`] of a second. Zero
     /// if it never did.
     answered: u32,
-    /// Set when the retention has ended: this node no longer sends, accepts or shows the record.
+    /// Set when the retention has ended: this node no longer offers or shows the record.
     pub(super) expired: bool,
     /// Number of refutations, each within [`REFUTATION_MEMORY`] of the last.
     refutations: u8,

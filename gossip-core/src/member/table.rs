@@ -325,12 +325,13 @@ impl<A: Address> Table<A> {
         if self.records.is_crowded() { self.notice } else { REMEMBERED }
     }
 
-    /// Notes a member after the end of its retention.
+    /// Notes a member after the end of its retention. A member can expire repeatedly, so the list needs a bound.
     pub(super) fn remember(&mut self, id: NodeId) {
-        while self
-            .remembered
-            .front()
-            .is_some_and(|id| self.get(id).is_none_or(|slot| !slot.expired))
+        while self.remembered.len() > 2 * self.records.len()
+            || self
+                .remembered
+                .front()
+                .is_some_and(|id| self.get(id).is_none_or(|slot| !slot.expired))
         {
             self.remembered.pop_front();
         }

@@ -183,6 +183,30 @@ fn departed_member_is_forgotten_after_retention() {
 }
 
 #[test]
+fn expired_member_counts_as_forgotten_while_a_peer_retains_it() {
+    let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
+    let (mut table, mut peer) = (table(&config), table(&config));
+    let (id, left) = (NodeId::from_u128(3), claim(1, 0, Phase::Left, 1));
+    let seconds = Duration::from_secs;
+    let alone = table.records.fingerprint();
+    let forgotten = Accusation::nobodys(left.incarnation, Level::Forgotten);
+    learn(&mut peer, &(3, left.clone(), Some(forgotten)));
+    learn(&mut table, &(3, left, None));
+    let now = NOW + seconds(100);
+    assert_eq!(table.expire(now), Some((id, true)));
+
+    assert!(!table.retain_forgotten(now, &id, seconds(98), seconds(2)), "too little is left");
+    assert_eq!(table.records.fingerprint(), alone);
+    assert!(table.retain_forgotten(now, &id, seconds(70), seconds(2)));
+    assert_eq!(table.records.fingerprint(), peer.records.fingerprint());
+    assert!(table.get(&id).unwrap().is_hidden());
+
+    assert_eq!(table.next_expiry(), Some(now + seconds(30)));
+    assert_eq!(table.expire(now + seconds(30)), Some((id, false)));
+    assert_eq!(table.records.fingerprint(), alone);
+}
+
+#[test]
 fn remembered_members_keep_nobody_out() {
     let mut config = Config::lan().with(|config| config.members.retention = Duration::from_secs(1));
     config.members.max = 100;

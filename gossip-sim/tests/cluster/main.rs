@@ -33,6 +33,7 @@ mod questions;
 mod random;
 mod request_timing;
 mod restart;
+mod retention;
 mod same_seed_same_trace;
 mod seal;
 mod send;
