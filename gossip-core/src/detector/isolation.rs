@@ -1,8 +1,11 @@
 //! Isolation: a node that reaches no member must not judge others.
 //!
-//! A node doubts itself after three silent members in a row, or where relays are silent as well. It
-//! sets the failed probes aside and pings the members that it heard last. If one of them answers, the
-//! probes count. If none does, its local health falls, and after three silent members it is isolated. An isolated node goes through its list: it pings all members in turn, some per interval.
+//! A node doubts itself after three silent members in a row (both peers, in a cluster of three), or where relays are
+//! silent as well. It sets the failed probes aside and pings the members that it heard last. If one of them answers,
+//! the probes count. If none does, its local health falls.
+//!
+//! If it was the silent members that raised the doubt, the node then *searches*: it accuses nobody, and pings all
+//! members in turn. It reports that it is isolated once the first rounds of the search have found nobody.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,7 +16,6 @@ use super::FailureDetector;
 use super::probe::Probe;
 use super::timing::ack_timeout;
 use crate::context::Context;
-use crate::member::Slot;
 use crate::node::effect::Effect;
 use crate::rtt::Rtt;
 use crate::{Address, DetectorEvent, Instant, NodeId};
@@ -24,8 +26,12 @@ const SILENT: usize = 3;
 /// Number of failed probes that wait while a node doubts itself.
 const MAX_WAITING: usize = 32;
 
-/// Number of members that an isolated node pings per interval.
+/// Number of members that a searching node pings per round.
 const SEARCHED: usize = 8;
+
+/// Number of unanswered search rounds after which a node is isolated. A node whose recent contacts have crashed, or
+/// whose pings were lost, finds another member in these.
+const CONFIRMING_ROUNDS: u8 = 3;
 
 /// The reach of one node.
 #[derive(Clone, Debug, Default)]
@@ -33,13 +39,26 @@ pub(super) struct Isolation {
     /// The members that answered no probe since the last ack.
     silent: SmallVec<[NodeId; SILENT]>,
     doubt: Option<Doubt>,
-    isolated: bool,
-    /// The connectivity epoch: the number of isolations that ended.
+    reach: Reach,
+    /// The connectivity epoch: the number of searches that ended.
     connectivity: u32,
     /// The place of the search in the list of live members.
     place: usize,
     /// When this node last pinged a member back.
     pinged_back: Option<Instant>,
+}
+
+/// Whether members answer a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Reach {
+    #[default]
+    Connected,
+    /// The node has begun `rounds` search rounds, and waits for an answer to the last one.
+    Unconfirmed {
+        rounds: u8,
+        until: Instant,
+    },
+    Isolated,
 }
 
 /// The time in which a node doubts itself.
@@ -52,7 +71,12 @@ struct Doubt {
 
 impl Isolation {
     pub(super) fn is_isolated(&self) -> bool {
-        self.isolated
+        self.reach == Reach::Isolated
+    }
+
+    /// Returns whether this node is isolated, or about to confirm that.
+    pub(super) fn is_searching(&self) -> bool {
+        self.reach != Reach::Connected
     }
 
     /// Returns the connectivity epoch. A probe that began in an earlier one may have failed because
@@ -62,44 +86,56 @@ impl Isolation {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        self.doubt.as_ref().map(|doubt| doubt.until)
+        match self.reach {
+            Reach::Unconfirmed { until, .. } => Some(until),
+            _ => self.doubt.as_ref().map(|doubt| doubt.until),
+        }
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
         if let Some(doubt) = &mut self.doubt {
             doubt.until = doubt.until + pause;
         }
+        if let Reach::Unconfirmed { until, .. } = &mut self.reach {
+            *until = *until + pause;
+        }
     }
 
-    /// Notes the failed probe of `target`, one of `peers` live members that have answered before.
+    /// Notes the failed probe of `target`, one of `peers` live members.
     /// Returns whether the node begins to doubt itself.
     fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
-        if peers <= SILENT || self.silent.contains(&target) || self.silent.len() == SILENT {
+        if self.silent.contains(&target) || self.silent.len() == SILENT {
             return false;
         }
         self.silent.push(target);
-        self.silent.len() == SILENT
+        self.are_enough_silent(peers)
+    }
+
+    /// Returns whether three of `peers` live members are silent, or both of two. The silence of a single peer is
+    /// taken for its crash, or the survivor of two nodes could never take over.
+    fn are_enough_silent(&self, peers: usize) -> bool {
+        peers > 1 && self.silent.len() >= peers.min(SILENT)
     }
 }
 
 impl FailureDetector {
-    /// Sets the failure of a full probe aside if this node is isolated or doubts itself. Returns
+    /// Sets the failure of a full probe aside if this node searches or doubts itself. Returns
     /// whether it did.
     pub(super) fn set_aside<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) -> bool {
-        let target = cx.table.get(&probe.target.id);
-        // A member that has never answered proves nothing.
-        let is_proof = target.is_some_and(Slot::is_verified);
-        if !is_proof {
+        // A member that has never answered may not exist. Its silence counts only if too few others have answered,
+        // as right after a join.
+        let verified = || cx.table.live().filter(|slot| slot.is_verified());
+        if !cx.table.is_verified(&probe.target.id) && verified().nth(SILENT).is_some() {
             return false;
         }
-        if self.isolation.isolated {
+        if self.isolation.is_searching() {
             cx.stats.detector.accusations_withheld += 1;
             return true;
         }
         let is_current = probe.connectivity == self.isolation.connectivity;
-        let peers = || cx.table.live().filter(|slot| slot.is_verified()).take(SILENT + 1).count();
-        let is_third = is_current && self.isolation.on_silence(probe.target.id, peers());
-        if is_third || probe.doubt > 0 && self.isolation.doubt.is_none() {
+        let peers = cx.table.live().len();
+        let is_enough = is_current && self.isolation.on_silence(probe.target.id, peers);
+        if is_enough || probe.doubt > 0 && self.isolation.doubt.is_none() {
             self.doubt(cx);
         }
         match &mut self.isolation.doubt {
@@ -111,17 +147,15 @@ impl FailureDetector {
                 cx.stats.detector.accusations_withheld += 1;
                 true
             }
-            None => self.isolation.isolated,
+            None => false,
         }
     }
 
-    /// Pings the members that this node heard last.
+    /// Pings the members that this node heard last, even silent ones: a small cluster has no others.
     fn doubt<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let silent = &self.isolation.silent;
-        let contacts = self.quorum.contacts().filter(|id| !silent.contains(id));
         let live =
             |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.member.status().is_live());
-        let contacts: SmallVec<[NodeId; 4]> = contacts.filter(live).collect();
+        let contacts: SmallVec<[NodeId; 4]> = self.quorum.contacts().filter(live).collect();
         for to in contacts {
             cx.greet(to, None);
         }
@@ -130,34 +164,54 @@ impl FailureDetector {
         self.isolation.doubt = Some(Doubt { until, probes });
     }
 
-    /// Ends a doubt that no answer has ended: this node is slow, and isolated if it was the third
-    /// silent member.
+    /// Ends a doubt or a search round that no member has answered.
     pub(super) fn on_isolation_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let Some(doubt) = self.isolation.doubt.take_if(|doubt| doubt.until <= cx.now) else {
-            return;
-        };
-        self.isolation.isolated = self.isolation.silent.len() == SILENT;
-        if self.isolation.isolated {
-            cx.push(Effect::Report(DetectorEvent::Isolated));
+        if let Some(doubt) = self.isolation.doubt.take_if(|doubt| doubt.until <= cx.now) {
+            self.on_unanswered_doubt(cx, doubt);
+        } else if let Reach::Unconfirmed { rounds, until } = self.isolation.reach
+            && until <= cx.now
+        {
+            self.confirm_isolation(cx, rounds);
+        }
+    }
+
+    /// Concludes that this node is slow, and begins the search if enough members are silent.
+    fn on_unanswered_doubt<A: Address>(&mut self, cx: &mut Context<'_, A>, doubt: Doubt) {
+        if self.isolation.are_enough_silent(cx.table.live().len()) {
+            self.confirm_isolation(cx, 0);
         }
         for probe in doubt.probes {
             self.health.worsen(probe.doubt);
-            if self.isolation.isolated {
+            if self.isolation.is_searching() {
                 cx.stats.detector.accusations_withheld += 1;
                 self.keep_probing(cx, &probe.target.id, probe.connectivity);
             } else {
                 self.on_proven_failure(cx, &probe);
             }
         }
-        self.search(cx);
+    }
+
+    /// Begins the next search round after `rounds` unanswered ones, or reports the isolation.
+    fn confirm_isolation<A: Address>(&mut self, cx: &mut Context<'_, A>, rounds: u8) {
+        if rounds < CONFIRMING_ROUNDS {
+            let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
+            self.isolation.reach = Reach::Unconfirmed { rounds: rounds + 1, until };
+            self.search(cx);
+        } else {
+            self.isolation.reach = Reach::Isolated;
+            cx.push(Effect::Report(DetectorEvent::Isolated));
+        }
     }
 
     /// Notes that a member answered a ping of this node: this node is not cut off.
     pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.isolation.silent.clear();
-        if core::mem::take(&mut self.isolation.isolated) {
+        if self.isolation.is_searching() {
+            if self.isolation.is_isolated() {
+                cx.push(Effect::Report(DetectorEvent::Reconnected));
+            }
+            self.isolation.reach = Reach::Connected;
             self.isolation.connectivity = self.isolation.connectivity.wrapping_add(1);
-            cx.push(Effect::Report(DetectorEvent::Reconnected));
         }
         if let Some(doubt) = self.isolation.doubt.take() {
             for probe in doubt.probes {
@@ -166,19 +220,19 @@ impl FailureDetector {
         }
     }
 
-    /// Notes a packet of a verified member. An isolated node pings the member back.
+    /// Notes a packet of a verified member. A searching node pings the member back.
     pub(crate) fn on_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         self.quorum.on_heard(cx.now, id);
         let recent = |at| cx.now.saturating_duration_since(at) < cx.config.detector.probe_timeout;
-        if self.isolation.isolated && !self.isolation.pinged_back.is_some_and(recent) {
+        if self.isolation.is_searching() && !self.isolation.pinged_back.is_some_and(recent) {
             self.isolation.pinged_back = Some(cx.now);
             cx.greet(id, None);
         }
     }
 
-    /// Pings the next members of the list while this node is isolated.
+    /// Pings the next members of the list while this node searches.
     pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        if !self.isolation.isolated {
+        if !self.isolation.is_searching() {
             return;
         }
         let slots = cx.table.live_slots();
@@ -201,8 +255,14 @@ mod tests {
         let mut isolation = Isolation::default();
         let told = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
         assert_eq!(told, [false, false, false, false, true, false]);
-        // Among four nodes three can be dead.
-        let mut isolation = Isolation::default();
-        assert!(!(1..=3).any(|index| isolation.on_silence(id(index), 3)));
+    }
+
+    #[test]
+    fn all_peers_of_small_cluster_raise_doubt_unless_there_is_one() {
+        for (peers, expected) in [(1, None), (2, Some(2)), (3, Some(3))] {
+            let mut isolation = Isolation::default();
+            let raised = (1..=peers).find(|&index| isolation.on_silence(id(index), peers as usize));
+            assert_eq!(raised, expected);
+        }
     }
 }

@@ -104,14 +104,14 @@ impl FailureDetector {
         self.isolation.is_isolated()
     }
 
-    /// Returns a random target for one probe in eight, and for each while isolated: the watched
+    /// Returns a random target for one probe in eight, and for each during a search: the watched
     /// members may all be dead, and members may hide from their watchers.
     fn random_target<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         due: ProbeTarget,
     ) -> Option<ProbeTarget> {
-        let is_random = self.isolation.is_isolated() || self.schedule.skips(&mut self.rng, due);
+        let is_random = self.isolation.is_searching() || self.schedule.skips(&mut self.rng, due);
         let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
         target.map(ProbeTarget::unwatched)
     }
@@ -187,14 +187,14 @@ impl FailureDetector {
     /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence.
     pub(crate) fn is_troubled<A>(&self, state: &State<A>) -> bool {
         let unvisited = self.schedule.silence(state.now) > state.config.detector.probe_interval * 8;
-        unvisited || self.is_isolated() || self.trouble.is_recent(state.now)
+        unvisited || self.isolation.is_searching() || self.trouble.is_recent(state.now)
     }
 
     /// Returns whether this node hears from no member.
     pub(crate) fn is_cut_off<A: Address>(&self, state: &State<A>) -> bool {
         let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
         let patience = state.config.detector.probe_interval * SILENT_INTERVALS;
-        self.is_isolated()
+        self.isolation.is_searching()
             || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > patience)
     }
 

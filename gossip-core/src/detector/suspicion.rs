@@ -137,7 +137,7 @@ impl FailureDetector {
     pub(super) fn on_failure<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         if !cx.rules.isolates || !self.set_aside(cx, probe) {
             self.on_proven_failure(cx, probe);
-        } else if self.is_isolated() {
+        } else if self.isolation.is_searching() {
             self.keep_probing(cx, &probe.target.id, probe.connectivity);
         }
     }
@@ -290,7 +290,7 @@ impl FailureDetector {
     /// was cut off.
     fn is_doubtful(&self, suspicion: &Suspicion) -> bool {
         let is_current = suspicion.connectivity == self.isolation.connectivity();
-        let cut_off = self.isolation.is_isolated() || !is_current;
+        let cut_off = self.isolation.is_searching() || !is_current;
         cut_off && suspicion.private_until.is_some()
     }
 

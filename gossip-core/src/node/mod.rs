@@ -401,8 +401,12 @@ impl<A: Address> Node<A> {
         self.detector.health()
     }
 
-    /// Returns whether no member answers this node: in a cluster of more than four, three probes in
-    /// a row of different members have failed. An isolated node accuses no member.
+    /// Returns whether no member answers this node: probes of three members in a row have failed (of both peers, in
+    /// a cluster of three), and further pings found nobody. An isolated node suspects no further member and marks
+    /// none as dead.
+    ///
+    /// A node with a single live peer never becomes isolated: it marks that peer as dead. Nor does a node with
+    /// [`DetectorKind::Swim`](crate::DetectorKind::Swim).
     #[must_use]
     pub fn is_isolated(&self) -> bool {
         self.detector.is_isolated()

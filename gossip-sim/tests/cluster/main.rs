@@ -16,6 +16,7 @@ mod flood;
 mod forget;
 mod full_table;
 mod grace;
+mod isolation;
 mod join;
 mod keys;
 mod keys_files;
