@@ -38,7 +38,7 @@ pub enum Reject {
     },
     /// A reply to a request that is not in flight.
     Unexpected,
-    /// This node has left, or stopped after a conflict.
+    /// This node has left, was shut down, or stopped after a conflict.
     Stopped,
 }
 
@@ -108,7 +108,7 @@ pub enum CommandError {
     /// [`Failed`](crate::MessageEvent::Failed). Or
     /// [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits) datagrams wait to be drained.
     Busy,
-    /// This node has left, or stopped after a conflict.
+    /// This node has left, was shut down, or stopped after a conflict.
     Stopped,
 }
 

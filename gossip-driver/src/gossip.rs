@@ -85,8 +85,8 @@ impl Gossip {
     }
 
     /// Returns the owner of a key, which all nodes with the same members agree on; see
-    /// [`Node::owner_of`](gossip_core::Node::owner_of). `None` only if this node has left or stopped
-    /// and knows no other.
+    /// [`Node::owner_of`](gossip_core::Node::owner_of). A node that is leaving or has stopped, for any reason, owns
+    /// nothing: it names another member, or `None` if it knows no other.
     ///
     /// ```no_run
     /// # fn run(gossip: gossip_driver::Gossip) {

@@ -12,7 +12,7 @@ use crate::{Address, Member, Status};
 impl<A: Address> Node<A> {
     /// Returns the owner of a key: the one member that should do the work that the key names. All
     /// nodes with the same members name the same one, on every target, without a message. `None` only
-    /// if this node has stopped and knows no other.
+    /// if this node is leaving or has stopped, and knows no other.
     ///
     /// Each key has its own order of all members, by rendezvous hashing. The owner is the first live
     /// one that does not leave. A suspect keeps its keys until it is dead. This node counts until

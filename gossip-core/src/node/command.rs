@@ -82,6 +82,17 @@ impl<A: Address> Node<A> {
         }
     }
 
+    /// Stops this node without leaving: the other members will mark it as dead. It [owns](Self::owner_of) nothing
+    /// from now on. Queued datagrams are dropped, and events report the end of the joins, queries and reliable
+    /// deliveries in progress. Does nothing if the node has stopped.
+    ///
+    /// A driver needs this only if the application can still read the node afterwards.
+    pub fn shutdown(&mut self) {
+        if !self.stopped {
+            self.stop();
+        }
+    }
+
     /// Changes this node's metadata, which all members will see.
     ///
     /// A node that hears from no member, or waits before it returns from death, makes the change when

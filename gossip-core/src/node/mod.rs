@@ -444,8 +444,8 @@ impl<A: Address> Node<A> {
         settled && self.seeds.is_idle()
     }
 
-    /// Returns whether this node has left, or stopped after a conflict. Once its outputs are
-    /// drained, it produces no more.
+    /// Returns whether this node has left, was [shut down](Self::shutdown), or stopped after a conflict. Once its
+    /// outputs are drained, it produces no more.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.stopped

@@ -266,7 +266,8 @@ impl Engine {
     pub(crate) fn finish(self: &Arc<Self>) {
         self.stop();
         let has_files = {
-            let state = self.lock();
+            let mut state = self.lock();
+            state.shut_down_node();
             state.snapshot_writer.is_some() || state.keys_writer.is_some()
         };
         if has_files {

@@ -46,6 +46,8 @@ impl DriverState {
 pub(crate) struct State {
     pub(crate) node: Node,
     pub(crate) driver: DriverState,
+    /// Whether the driver stopped the node, which had neither left nor lost a conflict.
+    was_shut_down: bool,
     pub(crate) joins: Joins,
     pub(crate) seeds: Seeds,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
@@ -82,6 +84,7 @@ impl State {
         Self {
             node,
             driver: DriverState::Running,
+            was_shut_down: false,
             joins: Joins::new(config.join.timeout),
             subscribers: Subscribers::default(),
             key_watchers: KeyWatchers::default(),
@@ -157,10 +160,20 @@ impl State {
         }
     }
 
+    /// Stops the node once its sockets are closed, so that it owns nothing for the handles that remain.
+    pub(crate) fn shut_down_node(&mut self) {
+        if !self.node.is_stopped() {
+            self.was_shut_down = true;
+            self.node.shutdown();
+            // The node ends its joins and queries as if they had timed out. The driver reports them as stopped.
+            while self.node.poll_event().is_some() {}
+        }
+    }
+
     /// Returns whether the files are this process's to write. A node that lost a conflict leaves them
     /// to the process that has the better claim to its id.
     pub(crate) fn owns_files(&self) -> bool {
-        !self.node.is_stopped() || self.node.local().status() == Status::Left
+        !self.node.is_stopped() || self.was_shut_down || self.node.local().status() == Status::Left
     }
 
     /// Warns if these outcomes leave the node without a cluster. A node that stops ends its joins

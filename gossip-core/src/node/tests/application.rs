@@ -177,6 +177,18 @@ fn leaving_and_departed_members_own_nothing() {
 }
 
 #[test]
+fn node_owns_nothing_after_shutdown() {
+    for peers in [0, 3] {
+        let mut node = taught(peers, Config::lan());
+        node.shutdown();
+        assert!(node.is_stopped());
+        let owners = node.owners_of("job-7", 9);
+        assert!(owners.len() == peers as usize && !owners.contains(&node.local()));
+        assert_eq!(node.owner_of("job-7"), owners.first().copied());
+    }
+}
+
+#[test]
 fn announcement_of_the_first_release_ends_the_silence() {
     for (versions, announcements) in [([0, 1], 0), ([0, 0], 1)] {
         let key = SealKey::new(Suite::default(), [1; 32]);

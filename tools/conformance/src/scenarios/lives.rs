@@ -3,11 +3,11 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Status};
-use gossip_driver::{Event, MemberEvent, Node};
+use gossip_core::{CommandError, Delivery, OnConflict, Status};
+use gossip_driver::{Event, Gossip, Member, MemberEvent, Node};
 
 use crate::Adapter;
-use crate::adapter::{epoch, id, own_address, still, watchful};
+use crate::adapter::{calm, epoch, id, own_address, still, watchful};
 use crate::wait::{LONG, done, ended, event, joins, message, sees, until};
 
 pub(super) fn crash_is_noticed(adapter: Adapter) {
@@ -131,6 +131,31 @@ pub(super) fn nodes_agree_on_tags_and_owners(adapter: Adapter) {
     assert_eq!(tagged.remove_tag("zone"), Err(CommandError::NotTags));
     let error = tagged.send(id, b"hello", Delivery::Datagram);
     assert_eq!(error, Err(CommandError::Ourselves));
+}
+
+pub(super) fn stopped_node_owns_nothing(adapter: Adapter) {
+    let owns = |node: &Gossip| {
+        let is_own = |owner: &Member| owner.id() == node.id();
+        [
+            (0..64u8).any(|key| node.owner_of([key]).as_ref().is_some_and(is_own)),
+            node.owners_of("job", 9).iter().any(is_own),
+            node.owners("job").weighted("size").take(9).iter().any(is_own),
+            node.read(|node| node.owners_of("job", 9).into_iter().any(is_own)),
+        ]
+    };
+    for stop in [Gossip::shutdown, Gossip::leave] {
+        let nodes = adapter.cluster(2);
+        assert_eq!(owns(&nodes[0]), [true; 4]);
+        done(stop(&nodes[0]));
+        assert_eq!(owns(&nodes[0]), [false; 4]);
+    }
+
+    let config = calm().with(|config| config.on_conflict = OnConflict::Stop);
+    let start = |number| adapter.node(1).epoch(epoch(number)).config(config.clone()).start();
+    let (older, newer) = (start(1).unwrap(), start(2).unwrap());
+    drop(newer.join([older.local_addr()]));
+    done(older.stopped());
+    assert_eq!((owns(&older), owns(&newer)), ([false; 4], [true; 4]));
 }
 
 pub(super) fn restart_begins_new_life(adapter: Adapter) {

@@ -54,6 +54,7 @@ scenarios! {
         members_see_leaver_leave
         nodes_agree_on_tags_and_owners
         restart_begins_new_life
+        stopped_node_owns_nothing
         watch_yields_when_value_differs
     }
     pages {
