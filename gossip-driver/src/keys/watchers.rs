@@ -373,9 +373,10 @@ mod tests {
             while let Some(change) = watched.pop() {
                 apply(change);
             }
-            let held = watched.node.keys().iter();
-            let held = held.map(|held| (held.key.to_vec(), (held.version, held.value.to_vec())));
-            prop_assert_eq!(view, held.collect::<BTreeMap<_, _>>());
+            // A write of the same value raises the version without a change.
+            let view = view.iter().map(|(key, (_, value))| (&key[..], &value[..]));
+            let held = watched.node.keys().iter().map(|held| (held.key, held.value));
+            prop_assert_eq!(BTreeMap::from_iter(view), BTreeMap::from_iter(held));
         }
     }
 

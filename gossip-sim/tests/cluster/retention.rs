@@ -41,9 +41,10 @@ fn assert_converges(sim: &mut Sim, case: &str) {
     let mut diverged = 0;
     for _ in 0..RETENTION.as_secs() + 60 {
         sim.run_for(Duration::from_secs(1));
-        diverged += usize::from(!has_converged(&sim));
+        diverged += usize::from(!has_converged(sim));
     }
-    assert!(diverged <= 5, "{case}: diverged for {diverged} s");
+    // Each of two expiries takes a few pings to confirm.
+    assert!(diverged <= 10, "{case}: diverged for {diverged} s");
     assert!((0..GONE).all(|index| sim.node(index).member(&sim.id(GONE)).is_none()), "{case}");
 }
 
