@@ -117,7 +117,7 @@ impl Reconciler {
         self.is_new = true;
     }
 
-    /// Stops catching up, because a sweep has done that.
+    /// Stops catching up, because this node has the keys of the cluster.
     pub(crate) fn end_catch_up(&mut self) {
         (self.next_catch_up, self.is_new) = (None, false);
     }

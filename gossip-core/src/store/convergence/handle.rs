@@ -103,6 +103,9 @@ impl<A: Address> Node<A> {
         self.convergence.on_confirmed(&mut self.state.cx(), with, true);
         if self.do_digests_agree() {
             self.convergence.on_agreement(self.state.now);
+            if self.convergence.seed.is_none() {
+                self.reconcilers.keys.end_catch_up();
+            }
         }
         self.review_quarantine(with);
     }
