@@ -33,7 +33,7 @@ jobs:
           - msrv
           - other_lints
           - deny
-          - public_interfaces
+          - public_interfaces mixed_versions
           - mutants
           - other_machines
           - other_systems
@@ -45,8 +45,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # `public_interfaces` needs the released commits, hence the full history. `mutants` needs the parent commit.
-          fetch-depth: ${{ matrix.steps == 'public_interfaces' && '0' || '2' }}
+          # These steps need the released commits, hence the full history. `mutants` needs the parent commit.
+          fetch-depth: ${{ matrix.steps == 'public_interfaces mixed_versions' && '0' || '2' }}
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.steps }}

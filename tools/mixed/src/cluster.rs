@@ -1,0 +1,171 @@
+//! Signed and encrypted nodes of several releases, on a network that delivers datagrams after a millisecond.
+
+use std::any::Any;
+use std::time::Duration;
+
+/// The encryption key of the cluster.
+const SECRET: [u8; 32] = [9; 32];
+
+/// A node of any release. Times are in milliseconds, and a node's address is its index.
+pub trait Member: Any {
+    /// Sets a key, or removes it.
+    fn write(
+        &mut self,
+        now: u64,
+        is_shared: bool,
+        key: &str,
+        value: Option<&[u8]>,
+        ttl: Option<Duration>,
+    );
+
+    /// Returns the value of a key, whoever owns it.
+    fn get(&self, key: &str) -> Option<&[u8]>;
+
+    /// Returns the fingerprints of the members and of the keys.
+    fn fingerprints(&self) -> (u64, u64);
+
+    fn live_peers(&self) -> usize;
+
+    /// Returns the number of signatures that were wrong or missing.
+    fn refused_signatures(&self) -> u64;
+
+    fn receive(&mut self, now: u64, from: u32, datagram: &mut [u8]);
+
+    /// Handles a timeout that is due, and returns the datagrams to send.
+    fn poll(&mut self, now: u64) -> Vec<(u32, Vec<u8>)>;
+}
+
+/// Creates a node with an index at a time, which joins through node 0.
+pub type Release = fn(u8, u64) -> Box<dyn Member>;
+
+/// Makes a module for the core of a minor version of the protocol.
+macro_rules! release {
+    ($module:ident, $core:ident) => {
+        pub mod $module {
+            use std::time::Duration;
+
+            use $core::{
+                Config, Epoch, Identity, Instant, Local, Node, NodeId, Scope, SealKey, Suite,
+            };
+
+            use super::{Member, SECRET};
+
+            fn at(millis: u64) -> Instant {
+                Instant::from_micros(1_000 * millis)
+            }
+
+            impl Member for Node<u32> {
+                fn write(
+                    &mut self,
+                    now: u64,
+                    is_shared: bool,
+                    key: &str,
+                    value: Option<&[u8]>,
+                    ttl: Option<Duration>,
+                ) {
+                    let scope = if is_shared { Scope::Shared } else { Scope::Own };
+                    match value {
+                        Some(value) => {
+                            self.set_key(at(now), scope, key.as_bytes(), value, ttl).unwrap()
+                        }
+                        None => assert!(self.remove_key(at(now), scope, key.as_bytes()).unwrap()),
+                    }
+                }
+
+                fn get(&self, key: &str) -> Option<&[u8]> {
+                    self.keys()
+                        .iter()
+                        .find(|held| held.key == key.as_bytes())
+                        .map(|held| held.value)
+                }
+
+                fn fingerprints(&self) -> (u64, u64) {
+                    (self.fingerprint(), self.keys().fingerprint())
+                }
+
+                fn live_peers(&self) -> usize {
+                    self.live_peer_count()
+                }
+
+                fn refused_signatures(&self) -> u64 {
+                    self.stats().proofs.forged + self.stats().proofs.missing
+                }
+
+                fn receive(&mut self, now: u64, from: u32, datagram: &mut [u8]) {
+                    _ = self.handle_datagram(at(now), &from, datagram);
+                }
+
+                fn poll(&mut self, now: u64) -> Vec<(u32, Vec<u8>)> {
+                    if self.poll_timeout().is_some_and(|due| due <= at(now)) {
+                        self.handle_timeout(at(now));
+                    }
+                    while self.poll_event().is_some() {}
+                    let mut buf = [0; 1_500];
+                    let next = || {
+                        self.poll_transmit(at(now), &mut buf).map(|it| (it.to, it.bytes.to_vec()))
+                    };
+                    std::iter::from_fn(next).collect()
+                }
+            }
+
+            pub fn node(index: u8, now: u64) -> Box<dyn Member> {
+                let local = Local::new(NodeId::from_u128(0), Epoch::default(), u32::from(index));
+                let local = local
+                    .signed(Identity::new([index; 32]))
+                    .key_ring(SealKey::new(Suite::default(), SECRET));
+                let config = Config::lan().with(|config| config.requests.enabled = false);
+                let mut node = Node::new(at(now), local, config, [index; 32]).unwrap();
+                node.set_wall_clock(at(now), 1_700_000_000_000 + now);
+                node.join(at(now), [0]);
+                Box::new(node)
+            }
+        }
+    };
+}
+
+release!(v0, first);
+release!(v1, second);
+release!(v2, present);
+
+#[derive(Default)]
+pub struct Cluster {
+    pub now: u64,
+    pub nodes: Vec<Box<dyn Member>>,
+    /// The nodes that neither send nor receive.
+    pub cut_off: Vec<usize>,
+}
+
+impl Cluster {
+    /// Returns nodes of these releases that have known each other for some seconds.
+    pub fn of(releases: &[Release]) -> Self {
+        let mut cluster = Self::default();
+        releases.iter().for_each(|&release| cluster.add(release));
+        cluster.run_for(10_000);
+        assert!(cluster.nodes.iter().all(|node| node.live_peers() == releases.len() - 1));
+        cluster
+    }
+
+    pub fn add(&mut self, release: Release) {
+        self.nodes.push(release(self.nodes.len() as u8, self.now));
+    }
+
+    /// Returns a node of the present version, and its time.
+    pub fn present(&mut self, index: usize) -> (&mut present::Node<u32>, present::Instant) {
+        let node: &mut dyn Any = &mut *self.nodes[index];
+        (node.downcast_mut().unwrap(), present::Instant::from_micros(1_000 * self.now))
+    }
+
+    pub fn run_for(&mut self, millis: u64) {
+        for _ in 0..millis {
+            let sent: Vec<_> = self.nodes.iter_mut().map(|node| node.poll(self.now)).collect();
+            self.now += 1;
+            for (from, datagrams) in sent.into_iter().enumerate() {
+                for (to, mut datagram) in datagrams {
+                    if ![from, to as usize].iter().any(|node| self.cut_off.contains(node)) {
+                        self.nodes[to as usize].receive(self.now, from as u32, &mut datagram);
+                    }
+                }
+            }
+        }
+    }
+}

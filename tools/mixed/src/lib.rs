@@ -1,0 +1,95 @@
+//! Clusters in the middle of an upgrade: the present core beside those of `6c89f0c` and `5bf2f5d`, signed and encrypted.
+
+#![cfg(test)]
+
+mod cluster;
+
+use std::time::Duration;
+
+use cluster::{Cluster, Release, v0, v1, v2};
+
+const RELEASES: [Release; 2] = [v0::node, v1::node];
+const PRESENT: Release = v2::node;
+
+#[test]
+fn all_versions_accept_each_others_signatures() {
+    let ttls = [None, Some(Duration::from_secs(8)), Some(Duration::from_secs(60 * 86_400))];
+    for old in RELEASES {
+        let mut cluster = Cluster::of(&[old, PRESENT, old, PRESENT]);
+        let keys = |ttl: usize| (0..4).map(move |node| format!("{node} {ttl}"));
+        for (index, &ttl) in ttls.iter().enumerate() {
+            for (node, key) in cluster.nodes.iter_mut().zip(keys(index)) {
+                node.write(cluster.now, false, &key, Some(b"up"), ttl);
+            }
+        }
+        // Newcomers get the keys by anti-entropy, also from members that do not own them.
+        cluster.run_for(1_000);
+        [PRESENT, old].into_iter().for_each(|release| cluster.add(release));
+        cluster.run_for(4_000);
+        let shown = |cluster: &Cluster, ttl| {
+            let held = keys(ttl)
+                .flat_map(|key| cluster.nodes.iter().map(move |it| it.get(&key).is_some()));
+            held.filter(|is_held| *is_held).count()
+        };
+        assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [24; 3]);
+        for (node, key) in cluster.nodes.iter_mut().zip(keys(0)) {
+            node.write(cluster.now, false, &key, None, None);
+        }
+        cluster.run_for(5_000);
+        assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [0, 0, 24]);
+        cluster.cut_off = vec![5];
+        cluster.run_for(10_000);
+        for node in &cluster.nodes[..5] {
+            assert_eq!((node.live_peers(), node.refused_signatures()), (4, 0));
+            assert_eq!(node.fingerprints(), cluster.nodes[0].fingerprints());
+        }
+    }
+}
+
+/// Lets the first three nodes write 200 keys a second until a condition holds for node 3.
+#[track_caller]
+fn write_until(cluster: &mut Cluster, millis: u64, holds: impl Fn(&present::Node<u32>) -> bool) {
+    for step in 0..millis / 5 {
+        let (writer, value) = (step as usize % 3, cluster.now.to_le_bytes());
+        let key = format!("counter {writer}");
+        cluster.nodes[writer].write(cluster.now, step.is_multiple_of(2), &key, Some(&value), None);
+        cluster.run_for(5);
+        if holds(cluster.present(3).0) {
+            return;
+        }
+    }
+    panic!("not within {millis} ms");
+}
+
+#[test]
+fn keys_converge_among_busy_peers_that_are_all_old() {
+    for old in RELEASES {
+        let mut cluster = Cluster::of(&[old; 3]);
+        for key in 0..300 {
+            cluster.nodes[0].write(cluster.now, true, &key.to_string(), Some(b"1"), None);
+        }
+        cluster.add(PRESENT);
+        write_until(&mut cluster, 5_000, |node| {
+            node.live_peer_count() == 3 && node.keys().is_settled() && node.keys().is_caught_up()
+        });
+        assert!((0..300).all(|key| cluster.nodes[3].get(&key.to_string()).is_some()));
+
+        let write_unheard = |cluster: &mut Cluster, key| {
+            cluster.cut_off = vec![3];
+            cluster.nodes[3].write(cluster.now, true, key, Some(b"1"), None);
+            cluster.run_for(700);
+            cluster.cut_off.clear();
+        };
+        write_unheard(&mut cluster, "before the barrier");
+        let (node, now) = cluster.present(3);
+        let barrier = node.keys_barrier(now);
+        write_until(&mut cluster, 2_000, |node| node.keys().has_passed(barrier));
+        assert!(cluster.nodes.iter().all(|node| node.get("before the barrier").is_some()));
+
+        write_unheard(&mut cluster, "before leaving");
+        let (node, now) = cluster.present(3);
+        node.leave(now);
+        write_until(&mut cluster, 2_000, present::Node::is_stopped);
+        assert!(cluster.nodes[..3].iter().any(|node| node.get("before leaving").is_some()));
+    }
+}
