@@ -11,6 +11,11 @@ fn every_delivery_that_is_owed_is_made() {
 }
 
 #[test]
+fn payload_whose_fragments_have_left_the_window_is_one_gap() {
+    assert!([2226, 3985].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
+}
+
+#[test]
 fn removed_keys_stay_away_and_others_stay() {
     let forgotten: usize = (0..60).map(gossip_sim::random_absences).sum();
     assert!(forgotten <= 3, "{forgotten} keys returned because nobody was left who knew better");

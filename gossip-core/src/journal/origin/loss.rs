@@ -2,7 +2,7 @@
 
 use smallvec::SmallVec;
 
-use super::{Origin, Waiting, later};
+use super::{Origin, Waiting, sequence_of};
 use crate::broadcast::topic::Topic;
 use crate::journal::kept::Kept;
 use crate::journal::seen::Span;
@@ -46,8 +46,9 @@ impl<K: Copy> Origin<K> {
         let from = self.below(lost.first);
         let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
         let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
-        let dropped = self.dropped.filter(|(base, fragment)| base + fragment.distance < lost.first);
-        let missing = match (later(before, dropped), behind) {
+        let dropped = self.dropped.iter().copied().rfind(|part| sequence_of(part) < lost.first);
+        let before = before.into_iter().chain(dropped).max_by_key(sequence_of);
+        let missing = match (before, behind) {
             (Some((base, before)), Some((same, behind))) if base == same => {
                 behind.index.saturating_sub(before.index + 1)
             }

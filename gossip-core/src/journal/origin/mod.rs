@@ -104,8 +104,9 @@ pub(crate) struct Origin<K = NodeId> {
     pub(crate) questioned: Option<u64>,
     /// The highest number that this node gave up, or never missed.
     lost: u64,
-    /// The last fragment that has left the window, with the number of its first one.
-    dropped: Option<(u64, Fragment)>,
+    /// Fragments that have left the window, each with the number of its first one, ascending: the last one, and those
+    /// right before a hole, which show whether the hole belongs to their payload.
+    dropped: Vec<(u64, Fragment)>,
     /// The kept messages, by sequence number.
     pub(crate) kept: VecDeque<Kept>,
     /// The messages for which the application waits, by number.
@@ -137,7 +138,7 @@ impl<K: Copy> Origin<K> {
             disputed: (0, None),
             questioned: None,
             lost: floor,
-            dropped: None,
+            dropped: Vec::new(),
             kept: VecDeque::new(),
             waiting: VecDeque::new(),
             bytes: 0,
@@ -292,7 +293,7 @@ impl<K: Copy> Origin<K> {
         let is_false = |fragment: Fragment| fragment.index == 0 && fragment.distance > 0;
         kept.fragment.is_some_and(|fragment| {
             base <= self.lost
-                || self.dropped.is_some_and(|(dropped, _)| dropped == base)
+                || self.dropped.last().is_some_and(|(dropped, _)| *dropped == base)
                 || is_false(fragment)
                 || self.kept.range(self.below(base)..).any(|other| other.base() == base)
         })
@@ -300,8 +301,13 @@ impl<K: Copy> Origin<K> {
 
     /// Drops a message for which the application does not wait.
     pub(crate) fn drop(&mut self, sequence: u64) {
-        let part = self.get(sequence).and_then(Kept::part);
-        self.dropped = later(self.dropped, part);
+        if let Some(part) = self.get(sequence).and_then(Kept::part) {
+            let last = self.dropped.last().map_or(0, sequence_of).max(sequence);
+            let is_needed = |number| number == last || !self.seen.contains(number + 1);
+            let place = self.dropped.partition_point(|other| sequence_of(other) < sequence);
+            self.dropped.insert(place, part);
+            self.dropped.retain(|part| is_needed(sequence_of(part)));
+        }
         self.remove(sequence);
     }
 
@@ -467,9 +473,9 @@ impl<K: Copy> Origin<K> {
     }
 }
 
-/// Returns the fragment with the higher sequence number.
-fn later(one: Option<(u64, Fragment)>, other: Option<(u64, Fragment)>) -> Option<(u64, Fragment)> {
-    one.into_iter().chain(other).max_by_key(|(base, fragment)| base + fragment.distance)
+/// Returns the sequence number of a fragment, given that of its payload's first one.
+fn sequence_of((base, fragment): &(u64, Fragment)) -> u64 {
+    base + fragment.distance
 }
 
 /// Frees the room of a queue that is mostly empty.
