@@ -199,6 +199,7 @@ impl Broadcast {
         for receipt in receipts {
             self.delegations.on_received(cx, from, receipt.origin, receipt.sequence);
         }
+        self.publisher.on_heard(from);
         self.delegations.parking.on_heard(cx, from);
         self.delegations.send_waiting(cx, &self.journal.window);
         self.note_doubts(cx);

@@ -48,6 +48,8 @@ pub(super) struct Publisher {
     pub(super) stream: Stream,
     /// The members that lacked some at the end of the last stability check.
     pub(super) late: ShortIds,
+    /// The members that ignored a stability check of this node, and have not responded since.
+    pub(super) silent: Vec<NodeId>,
     /// The last one when anything spoke for it that a member lacks some: a silence, or a request.
     doubted: u64,
     /// Whether the application was told to wait.
@@ -59,6 +61,11 @@ pub(super) struct Publisher {
 impl Publisher {
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         self.stream.next_timeout
+    }
+
+    /// Notes that a member responds, so stability checks wait for it.
+    pub(super) fn on_heard(&mut self, member: NodeId) {
+        self.silent.retain(|silent| *silent != member);
     }
 
     /// Returns the last message on a topic, or zero. Of a forgotten topic it may be any of the last one's.

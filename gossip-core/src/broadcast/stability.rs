@@ -5,7 +5,8 @@
 //! two small datagrams per member for a whole window of messages, and no state per member.
 //!
 //! Nobody is waited for without end: neither the dead, nor a member that is late for longer than the origin
-//! has patience. The origin does not wait for such a member again until it has caught up.
+//! has patience. The origin does not wait for such a member again until it has caught up, or, if the member was
+//! silent and not slow, until it responds again.
 
 use core::time::Duration;
 
@@ -49,6 +50,13 @@ struct Branch {
     waits: u8,
     ask_at: Instant,
     has_answered: bool,
+}
+
+impl Branch {
+    /// Returns whether the member neither answers nor says that it still waits.
+    fn is_silent(&self) -> bool {
+        !self.has_answered && (self.waits == 0 || self.tries >= TRIES)
+    }
 }
 
 /// A stability check of one origin, as one node sees it.
@@ -125,8 +133,11 @@ impl Call {
             self.note_late(cx.table.local().short);
         }
         for index in 0..self.branches.len() {
-            if !self.branches[index].has_answered {
-                self.note_late(cx.table.short(&self.branches[index].to));
+            let branch = &self.branches[index];
+            // The origin lists silent members apart: one that returns is behind, and would stay excused for that.
+            let is_listed_apart = self.asker.is_none() && branch.is_silent();
+            if !branch.has_answered && !is_listed_apart {
+                self.note_late(cx.table.short(&branch.to));
             }
         }
         self.is_over = true;
@@ -139,8 +150,8 @@ impl Call {
         self.end <= now || is_ready && self.branches.iter().all(|branch| branch.has_answered)
     }
 
-    /// Asks the parts of the ring that have not answered in time.
-    fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId) {
+    /// Asks the parts of the ring that have not answered in time. `silent` members get one question.
+    fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId, silent: &[NodeId]) {
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
             if branch.has_answered || branch.ask_at > cx.now {
@@ -149,8 +160,9 @@ impl Call {
             // A late member gets one question, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_excused = branch.tries > 0 && self.excused.contains(&asked);
+            let is_skipped = is_excused || branch.tries > 0 && silent.contains(&branch.to);
             let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
-            let next = self.next_asked(cx, branch).filter(|_| !(is_excused && is_alone));
+            let next = self.next_asked(cx, branch).filter(|_| !(is_skipped && is_alone));
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
@@ -233,6 +245,7 @@ impl Broadcast {
         from: NodeId,
         answer: StabilityAnswer<'_>,
     ) {
+        self.publisher.on_heard(from);
         let Some(id) = find_origin(cx.table, answer.origin) else { return };
         let patience = Delegations::patience(cx);
         let open = self.calls.get_mut(&id).filter(|call| call.high == answer.high && !call.is_over);
@@ -287,7 +300,7 @@ impl Broadcast {
         call.has_all |= floor >= call.high;
         let mut has_ended = false;
         if call.is_open() {
-            call.ask(cx, origin);
+            call.ask(cx, origin, if call.asker.is_none() { &self.publisher.silent } else { &[] });
             has_ended = call.has_ended(cx.now, cx.table.local().short);
         }
         if has_ended {
@@ -296,6 +309,9 @@ impl Broadcast {
         let (high, asker) = (call.high, call.asker);
         if has_ended && asker.is_none() {
             self.publisher.late = call.late.clone();
+            let before = core::mem::take(&mut self.publisher.silent);
+            let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
+            self.publisher.silent.extend(call.branches.iter().filter(is_silent).map(|it| it.to));
         }
         let next = if call.is_open() { call.next_timeout() } else { call.end };
         self.calls.set(origin, next, call);

@@ -16,6 +16,11 @@ fn payload_whose_fragments_have_left_the_window_is_one_gap() {
 }
 
 #[test]
+fn publisher_waits_for_a_member_that_is_back_from_a_pause_or_a_partition() {
+    assert!([2984, 3481].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
+}
+
+#[test]
 fn removed_keys_stay_away_and_others_stay() {
     let forgotten: usize = (0..60).map(gossip_sim::random_absences).sum();
     assert!(forgotten <= 3, "{forgotten} keys returned because nobody was left who knew better");

@@ -130,6 +130,24 @@ fn late_member_is_waited_for_once() {
 }
 
 #[test]
+fn silent_member_is_waited_for_again_once_it_responds() {
+    let mut bench = Bench::new(2);
+    let wait = |bench: &mut Bench| {
+        call(bench);
+        answer(bench, id(1), bench.broadcast.own_last(), false);
+        let begin = bench.world.now;
+        while !bench.broadcast.is_heard() {
+            bench.pass(Duration::from_millis(10));
+        }
+        bench.world.now.saturating_duration_since(begin)
+    };
+    assert!(wait(&mut bench) >= Duration::from_secs(4));
+    assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
+    bench.broadcast.on_received(&mut bench.world.cx(), id(2), core::iter::empty());
+    assert!(wait(&mut bench) >= Duration::from_secs(4));
+}
+
+#[test]
 fn member_answers_once_it_has_everything() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
