@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use gossip_core::{
     CommandError, Config, Delivery, Event, Instant, Node, NodeId, Order, QueryId, QuestionId,
-    SendId, Targets, Topic,
+    Scope, SendId, Targets, Topic,
 };
 
 use crate::notes::Notes;
 use crate::raw::Random;
+use crate::writes::{Write, Writes};
 use crate::{Sim, SimConfig, local};
 
 /// A state machine that runs on a simulated node, in the process of the node: it is dropped when
@@ -38,6 +39,7 @@ pub struct Cx<'a> {
     node: &'a mut Node<u32>,
     random: &'a mut Random,
     notes: &'a mut Notes,
+    writes: &'a mut Writes,
     time: Instant,
 }
 
@@ -61,7 +63,7 @@ impl Cx<'_> {
         self.node.local().id()
     }
 
-    /// Returns the node, to read its table.
+    /// Returns the node, to read its table and its keys.
     #[must_use]
     pub const fn node(&self) -> &Node<u32> {
         self.node
@@ -138,6 +140,38 @@ impl Cx<'_> {
     /// Those of [`Node::answer`].
     pub fn answer(&mut self, question: QuestionId, answer: &[u8]) -> Result<(), CommandError> {
         self.node.answer(self.now, question, answer)
+    }
+
+    /// Sets a key, optionally with a TTL: [`Node::set_key`]. [`Sim::check_writes`] then expects the
+    /// value on all nodes.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Node::set_key`].
+    pub fn set_key(
+        &mut self,
+        scope: Scope,
+        key: &[u8],
+        value: &[u8],
+        ttl: Option<Duration>,
+    ) -> Result<(), CommandError> {
+        self.node.set_key(self.now, scope, key, value, ttl)?;
+        self.writes.note(scope, key, Write::set(self.index, self.time, value, ttl));
+        Ok(())
+    }
+
+    /// Removes a key, and returns whether the node had it: [`Node::remove_key`]. If so,
+    /// [`Sim::check_writes`] expects it on no node.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Node::remove_key`].
+    pub fn remove_key(&mut self, scope: Scope, key: &[u8]) -> Result<bool, CommandError> {
+        let was_there = self.node.remove_key(self.now, scope, key)?;
+        if was_there {
+            self.writes.note(scope, key, Write::removal(self.index, self.time));
+        }
+        Ok(was_there)
     }
 
     /// Changes the metadata of the node: [`Node::set_meta`].
@@ -246,7 +280,8 @@ impl Sim {
         let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.life);
         let mut random = Random::new(self.config.seed, stream);
         let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
-        let app = make(&mut Cx { now, index, node, random: &mut random, notes, time });
+        let writes = &mut self.writes;
+        let app = make(&mut Cx { now, index, node, random: &mut random, notes, writes, time });
         host.app = Some(Hosted { app, random });
     }
 
@@ -259,6 +294,7 @@ impl Sim {
         let host = &mut self.hosts[index];
         let (node, Hosted { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
         let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
-        Some(act(&mut **app, &mut Cx { now, index, node, random, notes, time }))
+        let writes = &mut self.writes;
+        Some(act(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
     }
 }

@@ -60,6 +60,7 @@ impl Sim {
             self.discard(input);
         }
         self.deliveries.end(index, !self.is_present(index));
+        self.writes.end(index);
         self.knowledge.depart(index);
     }
 

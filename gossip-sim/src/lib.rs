@@ -31,6 +31,7 @@ mod timeline;
 mod topic_checks;
 mod traffic;
 mod wall_clock;
+mod writes;
 
 pub use app::{App, Cx};
 pub use cluster::{DetectionTimes, local};

@@ -20,6 +20,7 @@ use crate::properties::Property;
 use crate::random::Random;
 use crate::timeline::Timeline;
 use crate::traffic::Traffic;
+use crate::writes::Writes;
 
 /// Configuration of a simulation. Two simulations with equal configurations and equal calls are
 /// equal in every byte.
@@ -109,6 +110,7 @@ pub struct Sim {
     pub(crate) knowledge: Knowledge,
     pub(crate) checks: Option<Checks>,
     pub(crate) deliveries: Deliveries,
+    pub(crate) writes: Writes,
     pub(crate) log: Log,
     /// The faults that the timeline names.
     pub(crate) scheduled: Vec<Fault>,
@@ -142,6 +144,7 @@ impl Sim {
             knowledge: Knowledge::default(),
             checks: config.checks.then(Checks::default),
             deliveries: Deliveries::default(),
+            writes: Writes::default(),
             log: Log::default(),
             scheduled: Vec::new(),
             maker: None,

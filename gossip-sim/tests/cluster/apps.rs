@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Delivery, Event, Instant, MemberEvent, MessageEvent};
+use gossip_core::{Config, Delivery, Event, Instant, KeyEvent, MemberEvent, MessageEvent, Scope};
 use gossip_sim::{App, Cx, Fault, Sim, SimConfig};
 
 /// Counts what it hears, and greets a random member each second.
@@ -139,4 +139,67 @@ impl App for Restless {
 fn a_deadline_that_stays_is_reported() {
     let mut sim = Sim::with_apps(1, SimConfig::new(56), &Config::lan(), |_| Restless);
     sim.run_for(Duration::from_secs(1));
+}
+
+/// Advertises its port in an own key, and counts the changes of keys.
+struct Registrar {
+    changes: usize,
+}
+
+impl App for Registrar {
+    fn on_event(&mut self, _cx: &mut Cx<'_>, event: &Event<u32>) {
+        self.changes += usize::from(matches!(event, Event::Key(KeyEvent::Changed { .. })));
+    }
+}
+
+fn registrars(seed: u64) -> Sim {
+    let mut sim = Sim::with_apps(3, SimConfig::new(seed), &Config::lan(), |cx| {
+        cx.set_key(Scope::Own, b"port", b"80", None).unwrap();
+        Registrar { changes: 0 }
+    });
+    sim.join_all(Duration::ZERO);
+    sim.run_for(Duration::from_secs(5));
+    sim
+}
+
+#[test]
+fn applications_set_and_remove_keys() {
+    let mut sim = registrars(54);
+    assert!(sim.apps::<Registrar>().all(|(_, registrar)| registrar.changes == 3));
+    let ttl = Some(Duration::from_secs(10));
+    sim.call(0, |_: &mut Registrar, cx| {
+        assert_eq!(cx.set_key(Scope::Shared, b"lease", b"0", ttl), Ok(()));
+        assert_eq!(cx.remove_key(Scope::Own, b"port"), Ok(true));
+        assert_eq!(cx.remove_key(Scope::Own, b"unknown"), Ok(false));
+        assert!(cx.set_key(Scope::Own, b"", b"refused", None).is_err());
+    });
+    sim.run_for(Duration::from_secs(5));
+    assert!(sim.node(2).keys().get_shared(b"lease").is_some());
+    assert!(sim.node(2).keys().get(&sim.id(0), b"port").is_none());
+    assert_eq!(sim.check_writes(), Ok(4));
+
+    sim.crash(1);
+    sim.run_for(Duration::from_secs(10));
+    assert!(sim.node(2).keys().get_shared(b"lease").is_none());
+    assert_eq!(sim.check_writes(), Ok(3), "the keys of a crashed owner do not count");
+}
+
+#[test]
+fn check_names_a_write_that_has_not_arrived() {
+    let mut sim = registrars(55);
+    sim.apply(&Fault::Partition(vec![2]));
+    sim.call(1, |_: &mut Registrar, cx| cx.remove_key(Scope::Own, b"port")).unwrap();
+    sim.run_for(Duration::from_secs(1));
+    let error = sim.check_writes().unwrap_err();
+    assert!(error.starts_with(r#"node 1 removed "port" at 5"#), "{error}");
+    assert!(error.ends_with(r#"but node 2 shows "80""#), "{error}");
+
+    sim.call(0, |_: &mut Registrar, cx| cx.set_key(Scope::Shared, b"mode", b"on", None)).unwrap();
+    sim.run_for(Duration::from_secs(1));
+    let error = sim.check_writes().unwrap_err();
+    assert!(error.ends_with("but node 2 shows nothing"), "{error}");
+
+    sim.heal();
+    sim.run_until_converged(Duration::from_secs(30));
+    assert_eq!(sim.check_writes(), Ok(4));
 }

@@ -1,0 +1,108 @@
+//! The last write of each key: the bookkeeping that finds a lost write, or a removed key that returned.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use gossip_core::{Instant, Scope};
+
+use crate::Sim;
+use crate::notes::seconds;
+
+/// Time before and after the expiry of a key in which a node may or may not show it.
+const EXPIRY_SLACK: Duration = Duration::from_secs(1);
+
+/// A write that a node accepted.
+pub(crate) struct Write {
+    writer: usize,
+    at: Instant,
+    /// The value, or `None` for a removal.
+    value: Option<Box<[u8]>>,
+    ttl: Option<Duration>,
+}
+
+impl Write {
+    pub(crate) fn set(writer: usize, at: Instant, value: &[u8], ttl: Option<Duration>) -> Self {
+        Self { writer, at, value: Some(value.into()), ttl }
+    }
+
+    pub(crate) fn removal(writer: usize, at: Instant) -> Self {
+        Self { writer, at, value: None, ttl: None }
+    }
+
+    /// Returns whether a node may show this for the key now.
+    fn allows(&self, now: Instant, shown: Option<&[u8]>) -> bool {
+        let age = now.saturating_duration_since(self.at);
+        let ttl = self.ttl.unwrap_or(Duration::MAX);
+        match shown {
+            Some(_) => shown == self.value.as_deref() && age.saturating_sub(EXPIRY_SLACK) < ttl,
+            None => self.value.is_none() || age + EXPIRY_SLACK > ttl,
+        }
+    }
+}
+
+/// The last write of each key, by its owner if it has one.
+#[derive(Default)]
+pub(crate) struct Writes(BTreeMap<(Option<usize>, Box<[u8]>), Write>);
+
+impl Writes {
+    pub(crate) fn note(&mut self, scope: Scope, key: &[u8], write: Write) {
+        let owner = (scope == Scope::Own).then_some(write.writer);
+        self.0.insert((owner, key.into()), write);
+    }
+
+    /// Forgets the own keys of a node whose process has ended.
+    pub(crate) fn end(&mut self, node: usize) {
+        self.0.retain(|(owner, _), _| *owner != Some(node));
+    }
+}
+
+impl Sim {
+    /// Checks that all participating nodes show each key as its last write left it: with that value,
+    /// or not at all if the key was removed or its TTL is over. Returns the number of keys checked.
+    ///
+    /// The writes are those of [`Cx::set_key`](crate::Cx::set_key) and
+    /// [`Cx::remove_key`](crate::Cx::remove_key), in the order of virtual time. Own keys count while
+    /// their owner takes part. Call it after the nodes have [converged](Self::converged).
+    ///
+    /// The check excuses nothing, so it also reports the losses that the protocol allows: a writer
+    /// crashed before its write spread, or two nodes wrote a shared key without hearing of each other
+    /// and their wall clocks did not order the writes. Nodes know their wall clocks from the first
+    /// [`Fault::WallClock`](crate::Fault::WallClock) on, which may be one of zero seconds.
+    ///
+    /// # Errors
+    ///
+    /// The first key that differs, its last write, and what which node shows instead.
+    pub fn check_writes(&self) -> Result<usize, String> {
+        let mut checked = 0;
+        for ((owner, key), write) in &self.writes.0 {
+            if owner.is_some_and(|owner| !self.is_present(owner)) {
+                continue;
+            }
+            checked += 1;
+            for index in self.present() {
+                let keys = self.node(index).keys();
+                let shown = match *owner {
+                    Some(owner) => keys.get(&self.id(owner), key),
+                    None => keys.get_shared(key),
+                };
+                let shown = shown.map(|shown| shown.value);
+                if !write.allows(self.now, shown) {
+                    return Err(difference(key, write, index, shown));
+                }
+            }
+        }
+        Ok(checked)
+    }
+}
+
+fn difference(key: &[u8], write: &Write, node: usize, shown: Option<&[u8]>) -> String {
+    let quote = |bytes: &[u8]| format!("\"{}\"", bytes.escape_ascii());
+    let (writer, at, key) = (write.writer, seconds(write.at), quote(key));
+    let ttl = write.ttl.map(|ttl| format!(" for {ttl:?}")).unwrap_or_default();
+    let act = match &write.value {
+        Some(value) => format!("set {key} to {}{ttl}", quote(value)),
+        None => format!("removed {key}"),
+    };
+    let shown = shown.map_or("nothing".into(), quote);
+    format!("node {writer} {act} at {at} s, but node {node} shows {shown}")
+}
