@@ -73,7 +73,8 @@ fn changed(seen: &mut HashMap<Name, Seen>, node: &Node<u32>, name: Name) -> Resu
     if before > Some(value.version) {
         return Err(format!("after version {before:?} it shows {value:?}"));
     }
-    let is_new = shown.insert(XxHash3_64::oneshot_with_seed(value.version, value.value));
+    // As a seed, the version would cancel out against the bytes of a short value.
+    let is_new = shown.insert(XxHash3_64::oneshot(value.value) ^ value.version);
     if !is_new && before != Some(value.version) {
         return Err(format!("a key that was gone returns: {value:?}"));
     }
@@ -159,6 +160,15 @@ mod tests {
             |times| check(&[(1, changed()), (3, changed()), (3, removed()), (times, changed())]);
         assert!(returns(1).is_err() && returns(3).is_err());
         assert_eq!((returns(2), returns(4)), (Ok(()), Ok(())));
+    }
+
+    #[test]
+    fn counter_with_short_values_breaks_no_law() {
+        let (mut checks, mut node) = (KeyChecks::default(), node(0));
+        for count in 0..1_000 {
+            node.set_key(NOW, Scope::Own, KEY, count.to_string().as_bytes(), None).unwrap();
+            assert_eq!(checks.event(3, &node, &changed()), Ok(()));
+        }
     }
 
     #[test]
