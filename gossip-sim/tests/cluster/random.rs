@@ -1,4 +1,7 @@
-//! Random faults, load and absences, in any order. All laws hold, and in the end all nodes agree.
+//! Random faults, load, absences and churn, in any order. All laws hold, and in the end all nodes agree.
+
+use gossip_core::Identity;
+use gossip_sim::{local, random_churn};
 
 #[test]
 fn no_law_is_broken_and_all_agree_in_the_end() {
@@ -24,4 +27,15 @@ fn publisher_waits_for_a_member_that_is_back_from_a_pause_or_a_partition() {
 fn removed_keys_stay_away_and_others_stay() {
     let forgotten: usize = (0..60).map(gossip_sim::random_absences).sum();
     assert!(forgotten <= 3, "{forgotten} keys returned because nobody was left who knew better");
+}
+
+#[test]
+fn last_writes_win_and_all_converge_under_churn() {
+    (0..20).for_each(|seed| random_churn(seed, local));
+}
+
+#[test]
+fn last_writes_win_and_all_converge_under_churn_in_a_signed_cluster() {
+    let signed = |index| local(index).signed(Identity::new([index as u8; 32]));
+    (20..24).for_each(|seed| random_churn(seed, signed));
 }

@@ -1,14 +1,18 @@
-//! Many seeds of random faults, absences and load, with all laws checked.
+//! Many seeds of random faults, absences, churn and load, with all laws checked.
 
 use clap::Args;
+use gossip_core::{Identity, Local};
 use serde::Serialize;
 
 use super::parallel::{Finally, in_parallel};
 use super::{Curve, Error, Outcome};
-use gossip_sim::{random_absences, random_faults, random_messages};
+use gossip_sim::{local, random_absences, random_churn, random_faults, random_messages};
 
-/// Runs many seeds of random faults ([`random_faults`]), load ([`random_messages`]) and absences
-/// ([`random_absences`]) on all cores, with all laws checked.
+/// One seed in this many runs its churn in a signed cluster, which takes longer.
+const SIGNED: u64 = 8;
+
+/// Runs many seeds of random faults ([`random_faults`]), churn ([`random_churn`]), load
+/// ([`random_messages`]) and absences ([`random_absences`]) on all cores, with all laws checked.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Soak {
     /// Number of seeds, beginning with --seed.
@@ -51,6 +55,7 @@ impl Soak {
             let _done = Finally(&done);
             let seed = first.wrapping_add(number);
             random_faults(seed);
+            random_churn(seed, if seed.is_multiple_of(SIGNED) { signed } else { local });
             Ok((random_messages(seed), random_absences(seed)))
         });
         let failed = |(number, result): (u64, &Result<(usize, usize), Error>)| {
@@ -64,4 +69,8 @@ impl Soak {
         let outcome = Outcome::new(figures, Curve::default())?;
         Ok((outcome, (0..).zip(&results).find_map(failed)))
     }
+}
+
+fn signed(index: usize) -> Local<u32> {
+    local(index).signed(Identity::new([index as u8; 32]))
 }

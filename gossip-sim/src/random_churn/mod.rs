@@ -1,0 +1,292 @@
+//! Random churn, long splits and busy writers together, in a small cluster whose members write keys.
+
+mod counter;
+mod recovery;
+
+use std::time::Duration;
+
+use gossip_core::{Config, Local, Scope};
+
+use crate::random::Random;
+use crate::{Cx, Fault, Network, Sim, SimConfig};
+use counter::Counter;
+
+/// A random stream that no node uses.
+const STREAM: u64 = u64::MAX - 5;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// `members.retention` and `keys.grace`, scaled down so that minutes stand for hours.
+const RETENTION: Duration = Duration::from_secs(60);
+const GRACE: Duration = Duration::from_secs(40);
+
+/// `keys.max`, scaled down so that busy writers reach the bounds that derive from it.
+const MAX_KEYS: u32 = 128;
+
+/// Time between two replacements of members, and the possible numbers of them in an episode.
+const STEP: Duration = Duration::from_secs(5);
+const STEPS: [usize; 4] = [2, 6, 14, 20];
+
+/// The keys, both shared and owned. A key has its TTL in every write, as the guarantees ask.
+const KEYS: [(&[u8], Option<Duration>); 6] = [
+    (b"a", None),
+    (b"b", None),
+    (b"c", None),
+    (b"d", None),
+    (b"e", None),
+    (b"lease", Some(Duration::from_secs(30))),
+];
+
+/// Members are in these zones in turn, if the run has zones.
+const ZONES: [&str; 3] = ["eu/a", "eu/b", "us/a"];
+
+/// Milliseconds from each zone to each.
+const DISTANCES: [[u64; 3]; 3] = [[0, 1, 40], [1, 0, 40], [40, 40, 0]];
+
+/// Runs a cluster of four to seven, in zones or not, through two episodes drawn from this seed, in
+/// about five minutes of virtual time. In an episode the cluster splits or a member sleeps, for up to
+/// more than retention and grace. Meanwhile fresh members replace the oldest, some members write
+/// without pause, and all set and remove keys, with and without a TTL. Before an episode, a wall clock
+/// may be a day ahead for a moment.
+///
+/// `describe` describes the node with a number: [`local`](crate::local), or a function that also
+/// gives it an identity to sign with, or a keyring.
+///
+/// # Panics
+///
+/// Panics if the run breaks a law of the protocol, or if after an episode
+///
+/// - the members take more than a minute to find each other,
+/// - a member does not report its keys as settled within 20 s, even while others write,
+/// - once the writers stop, fingerprints differ or a member is not settled for 20 s without
+///   cause, or
+/// - a key is not [as its last write left it](Sim::check_writes).
+///
+/// Prints the seed.
+pub fn random_churn(seed: u64, describe: fn(usize) -> Local<u32>) {
+    let mut run = Run::new(seed, describe);
+    for _ in 0..2 {
+        run.episode();
+        if let Err(error) = run.recover() {
+            panic!("seed {seed}, {} us: {error}", run.sim.now().as_micros());
+        }
+    }
+}
+
+/// A cluster and its randomness.
+struct Run {
+    sim: Sim,
+    random: Random,
+    describe: fn(usize) -> Local<u32>,
+    has_zones: bool,
+    /// The running members, the oldest first.
+    members: Vec<usize>,
+    /// The nodes on one side of the split.
+    minority: Vec<usize>,
+    /// The number of values written, which makes each new one unique.
+    values: u64,
+}
+
+impl Run {
+    fn new(seed: u64, describe: fn(usize) -> Local<u32>) -> Self {
+        let mut random = Random::new(seed, STREAM);
+        let network = Network::lan().loss([0.0, 0.02][random.below(2) as usize]);
+        let set_up = SimConfig::new(seed).network(network);
+        let mut sim = Sim::with_apps(0, set_up, &config(), |_| Counter::default());
+        sim.tell_wall_clocks();
+        let has_zones = random.below(2) == 0;
+        if has_zones {
+            sim.set_distances(|from, to| Duration::from_millis(DISTANCES[from % 3][to % 3]));
+        }
+        let (members, minority) = (Vec::new(), Vec::new());
+        let mut run = Self { sim, random, describe, has_zones, members, minority, values: 0 };
+        (0..4 + run.draw(4)).for_each(|_| _ = run.add());
+        run.introduce();
+        run.sim.run_until_all_know_all(60 * SECOND);
+        run
+    }
+
+    fn draw(&mut self, bound: usize) -> usize {
+        self.random.below(bound as u64) as usize
+    }
+
+    fn one_in(&mut self, count: usize) -> bool {
+        self.draw(count) == 0
+    }
+
+    fn any_member(&mut self) -> usize {
+        let place = self.draw(self.members.len());
+        self.members[place]
+    }
+
+    fn episode(&mut self) {
+        if self.one_in(8) {
+            self.skew_clock();
+        }
+        self.write(8);
+        self.sim.run_for(STEP);
+        self.disconnect();
+        if self.one_in(3) {
+            (0..2).for_each(|_| self.start_counter());
+        }
+        self.write(3);
+        // The odds against a replacement in a step: from rare to continuous churn.
+        let odds = [8, 2, 1][self.draw(3)];
+        for _ in 0..STEPS[self.draw(STEPS.len())] {
+            let writes = self.one_in(4);
+            self.write(writes.into());
+            self.sim.run_for(STEP);
+            if self.one_in(odds) {
+                self.replace_oldest();
+            }
+        }
+    }
+
+    /// Ends the faults of an episode, and checks the outcome.
+    fn recover(&mut self) -> Result<(), String> {
+        self.minority.clear();
+        self.sim.heal();
+        self.sim.run_for(STEP);
+        self.members = self.sim.present().collect();
+        self.members.iter().for_each(|&node| self.sim.resume(node));
+        self.introduce();
+        let found = self.sim.run_until(60 * SECOND, Sim::all_know_all);
+        found.ok_or("the members have not found each other for a minute")?;
+        recovery::keys_settle(&mut self.sim)?;
+        self.members.clone().into_iter().for_each(|node| self.stop_counter(node));
+        recovery::stays_converged(&mut self.sim)
+    }
+
+    /// Lets a member write a shared key while its wall clock is a day ahead.
+    fn skew_clock(&mut self) {
+        let node = self.any_member();
+        self.sim.apply(&Fault::WallClock { node, ahead: 86_400 });
+        self.sim.run_for(STEP);
+        _ = self.act(node, |cx| cx.set_key(Scope::Shared, b"skewed", b"", None));
+        self.sim.apply(&Fault::WallClock { node, ahead: 0 });
+        self.sim.run_for(STEP);
+    }
+
+    /// Splits the cluster, or lets a member sleep.
+    fn disconnect(&mut self) {
+        if self.one_in(3) {
+            let node = self.any_member();
+            self.members.retain(|&member| member != node);
+            self.sim.sleep(node);
+        } else {
+            let size = 1 + self.draw(self.members.len() / 2);
+            self.minority = (0..size).map(|_| self.any_member()).collect();
+            self.sim.apply(&Fault::Partition(self.minority.clone()));
+        }
+    }
+
+    fn start_counter(&mut self) {
+        let node = self.any_member();
+        self.sim.call(node, |counter: &mut Counter, cx| counter.next = Some(cx.now()));
+    }
+
+    fn stop_counter(&mut self, node: usize) {
+        self.sim.call(node, |counter: &mut Counter, _| counter.next = None);
+    }
+
+    /// Replaces the oldest members of one side by fresh ones, one or two at once. Two members stay, and one of them
+    /// has the shared keys of each that goes: otherwise the guarantees allow a loss.
+    fn replace_oldest(&mut self) {
+        let any = self.any_member();
+        let is_minority = self.minority.contains(&any);
+        let mut side = self.members.clone();
+        side.retain(|node| self.minority.contains(node) == is_minority);
+        let count = (1 + self.draw(2)).min(side.len().saturating_sub(2));
+        let (going, staying) = side.split_at(count);
+        let keys = |node: &usize| self.sim.node(*node).keys().shared_fingerprint();
+        if count == 0 || !going.iter().all(|node| staying.iter().any(|it| keys(it) == keys(node))) {
+            return;
+        }
+        let fresh: Vec<usize> = going.iter().map(|&node| self.replace(node)).collect();
+        self.introduce();
+        // A program that writes at its start first waits for a member.
+        let has_peer = |sim: &Sim| staying.iter().any(|&node| sim.knows(fresh[0], node));
+        if self.one_in(3) && self.sim.run_until(STEP, has_peer).is_some() {
+            self.write_at(fresh[0]);
+        }
+    }
+
+    /// Lets a member crash or leave, and returns a fresh one on its side of the split.
+    fn replace(&mut self, node: usize) -> usize {
+        self.stop_counter(node);
+        let fault = if self.one_in(2) { Fault::Crash(node) } else { Fault::Leave(node) };
+        self.sim.apply(&fault);
+        self.members.retain(|&member| member != node);
+        let fresh = self.add();
+        if self.minority.contains(&node) {
+            self.minority.push(fresh);
+            self.sim.heal();
+            self.sim.apply(&Fault::Partition(self.minority.clone()));
+        }
+        fresh
+    }
+
+    fn add(&mut self) -> usize {
+        let node = self.sim.len();
+        let zone = self.has_zones.then_some(("zone", ZONES[node % 3]));
+        self.members.push(node);
+        self.sim.add((self.describe)(node).tags(zone), config())
+    }
+
+    /// Makes the running members each other's seeds, as a name server does.
+    fn introduce(&mut self) {
+        for &node in &self.members {
+            self.sim.set_seeds(node, self.members.iter().copied());
+        }
+    }
+
+    /// Lets random members write.
+    fn write(&mut self, count: usize) {
+        for _ in 0..count {
+            let node = self.any_member();
+            self.write_at(node);
+        }
+    }
+
+    /// Lets a member remove a key, set it to the value that it holds, or set it to one or two new values.
+    fn write_at(&mut self, node: usize) {
+        let scope = if self.one_in(4) { Scope::Own } else { Scope::Shared };
+        let (key, ttl) = KEYS[self.draw(KEYS.len())];
+        let keys = self.sim.node(node).keys();
+        let held = match scope {
+            Scope::Own => keys.get(&self.sim.id(node), key),
+            _ => keys.get_shared(key),
+        };
+        let values = match (held.map(|held| held.value.to_vec()), self.draw(6)) {
+            (Some(_), 0 | 1) => Vec::new(),
+            (Some(held), 2) => vec![held],
+            _ => (0..1 + self.draw(2)).map(|_| self.new_value()).collect(),
+        };
+        let written = self.act(node, |cx| match values.is_empty() {
+            true => cx.remove_key(scope, key).map(|_| ()),
+            false => values.iter().try_for_each(|value| cx.set_key(scope, key, value, ttl)),
+        });
+        written
+            .unwrap_or_else(|error| self.sim.fail(node, &format!("it refuses a write: {error}")));
+        // Wall clocks order writes by the millisecond.
+        let pause = 2 + self.random.below(500);
+        self.sim.run_for(Duration::from_millis(pause));
+    }
+
+    fn new_value(&mut self) -> Vec<u8> {
+        self.values += 1;
+        self.values.to_string().into_bytes()
+    }
+
+    fn act<R>(&mut self, node: usize, act: impl FnOnce(&mut Cx<'_>) -> R) -> R {
+        self.sim.call(node, |_: &mut Counter, cx| act(cx))
+    }
+}
+
+fn config() -> Config {
+    Config::lan().with(|config| {
+        config.members.retention = RETENTION;
+        config.keys.grace = GRACE;
+        config.keys.max = MAX_KEYS;
+    })
+}

@@ -1,0 +1,56 @@
+//! What must hold once the faults of an episode have ended.
+
+use std::time::Duration;
+
+use super::{RETENTION, SECOND};
+use crate::Sim;
+
+/// Time within which members that know each other converge and report it.
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// Checks that each member reports its keys as settled at some moment, even while others write.
+pub(super) fn keys_settle(sim: &mut Sim) -> Result<(), String> {
+    let mut waiting: Vec<usize> = sim.present().collect();
+    sim.run_until(LIMIT, |sim| {
+        waiting.retain(|&node| !sim.node(node).keys().is_settled());
+        waiting.is_empty()
+    });
+    let Some(node) = waiting.first() else { return Ok(()) };
+    Err(format!("for {LIMIT:?} node {node} has not reported its keys as settled"))
+}
+
+/// Checks that the members converge on the last writes, and watches them for a whole retention:
+/// members that date a death differently disagree only once the first of them forgets it.
+pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
+    let end = sim.now() + RETENTION + LIMIT;
+    let (mut since, mut fewest) = (sim.now(), usize::MAX);
+    loop {
+        sim.run_for(SECOND);
+        // That all have forgotten one more departed member is a change, after which they settle anew.
+        let listed = sim.present().map(|node| sim.node(node).members().count()).max().unwrap_or(0);
+        if listed < fewest && sim.converged().is_ok() {
+            (since, fewest) = (sim.now(), listed);
+        }
+        match is_settled(sim) {
+            Ok(()) => {
+                since = sim.now();
+                sim.check_writes()?;
+                if since >= end {
+                    return Ok(());
+                }
+            }
+            Err(error) if sim.now() >= since + LIMIT => {
+                return Err(format!("no convergence for {LIMIT:?}: {error}"));
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+/// Checks that all members have equal fingerprints, and say so.
+fn is_settled(sim: &Sim) -> Result<(), String> {
+    sim.converged()?;
+    let is_settled = |node| sim.node(node).is_settled() && sim.node(node).keys().is_settled();
+    let Some(node) = sim.present().find(|&node| !is_settled(node)) else { return Ok(()) };
+    Err(format!("node {node} is not settled"))
+}
