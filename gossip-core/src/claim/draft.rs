@@ -2,7 +2,7 @@
 
 use super::message::{STANDING, Standing};
 use crate::context::Context;
-use crate::member::message::write_record_or_bare;
+use crate::member::message::{write_record, write_record_or_bare};
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
@@ -13,6 +13,8 @@ pub(crate) enum Draft {
     Standing { of: NodeId },
     /// The member's record, without metadata if there is too little room.
     Record { of: NodeId },
+    /// The record of a member that is dead in its present incarnation, or its standing if the accusation does not fit.
+    Death { of: NodeId },
 }
 
 impl Draft {
@@ -20,6 +22,13 @@ impl Draft {
         match *self {
             Self::Standing { of } => {
                 if let Some(slot) = cx.table.get(&of) {
+                    writer.put(STANDING, &Standing::of(&slot.member));
+                }
+            }
+            Self::Death { of } => {
+                if let Some(slot) = cx.table.get(&of)
+                    && !write_record(writer, cx.table, slot, NOT_A_RUMOR, cx.now)
+                {
                     writer.put(STANDING, &Standing::of(&slot.member));
                 }
             }

@@ -280,7 +280,9 @@ impl<A: Address> Node<A> {
             Status::Left => phase != Phase::Left,
             _ => false,
         };
-        if is_gone || known > (incarnation, phase) {
+        if slot.member.status() == Status::Dead && known == (incarnation, phase) {
+            self.respond(source, reply, Draft::Claim(ClaimDraft::Death { of: id }));
+        } else if is_gone || known > (incarnation, phase) {
             self.respond(source, reply, Draft::Claim(ClaimDraft::Record { of: id }));
         }
     }
