@@ -2,6 +2,7 @@
 
 use super::FailureDetector;
 use super::suspicion::{ACCUSERS_NEEDED, Judgement};
+use super::target::ProbeTarget;
 use super::timeout::shortest;
 use crate::context::Context;
 use crate::id::ShortId;
@@ -34,6 +35,17 @@ impl FailureDetector {
             cx.push(Effect::Ping { to: *id, nonce, attach: Some(*id), ring: None });
         }
         Some(Accusation { level: Level::Suspect, ..accusation.clone() })
+    }
+
+    /// Probes a live member whose death nobody has signed, at most one per probe interval. Its accusers may be gone, and
+    /// so may its watchers.
+    pub(crate) fn on_hearsay<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
+        let is_peer = cx.table.local().member.id != id;
+        let is_live = cx.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
+        if is_peer && is_live && self.next_hearsay <= cx.now && self.suspicions.get(&id).is_none() {
+            self.next_hearsay = cx.now + cx.config.detector.probe_interval;
+            self.probe(cx, ProbeTarget { ring: None, ..self.schedule.target(id) });
+        }
     }
 
     /// Returns whether this node would declare the member dead if another accused it as well. A node

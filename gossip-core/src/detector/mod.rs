@@ -66,6 +66,8 @@ pub(crate) struct FailureDetector {
     relays: Deadlines<u32, Relay>,
     suspicions: Deadlines<NodeId, Suspicion>,
     verdicts: Verdicts,
+    /// When the next death that nobody has signed is worth a probe.
+    next_hearsay: Instant,
     quorum: Quorum,
     isolation: Isolation,
     health: LocalHealth,
@@ -82,6 +84,7 @@ impl FailureDetector {
             relays: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Verdicts::new(secret),
+            next_hearsay: now,
             quorum: Quorum::default(),
             isolation: Isolation::default(),
             health: LocalHealth::new(config.detector.max_local_health),

@@ -35,6 +35,10 @@ use crate::{Address, Incarnation, Instant, NodeId};
 /// hear a lone accuser, and could not refute; nor do the members that reach the suspect.
 pub(crate) const ACCUSERS_NEEDED: usize = 2;
 
+/// Number of probe intervals after its timeout from which on a suspicion needs no second accuser in a signed cluster.
+/// Peers that have long known the member as dead sign no accusation, and a live member would have refuted by then.
+const UNCONFIRMED: u32 = 20;
+
 /// A suspicion in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Suspicion {
@@ -193,9 +197,12 @@ impl FailureDetector {
         let members = cx.table.live().map(|slot| &slot.member);
         let healthy = members.filter(|member| member.status().is_healthy() && member.id != id);
         let (healthy, peers) = (healthy.take(WITNESSES).count(), cx.table.live().len());
+        let alone_from = suspicion.expires_at + cx.config.detector.probe_interval * UNCONFIRMED;
+        let is_alone = cx.table.proofs.is_some() && alone_from <= cx.now;
+        let needed = if is_alone { 1 } else { ACCUSERS_NEEDED.min(healthy + 1) };
         if !is_current || !self.quorum.is_met(suspicion.heard_at, id, reachable(cx, id), peers) {
             Judgement::CutOff
-        } else if accusers(cx, &id, incarnation) >= ACCUSERS_NEEDED.min(healthy + 1) {
+        } else if accusers(cx, &id, incarnation) >= needed {
             Judgement::Dead
         } else {
             Judgement::Unconfirmed
