@@ -15,9 +15,10 @@ use crate::replica::Set;
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
 use crate::{Address, Instant};
 
-/// Time after its last new version for which a sequence is busy. Its gaps are many then, and the history of its writer
-/// closes them.
-const BUSY: Duration = Duration::from_secs(10);
+/// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page tells all
+/// of them even so. The history of the writer itself has no gaps, and closes those of others as it spreads.
+const RECENT: Duration = Duration::from_secs(10);
+const FEW_GAPS: usize = 64;
 
 /// A message about histories, clocks or large values, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,12 +83,14 @@ fn write_page<A: Address>(
     writer: &mut Writer<'_>,
     scratch: &mut Vec<u8>,
 ) {
-    let tells = |of: &Sequence, changed: Instant| {
-        let is_busy = !has_same_keys && cx.now < changed + BUSY;
-        match of.is_shared && has_same_history || speaks_for_itself(cx.table, of) {
-            true => Told::Nothing,
-            false if is_busy => Told::UpToFirstGap,
-            false => Told::All,
+    let tells = |of: &Sequence, changed: Instant, gaps: usize| {
+        let (is_recent, is_live) = (cx.now < changed + RECENT, has_live_owner(cx.table, of));
+        if of.is_shared && has_same_history || is_live && !is_recent {
+            Told::Nothing
+        } else if is_live || is_recent && gaps > FEW_GAPS && !has_same_keys {
+            Told::UpToFirstGap
+        } else {
+            Told::All
         }
     };
     let room = writer.room().saturating_sub(HEADER + HistoryPage::OVERHEAD);
@@ -107,7 +110,7 @@ fn page<'a, A>(
 }
 
 /// Returns whether the versions are those of an owner that lives, and corrects others itself.
-pub(super) fn speaks_for_itself<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
+fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
     let owner = if of.is_shared { None } else { table.of_life(of.writer, of.life) };
     owner.is_some_and(|owner| owner.status().is_live())
 }

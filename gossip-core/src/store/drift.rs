@@ -86,6 +86,22 @@ impl Clocks {
         }
     }
 
+    /// Adds this node's clock for an unverified peer, which may have missed its welcome, while stamps are far ahead.
+    pub(crate) fn tell_newcomer<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        to: Option<NodeId>,
+        writer: &mut Writer<'_>,
+    ) {
+        let clock = &cx.store.clock;
+        if cx.store.history.len() > 0
+            && clock.is_ahead(cx.now, clock.reading(cx.now), self.drift)
+            && to.is_some_and(|to| !cx.table.is_verified(&to))
+        {
+            write_clock(cx, false, writer);
+        }
+    }
+
     /// Handles the clock of a member. One that differs gets this node's clock, so that both sides know.
     pub(super) fn on_clock<A: Address>(
         &mut self,

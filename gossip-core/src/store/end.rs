@@ -4,8 +4,10 @@ use core::time::Duration;
 
 use super::merge::KeyName;
 use super::message::KeyRecord;
+use super::sequence::Sequence;
 use super::{Holder, Store, Timed};
 use crate::replica::Entry;
+use crate::wire::NOT_A_RUMOR;
 use crate::{Instant, NodeId};
 
 impl Store {
@@ -39,16 +41,40 @@ impl Store {
         let ended = self.timed.pop(now).or_else(|| self.removed.pop(now));
         let (slot, _) = ended?;
         let name = self.name(slot);
+        self.remember_value(now, slot);
+        self.remember_removal(now, slot);
         Some((name, self.remove(slot).is_some()))
     }
 
     /// Drops the oldest tombstone if there are as many as keys may be. The history remembers the removal.
-    pub(super) fn drop_tombstone(&mut self) {
+    pub(super) fn drop_tombstone(&mut self, now: Instant) {
         if self.removed.len() >= self.limits.store.keys
             && let Some((slot, _)) = self.removed.pop(Instant::from_micros(u64::MAX))
         {
+            self.remember_removal(now, slot);
             self.remove(slot);
         }
+    }
+
+    /// Tells the history that the value in a slot ends, if there is one.
+    pub(super) fn remember_value(&mut self, now: Instant, slot: u32) {
+        let record = self.record(slot, NOT_A_RUMOR, now).filter(|record| !record.deleted);
+        if let Some(KeyRecord { writer, stamp, .. }) = record {
+            self.history.add_ended(now, writer, stamp);
+        }
+    }
+
+    /// Lets the history take the place of the tombstone of a shared key, unless later writes would not exceed it.
+    fn remember_removal(&mut self, now: Instant, slot: u32) {
+        let held = self.records.slot(slot);
+        if held.is_shared() && held.is_deleted() && held.stamp <= self.clock.reading(now) {
+            self.history.add_all(now, self.removal(held.key()), held.stamp);
+        }
+    }
+
+    /// Returns the sequence of the versions of a shared key before its last removal.
+    pub(super) fn removal(&self, key: &[u8]) -> Sequence {
+        Sequence::of_removal(self.cluster.hash(key))
     }
 
     /// Returns whether a tombstone ends soon, or another one would have to make room for it.

@@ -23,7 +23,7 @@ const REPEATS: u8 = 3;
 /// The least time between two exchanges, for each page.
 const REST: Duration = Duration::from_secs(1);
 
-/// Number of new gaps among the versions of shared keys for which a node asks early, and the least time until then.
+/// Number of new gaps in its history for which a node asks early, and the least time until then.
 const GAPS: usize = 64;
 const GAP_REST: Duration = Duration::from_secs(10);
 
@@ -77,6 +77,10 @@ impl Exchange {
         self.ended == 0 && !matches!(self.stage, Stage::Idle { .. })
     }
 
+    pub(super) fn has_ended_once(&self) -> bool {
+        self.ended > 0
+    }
+
     /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
     pub(super) fn awaited(&self) -> Option<(NodeId, Instant)> {
         match self.stage {
@@ -93,7 +97,7 @@ impl Exchange {
         is_equal: bool,
     ) {
         let Stage::Idle { due, rested, gaps } = self.stage else { return };
-        let has_gaps = rested <= cx.now && cx.store.history.shared_gaps() > gaps;
+        let has_gaps = rested <= cx.now && cx.store.history.gaps() > gaps;
         if due > cx.now && !has_gaps {
             return;
         }
@@ -164,7 +168,7 @@ impl Exchange {
         let rest = REST.saturating_mul(self.count);
         let pause =
             if self.ended < REPEATS { rest * (1 << self.ended) } else { cx.config.keys.grace };
-        let gaps = cx.store.history.shared_gaps() + GAPS;
+        let gaps = cx.store.history.gaps() + GAPS;
         self.stage = Stage::Idle { due: cx.now + pause, rested: cx.now + GAP_REST + rest, gaps };
         self.ended = self.ended.saturating_add(1);
     }
@@ -186,7 +190,7 @@ impl Exchange {
     pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
         match self.stage {
             Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
-                self.give_up(cx.now)
+                self.give_up(cx.now);
             }
             Stage::Asking { teller, timeout, tries } if timeout <= cx.now => {
                 self.request(cx, teller, tries);

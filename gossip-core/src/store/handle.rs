@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::draft::{Draft as KeysDraft, speaks_for_itself};
+use super::draft::Draft as KeysDraft;
 use super::history::{Extract, Place};
 use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant, Reading};
 use super::pieces::PIECES;
@@ -30,8 +30,8 @@ impl<A: Address> Node<A> {
             Message::Want(want) => self.on_want(Set::Keys, want, source, reply),
             Message::History(page) => self.on_history(&page, source, reply),
             Message::Clock(clock) => {
+                self.on_reading(clock.stamp);
                 if let Some(from) = source.member.filter(|_| source.is_verified) {
-                    self.on_reading(clock.stamp);
                     self.clocks.on_clock(&mut self.state.cx(), clock, from);
                 }
             }
@@ -40,10 +40,17 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Moves the hybrid clock to the reading of a peer.
+    /// Moves the hybrid clock to the reading of a peer. A newcomer repeats the writes that it made without knowing it.
     pub(crate) fn on_reading(&mut self, reading: Reading) {
-        if let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(stamp)) {
-            self.state.store.clock.see(self.state.now, stamp);
+        let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(stamp)) else { return };
+        let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
+        self.state.store.clock.see(now, stamp);
+        if self.convergence.take_blindness() {
+            for slot in 0..self.state.store.records.slots() as u32 {
+                if let Some(change) = self.state.store.repeat_write(now, slot, stamp, drift) {
+                    self.on_key_change(change, Some(0), None);
+                }
+            }
         }
     }
 
@@ -84,11 +91,10 @@ impl<A: Address> Node<A> {
         if record.writer.is_shared() && self.is_muted(record.stamp) {
             return self.on_key_refused(Refusal::Implausible);
         }
-        if record.writer.is_shared() && self.convergence.is_newcomer() {
-            let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
-            if let Some(change) = self.state.store.repeat_write(now, record, drift) {
-                self.on_key_change(change, Some(0), None);
-            }
+        if let message::Value::Absent(len) = record.value
+            && self.max_value(record.key.len()).is_none_or(|limit| len as usize > limit)
+        {
+            return self.on_key_refused(Refusal::Quota);
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.
         if self.is_signed_sequence(&record.writer.sequence())
@@ -316,7 +322,9 @@ impl<A: Address> Node<A> {
     /// Answers a request for the history of this node, or handles a page of another one.
     fn on_history(&mut self, page: &HistoryPage<'_>, source: &Source<'_, A>, reply: &mut Reply) {
         let Some(from) = source.member else { return };
-        if !page.is_answer {
+        if page.is_answer && source.is_verified && source.via == Via::Datagram {
+            self.on_history_page(from, page);
+        } else if !page.is_answer && !self.convergence.lacks_history() {
             let store = &self.state.store;
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(Place::FIRST),
@@ -324,20 +332,13 @@ impl<A: Address> Node<A> {
                 has_same_keys: page.keys == store.records.fingerprint(),
             };
             self.respond(source, reply, page.into());
-        } else if source.is_verified && source.via == Via::Datagram {
-            self.on_history_page(from, page);
         }
     }
 
-    /// Learns from extracts of another history, but not about this node, nor about owners that live or sign.
+    /// Learns from extracts of another history, but not about this node, nor about owners that sign.
     pub(crate) fn learn_history(&mut self, extracts: &[u8]) {
         for extract in Extract::all(extracts) {
-            let of = extract.of;
-            let is_own = of.is_shared && self.state.store.is_own_name(of.writer);
-            if !is_own
-                && !self.is_signed_sequence(&of)
-                && !speaks_for_itself(&self.state.table, &of)
-            {
+            if !self.state.store.is_own(&extract.of) && !self.is_signed_sequence(&extract.of) {
                 self.state.store.learn(self.state.now, &extract);
             }
         }

@@ -2,10 +2,12 @@
 //!
 //! A version that a node has seen and does not hold was replaced or removed, or has ended. So the node
 //! recognises it when somebody brings it back, however long that was away, and nobody needs a record of
-//! the removal. Members exchange their histories while they hold equal keys, so that the knowledge
-//! outlives each of them.
+//! the removal. Members [exchange](super::exchange) their histories, so that the knowledge outlives each of them.
+//!
+//! That does not cover a version that was written before a removal on the other side of a partition. So the last
+//! removals of shared keys also have a line each, which counts all earlier versions of the key as seen.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -44,7 +46,7 @@ const LINES: usize = 4_096;
 #[derive(Clone, Debug)]
 struct Line {
     seen: Seen,
-    /// When this node last saw a new version.
+    /// When this node last saw a greater version.
     at: Instant,
 }
 
@@ -53,15 +55,18 @@ struct Line {
 pub(crate) struct History {
     lines: BTreeMap<Sequence, Line>,
     sums: Sums,
+    /// The last versions that were removed or have expired. Most others were replaced, so these outlast lack of room.
+    ended: VecDeque<(KeyWriter, u64)>,
     capacity: usize,
 }
 
 /// Sums over all lines.
 #[derive(Clone, Debug)]
 struct Sums {
-    /// Number of missing ranges, and of those among shared keys.
+    /// Number of missing ranges.
     gaps: usize,
-    shared_gaps: usize,
+    /// Number of lines that stand for a removal.
+    removals: usize,
     /// Sum of the hashes.
     digest: u64,
     cluster: Key,
@@ -70,16 +75,16 @@ struct Sums {
 impl Sums {
     fn add(&mut self, of: Sequence, seen: &Seen) {
         self.gaps += seen.gaps();
+        self.removals += usize::from(of.is_removal());
         if of.is_shared {
-            self.shared_gaps += seen.gaps();
             self.digest = self.digest.wrapping_add(hash(self.cluster, of, seen));
         }
     }
 
     fn remove(&mut self, of: Sequence, seen: &Seen) {
         self.gaps -= seen.gaps();
+        self.removals -= usize::from(of.is_removal());
         if of.is_shared {
-            self.shared_gaps -= seen.gaps();
             self.digest = self.digest.wrapping_sub(hash(self.cluster, of, seen));
         }
     }
@@ -88,8 +93,8 @@ impl Sums {
 impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
     pub(crate) fn new(cluster: Key, capacity: usize) -> Self {
-        let sums = Sums { gaps: 0, shared_gaps: 0, digest: 0, cluster };
-        Self { lines: BTreeMap::new(), sums, capacity }
+        let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
+        Self { lines: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -102,9 +107,9 @@ impl History {
         self.sums.digest
     }
 
-    /// Returns the number of missing ranges among the versions of shared keys.
-    pub(crate) fn shared_gaps(&self) -> usize {
-        self.sums.shared_gaps
+    /// Returns the number of missing ranges.
+    pub(crate) fn gaps(&self) -> usize {
+        self.sums.gaps
     }
 
     /// Returns whether this node has seen a version.
@@ -122,6 +127,20 @@ impl History {
         if !self.has(of, version) {
             self.change(now, of, |seen| seen.add(version, writer.counts()));
         }
+    }
+
+    /// Adds a version whose key was removed or has expired.
+    pub(crate) fn add_ended(&mut self, now: Instant, writer: KeyWriter, version: u64) {
+        if self.ended.len() > self.capacity / 8 {
+            self.ended.pop_front();
+        }
+        self.ended.push_back((writer, version));
+        self.add(now, writer, version);
+    }
+
+    /// Counts all versions of a sequence up to one as seen.
+    pub(crate) fn add_all(&mut self, now: Instant, of: Sequence, last: u64) {
+        self.change(now, of, |seen| seen.learn(Range { first: 1, last }, core::iter::empty()));
     }
 
     /// Forgets a version that this node had to drop, and would take again.
@@ -144,9 +163,15 @@ impl History {
         }
         let Some(line) = self.lines.get_mut(&of) else { return };
         self.sums.remove(of, &line.seen);
+        let last = line.seen.last();
         change(&mut line.seen);
-        line.at = now;
+        if line.seen.last() > last {
+            line.at = now;
+        }
         self.sums.add(of, &line.seen);
+        if self.sums.removals > self.capacity.div_ceil(8) {
+            self.drop_earliest_removals();
+        }
         if self.sums.gaps > 2 * self.capacity {
             self.shed_gaps();
         }
@@ -164,6 +189,14 @@ impl History {
                 self.sums.add(of, &line.seen);
             }
         }
+        for &(writer, version) in &self.ended {
+            let of = writer.sequence();
+            if let Some(line) = self.lines.get_mut(&of).filter(|line| line.seen.last() > version) {
+                self.sums.remove(of, &line.seen);
+                line.seen.add(version, writer.counts());
+                self.sums.add(of, &line.seen);
+            }
+        }
     }
 
     /// Begins a sequence of which this node has seen nothing.
@@ -174,6 +207,18 @@ impl History {
         let seen = Seen::default();
         self.sums.add(of, &seen);
         self.lines.insert(of, Line { seen, at: now });
+    }
+
+    /// Drops the eighth of the removals with the smallest stamps, which are the same on all nodes.
+    fn drop_earliest_removals(&mut self) {
+        let removals = || self.lines.iter().filter(|(of, _)| of.is_removal());
+        // A stamp is a time.
+        let time = |line: &Line| Instant::from_micros(line.seen.last());
+        let times: Vec<_> = removals().map(|(_, line)| time(line)).collect();
+        let last = nth_time(&times, times.len() / 8);
+        let earliest = removals().filter(|(_, line)| time(line) <= last);
+        let earliest: Vec<Sequence> = earliest.map(|(of, _)| *of).collect();
+        earliest.into_iter().for_each(|of| self.forget(of));
     }
 
     /// Drops the eighth of the lines that had no new version for longest.
@@ -193,11 +238,11 @@ impl History {
     }
 
     /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `tells` gets each with the time
-    /// of its last new version. Returns the next place, if there is one.
+    /// of its last version and its number of gaps. Returns the next place, if there is one.
     pub(crate) fn write(
         &self,
         place: Place,
-        tells: impl Fn(&Sequence, Instant) -> Told,
+        tells: impl Fn(&Sequence, Instant, usize) -> Told,
         room: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<Place> {
@@ -207,7 +252,7 @@ impl History {
             if index == LINES {
                 return Some(Place { of, version: first });
             }
-            let told = tells(&of, line.at);
+            let told = tells(&of, line.at, line.seen.gaps());
             let gap = line.seen.missing_from(first).next().filter(|_| told == Told::UpToFirstGap);
             let end_of_line = gap.map_or(line.seen.last(), |gap| gap.first - 1);
             if first > end_of_line || told == Told::Nothing {
@@ -358,7 +403,7 @@ mod tests {
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
             let mut page = Vec::new();
-            place = from.write(next, |_, _| Told::All, room, &mut page);
+            place = from.write(next, |_, _, _| Told::All, room, &mut page);
             assert!(page.len() <= room);
             let mut reader = Reader(&page);
             while !reader.0.is_empty() {
@@ -394,7 +439,7 @@ mod tests {
         #[test]
         fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut page = Vec::new();
-            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _| Told::All, 1_000, &mut page);
+            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _, _| Told::All, 1_000, &mut page);
             let index = flip.index(page.len());
             page[index] = page[index].wrapping_add(bytes.len() as u8);
             bytes.truncate(100);
@@ -417,6 +462,23 @@ mod tests {
         assert!((90..100).all(|tag| history.knows(sequence(tag))));
         (0..100).for_each(|tag| history.forget(sequence(tag)));
         assert_eq!((history.sums.gaps, history.digest()), (0, 0));
+    }
+
+    #[test]
+    fn busy_writer_keeps_the_versions_that_have_ended() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        history.add_ended(NOW, writer(1), version(1));
+        (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
+        assert!(history.has(sequence(1), version(1)) && !history.has(sequence(1), version(2)));
+    }
+
+    #[test]
+    fn removals_push_out_only_earlier_removals() {
+        let mut history = history(&[(2, 1)]);
+        let removal = Sequence::of_removal;
+        (1..10_000).for_each(|key| history.add_all(NOW, removal(key), version(key as u16)));
+        assert!(history.has(sequence(2), version(1)) && history.len() <= 1 + 125);
+        assert!((9_900..10_000).all(|key| history.has(removal(key), 1)));
     }
 
     #[test]

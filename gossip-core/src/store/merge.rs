@@ -100,8 +100,8 @@ impl Store {
     /// Takes a new name if others know a write of this node that it does not know itself: its memory was restored
     /// from an image, and it would number its writes anew.
     fn notice_relapse(&mut self, record: &KeyRecord<'_>) {
-        let (name, version) = (record.writer.short(), record.stamp);
-        if self.is_own_name(name) && !self.history.has(record.writer.sequence(), version) {
+        let (of, version) = (record.writer.sequence(), record.stamp);
+        if self.is_own(&of) && !self.history.has(of, version) {
             self.take_next_name(version);
         }
     }
@@ -136,7 +136,13 @@ impl Store {
             let writer = self.writers.get(held.writer()).short;
             (held.stamp, writer) == (record.stamp, record.writer.short())
         });
-        !is_held && self.history.has(record.writer.sequence(), record.stamp)
+        !is_held && self.has_seen(record)
+    }
+
+    /// Returns whether this node has seen a version, or a later removal of its key.
+    pub(super) fn has_seen(&self, record: &KeyRecord<'_>) -> bool {
+        let has = |of| self.history.has(of, record.stamp);
+        has(record.writer.sequence()) || record.writer.is_shared() && has(self.removal(record.key))
     }
 
     fn meet_ghost(
@@ -279,7 +285,8 @@ impl Store {
         evicted: Option<KeyName>,
     ) -> KeyChange {
         if record.deleted {
-            self.drop_tombstone();
+            slot.into_iter().for_each(|slot| self.remember_value(now, slot));
+            self.drop_tombstone(now);
         }
         let slot = slot.filter(|&slot| self.records.get(slot).is_some());
         let held = slot.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown());

@@ -64,7 +64,7 @@ impl Store {
         }
         let start = bytes.len() + LENGTH;
         bytes.resize(start, 0);
-        let tells = |of: &Sequence, _| if of.is_shared { Told::All } else { Told::Nothing };
+        let tells = |of: &Sequence, _, _| if of.is_shared { Told::All } else { Told::Nothing };
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
             place = self.history.write(next, tells, HISTORY as usize / 2, bytes);

@@ -105,6 +105,10 @@ impl Seen {
         }
         let both: Vec<Range> = common(here.into_iter(), missing).collect();
         both.into_iter().for_each(|gap| self.miss(Some(gap)));
+        if self.missing.is_empty() {
+            // An emptied map keeps a node.
+            self.missing = BTreeMap::new();
+        }
     }
 
     /// Forgets what lies between the two oldest missing ranges.

@@ -48,13 +48,24 @@ impl KeyWriter {
 }
 
 /// The versions that one writer numbers: those of the keys that it owns in one life, or those of the shared
-/// keys that it writes under one name.
+/// keys that it writes under one name. Or all versions of one shared key that was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Sequence {
     pub(crate) is_shared: bool,
     /// The short id of the owner, or the name.
     pub(crate) writer: ShortId,
-    /// The tag of the life of an owner, or 0.
+    /// The tag of the life of an owner, or 0 for a name.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) life: u32,
+}
+
+impl Sequence {
+    /// Returns the sequence of a removed shared key, by a hash of the key.
+    pub(crate) fn of_removal(hash: u64) -> Self {
+        Self { is_shared: true, writer: ShortId(hash as u32), life: (hash >> 32) as u32 | 1 }
+    }
+
+    pub(crate) fn is_removal(&self) -> bool {
+        self.is_shared && self.life != 0
+    }
 }

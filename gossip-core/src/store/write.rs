@@ -7,9 +7,9 @@ use core::time::Duration;
 use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::message::{KeyRecord, More, Value};
 use super::reserved::is_reserved;
-use super::sequence::KeyWriter;
+use super::sequence::{KeyWriter, Sequence};
 use super::usage::Usage;
-use super::{Holder, Scope, Store};
+use super::{Holder, OwnWriter, Scope, Store};
 use crate::Instant;
 use crate::id::ShortId;
 use crate::wire::NOT_A_RUMOR;
@@ -41,9 +41,10 @@ impl Store {
         self.rename(ShortId(self.cluster.hash(&bytes) as u32));
     }
 
-    /// Returns whether this node writes shared keys under a name.
-    pub(crate) fn is_own_name(&self, name: ShortId) -> bool {
-        self.own.name == name
+    /// Returns whether this node numbers the versions of a sequence at present.
+    pub(crate) fn is_own(&self, of: &Sequence) -> bool {
+        let OwnWriter { short, life, name, .. } = self.own;
+        (of.writer, of.life) == if of.is_shared { (name, 0) } else { (short, life) }
     }
 
     /// Sets a key, with a time to live in milliseconds. Returns `None` if an own key already had the value, for good.
@@ -116,26 +117,28 @@ impl Store {
         }
     }
 
-    /// Repeats a recent write of this node that a record would beat only because its stamp is more than `drift` ahead of
-    /// the wall clock. A newcomer may write before it hears how far the clock of the cluster is ahead.
+    /// Repeats the write in a slot after the clock has moved to a `stamp`, if this node made it blindly: within the last `drift`,
+    /// while that stamp is further ahead of the wall clock, or without a wall clock.
     pub(crate) fn repeat_write(
         &mut self,
         now: Instant,
-        record: &KeyRecord<'_>,
+        slot: u32,
+        stamp: u64,
         drift: Duration,
     ) -> Option<KeyChange> {
-        let slot = self.find(self.holder(Scope::Shared), record.key)?;
         let own = self.record(slot, NOT_A_RUMOR, now)?;
-        let lead = self.clock.lead(now, own.stamp)?;
-        let is_recent = u128::from(lead.unsigned_abs()) <= drift.as_millis();
-        let is_own = self.is_own_name(own.writer.short());
-        if !(is_own && is_recent && self.clock.is_ahead(now, record.stamp, drift)) {
+        let is_blind = self.clock.lead(now, own.stamp).is_none_or(|lead| {
+            let is_recent = u128::from(lead.unsigned_abs()) <= drift.as_millis();
+            is_recent && self.clock.is_ahead(now, stamp, drift)
+        });
+        let is_own = own.writer.is_shared() && self.is_own(&own.writer.sequence());
+        if !(is_own && is_blind && own.stamp < stamp) {
             return None;
         }
+        let key = own.key.to_vec();
         let value = (!own.deleted).then(|| self.records.slot(slot).value().to_vec());
         let ttl = own.ttl.map(|ttl| u64::from(ttl.saturating_sub(own.age)) + own.more.0);
-        self.clock.see(now, record.stamp);
-        self.write(now, Scope::Shared, record.key, value.as_deref(), ttl).ok()?
+        self.write(now, Scope::Shared, &key, value.as_deref(), ttl).ok()?
     }
 
     /// Writes a value, or a tombstone.

@@ -96,3 +96,52 @@ fn stamps_that_are_ahead_of_all_clocks_are_reported_once() {
     sim.run_for(seconds(600));
     assert_eq!(sim.log().len(), 3);
 }
+
+#[test]
+fn removal_wins_over_an_unseen_earlier_write_after_its_tombstone_has_expired() {
+    let config = Config::lan().with(|config| config.keys.grace = seconds(10));
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &config);
+    set(&mut sim, 0, b"on");
+    sim.run_for(seconds(5));
+    sim.apply(&Fault::Partition(vec![0, 2]));
+    sim.apply(&Fault::WallClock { node: 0, ahead: 0 });
+    set(&mut sim, 0, b"off");
+    sim.run_for(seconds(1));
+    sim.command(1, |node, now| node.remove_key(now, Scope::Shared, KEY)).unwrap();
+    sim.run_for(seconds(60));
+    sim.heal();
+    sim.run_for(seconds(60));
+    assert!(sim.present().all(|node| sim.node(node).keys().get_shared(KEY).is_none()));
+    set(&mut sim, 0, b"again");
+    assert_ends_as(&mut sim, b"again");
+}
+
+#[test]
+fn newcomer_sets_a_key_that_was_removed_long_ago_before_it_joins() {
+    // Without a fault of a wall clock, nodes have none.
+    for ahead in [None, Some(86_400)] {
+        let config = Config::lan().with(|config| config.keys.grace = seconds(10));
+        let mut sim = Sim::formed_cluster(3, SimConfig::new(1), &config);
+        ahead.into_iter().for_each(|ahead| sim.apply(&Fault::WallClock { node: 0, ahead }));
+        sim.run_for(seconds(3));
+        set(&mut sim, 0, b"on");
+        sim.command(0, |node, now| node.remove_key(now, Scope::Shared, KEY)).unwrap();
+        sim.run_for(seconds(60));
+        let newcomer = sim.add(local(3), config);
+        set(&mut sim, newcomer, b"new");
+        sim.join(newcomer, [1]);
+        assert_ends_as(&mut sim, b"new");
+    }
+}
+
+#[test]
+fn first_peer_overwrites_what_it_has_read_although_its_clock_is_ahead() {
+    let mut sim = Sim::formed_cluster(1, SimConfig::new(1), &Config::lan());
+    let peer = sim.add(local(1), Config::lan());
+    sim.apply(&Fault::WallClock { node: peer, ahead: 120 });
+    set(&mut sim, 0, b"1");
+    sim.join(peer, [0]);
+    sim.run_until(seconds(5), |sim| sim.node(peer).keys().get_shared(KEY).is_some()).unwrap();
+    set(&mut sim, peer, b"2");
+    assert_ends_as(&mut sim, b"2");
+}

@@ -58,10 +58,12 @@ enum Handover {
 pub(crate) struct Convergence {
     rng: Rng,
     standing: Standing,
-    /// Whether the node has never had the keys of a cluster.
-    is_newcomer: bool,
+    /// Whether the node has neither had the keys of a cluster nor heard its hybrid clock.
+    is_blind: bool,
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     seed: Option<NodeId>,
+    /// Whether a member with keys has ever admitted this node.
+    has_met_keys: bool,
     round: Option<Round>,
     /// The timeout of the round, or the beginning of the next one.
     due: Option<Instant>,
@@ -80,8 +82,9 @@ impl Convergence {
         Self {
             rng: Rng::new(entropy, "convergence"),
             standing: Standing::Behind,
-            is_newcomer: true,
+            is_blind: true,
             seed: None,
+            has_met_keys: false,
             round: None,
             due: None,
             set: Barrier(0),
@@ -93,8 +96,14 @@ impl Convergence {
         }
     }
 
-    pub(crate) fn is_newcomer(&self) -> bool {
-        self.is_newcomer
+    /// Returns whether this node may have written without knowing the clock of the cluster, which it knows from now on.
+    pub(crate) fn take_blindness(&mut self) -> bool {
+        core::mem::take(&mut self.is_blind)
+    }
+
+    /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
+    pub(crate) fn lacks_history(&self) -> bool {
+        self.has_met_keys && !self.history.has_ended_once()
     }
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
@@ -106,6 +115,7 @@ impl Convergence {
     pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>, seed: Option<NodeId>) {
         let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
         (self.standing, self.seed) = (Standing::Behind, self.seed.or(seed));
+        self.has_met_keys |= seed.is_some();
         if self.handover.is_none() {
             self.round = None;
         }
@@ -157,7 +167,7 @@ impl Convergence {
 
     /// Notes that the last few peers had the same keys as this node.
     fn on_agreement(&mut self, now: Instant) {
-        self.is_newcomer &= self.seed.is_some();
+        self.is_blind &= self.seed.is_some();
         if self.standing == Standing::Behind {
             self.standing = Standing::Quiet;
         }
@@ -212,7 +222,7 @@ impl Convergence {
             return;
         }
         if is_confirmed {
-            (self.passed, self.is_newcomer) = (self.covered, false);
+            (self.passed, self.is_blind) = (self.covered, false);
             self.standing = busy(cx.now, cx.config, !self.has_written);
         }
         if cx.table.live().len() == 0 {

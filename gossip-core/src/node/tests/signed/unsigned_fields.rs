@@ -99,7 +99,7 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     let mut extracts = Vec::new();
     cluster.nodes[LIAR].state.store.history.write(
         Place::FIRST,
-        |_, _| Told::All,
+        |_, _, _| Told::All,
         1_000,
         &mut extracts,
     );
