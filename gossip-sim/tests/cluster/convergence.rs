@@ -128,6 +128,38 @@ fn barrier_passes_behind_a_nat() {
 }
 
 #[test]
+fn barrier_skips_a_live_peer_that_is_out_of_reach() {
+    let mut sim = cluster(1, 4, &Config::lan());
+    sim.apply(&Fault::OneWay { from: vec![0], to: vec![3] });
+    let mut writers = Writers::new(1..3, ms(10));
+    writers.pass_barrier(&mut sim, 0, ms(6_000));
+    let is_behind = |sim: &Sim| !sim.node(0).keys().is_caught_up();
+    assert_eq!(writers.until(&mut sim, ms(30_000), is_behind), None);
+}
+
+#[test]
+fn barrier_skips_a_peer_whose_store_is_full() {
+    let mut sim = cluster(1, 2, &Config::lan());
+    let full = sim.add(local(2), Config::lan().with(|config| config.keys.max = 32));
+    sim.join(full, [0]);
+    sim.run_for(ms(5_000));
+    (0..100).for_each(|key| set(&mut sim, 0, &format!("key {key}"), b"1"));
+    let barrier = sim.command(0, |node, now| node.keys_barrier(now));
+    sim.run_until(ms(15_000), |sim| sim.node(0).keys().has_passed(barrier)).unwrap();
+    assert_eq!(sim.node(1).keys().iter().count(), 100);
+}
+
+#[test]
+fn barrier_passes_where_only_requests_get_through() {
+    let mut sim = cluster(1, 5, &Config::lan());
+    sim.apply(&Fault::CutLarger(0));
+    set(&mut sim, 0, "mine", b"1");
+    let barrier = sim.command(0, |node, now| node.keys_barrier(now));
+    sim.run_until(ms(30_000), |sim| sim.node(0).keys().has_passed(barrier)).unwrap();
+    assert!((1..5).any(|node| has(&sim, node, "mine")));
+}
+
+#[test]
 fn barrier_waits_while_the_node_is_cut_off() {
     let mut sim = cluster(1, 5, &Config::lan());
     sim.apply(&Fault::Partition(vec![0]));

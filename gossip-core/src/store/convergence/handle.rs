@@ -1,7 +1,7 @@
 //! Barriers, hand-over, and the answers that move a round on.
 
 use super::round::Step;
-use super::{Barrier, Handover, Standing};
+use super::{Barrier, Handover, Standing, busy};
 use crate::node::Node;
 use crate::repair::message::Message as RepairMessage;
 use crate::replica::Set;
@@ -13,6 +13,8 @@ impl<A: Address> Node<A> {
     /// Begins to exchange keys with three peers, or with all in a smaller cluster. Once
     /// [`Keys::has_passed`](crate::Keys::has_passed) the barrier, they have what this node wrote before the call, and
     /// this node has what they had then, or later values. That takes a few RTTs, however busy the writers are.
+    ///
+    /// If one peer has confirmed, the others are skipped after some seconds without an answer or without room for keys.
     pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
         self.advance(now);
         let convergence = &mut *self.convergence;
@@ -206,6 +208,9 @@ impl<A: Address> Node<A> {
     /// Notes that this node has all keys that a peer had when the round began, so it may learn its earlier history.
     fn on_round_confirmed(&mut self, peer: NodeId, is_equal: bool) {
         let Some(began) = self.convergence.round.as_ref().map(|round| round.began) else { return };
+        if let Standing::Busy { is_confirmed, .. } = self.convergence.standing {
+            self.convergence.standing = busy(self.state.now, &self.state.config, is_confirmed);
+        }
         if self.convergence.handover.is_none()
             && let Some(pages) = self.convergence.history.take_pages(&self.state.cx(), peer, began)
         {

@@ -8,6 +8,7 @@ use super::sweep::Sweep;
 use crate::context::Context;
 use crate::member::{Phase, Slot, Table};
 use crate::node::effect::Effect;
+use crate::node::outbox::RequestKind;
 use crate::replica::Set;
 use crate::rng::Rng;
 use crate::{Address, Instant, NodeId};
@@ -111,9 +112,18 @@ impl Round {
         rng: &mut Rng,
         required: Option<NodeId>,
     ) -> Option<Step> {
-        if let Some(sweep) = self.sweep.take_if(|sweep| sweep.is_done()) {
+        if let Some(sweep) = self.sweep.take_if(|sweep| sweep.is_done())
+            && cx.table.get(&sweep.with).is_some_and(|slot| self.is_candidate(slot))
+        {
             self.confirmed.push(sweep.with);
             return Some(Step::Swept(sweep.with));
+        }
+        if self.sweep.take_if(|sweep| sweep.deadline <= cx.now).is_some() {
+            self.failures = self.failures.saturating_add(1);
+        }
+        // Peers that are live but out of reach, or have no room for keys, hold nobody up.
+        if self.timeouts > MAX_TIMEOUTS || self.failures > 1 {
+            self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }
         if self.sweep.is_none() {
             let missing = self.missing(cx.table);
@@ -121,7 +131,7 @@ impl Round {
                 return Some(Step::Finished);
             }
             self.differing.retain(|peer| missing > 0 || Some(*peer) == required);
-            self.sweep = self.differing.pop().map(|with| Sweep::new(with, self.is_handover));
+            self.sweep = self.differing.pop().map(|with| Sweep::new(cx, with, self.is_handover));
             if self.sweep.is_none() && self.unanswered == 0 && self.timeouts == 0 {
                 self.ping(cx, rng, required);
             }
@@ -155,7 +165,7 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(with);
         }
-        if !is_syncing && (is_bulk || sweep.backlog() > 0 && self.timeouts > 1) {
+        if !is_syncing && (is_bulk || self.timeouts > 1) {
             cx.push(Effect::Exchange { set: Set::Keys, with, in_doubt: true });
         }
         sweep.retry(cx);
@@ -177,7 +187,12 @@ impl Round {
         for to in peers {
             // A peer that does not know this node yet would answer no sweep.
             let attach = (!cx.table.is_verified(&to)).then(|| cx.table.local().member.id);
-            cx.push(Effect::Ping { to, nonce: self.nonce(cx.table, &to), attach, ring: None });
+            let nonce = self.nonce(cx.table, &to);
+            cx.push(Effect::Ping { to, nonce, attach, ring: None });
+            // A firewall may pass requests alone.
+            if self.timeouts > 1 && self.timeouts.is_power_of_two() {
+                cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce } });
+            }
         }
     }
 

@@ -20,7 +20,7 @@ use crate::rumor::draft::Draft as RumorDraft;
 use crate::store::message::KeyRecord;
 use crate::store::{Holder, Scope, Store};
 use crate::wire::NOT_A_RUMOR;
-use crate::{Address, NodeId};
+use crate::{Address, Instant, NodeId};
 
 /// Number of requests for digests in flight. Each brings up to sixteen answers.
 const WINDOW: usize = 4;
@@ -33,6 +33,9 @@ const MAX_LISTED: usize = 4 * LISTED;
 
 /// Number of keys whose versions a sweep requests again after a timeout.
 const RECHECKED: usize = 16;
+
+/// Number of repair intervals that a sweep may take.
+const LONGEST: u32 = 300;
 
 /// The fields that order two records of a key: stamp, writer, and whether it is removed.
 type Version = (u64, ShortId, bool);
@@ -60,6 +63,8 @@ struct Difference {
 #[derive(Clone, Debug)]
 pub(super) struct Sweep {
     pub(super) with: NodeId,
+    /// When the sweep fails although the peer answers. The next one profits from the keys that have arrived.
+    pub(super) deadline: Instant,
     /// Whether only the shared keys of this node matter, because it leaves.
     is_handover: bool,
     /// The deepest last.
@@ -69,8 +74,9 @@ pub(super) struct Sweep {
 }
 
 impl Sweep {
-    pub(super) fn new(with: NodeId, is_handover: bool) -> Self {
-        let mut sweep = Self { with, is_handover, parts: Vec::new(), keys: Vec::new() };
+    pub(super) fn new<A>(cx: &Context<'_, A>, with: NodeId, is_handover: bool) -> Self {
+        let deadline = cx.now + cx.config.repair.interval * LONGEST;
+        let mut sweep = Self { with, deadline, is_handover, parts: Vec::new(), keys: Vec::new() };
         sweep.descend(Prefix::ROOT, u16::MAX);
         sweep
     }
@@ -184,9 +190,8 @@ impl Sweep {
         let short = store.short(holder, record.key);
         let Ok(index) = self.find(short) else { return false };
         let has_peer = Some(version(record)) >= self.keys[index].owed;
-        let has_node = store.knows(holder, record)
-            || store.has_ended(record)
-            || store.history.has(record.writer.sequence(), record.stamp);
+        let has_node =
+            store.knows(holder, record) || store.has_ended(record) || store.has_seen(record);
         let is_done = has_peer && has_node && store.records.count_same(short) <= 1;
         if is_done {
             self.keys.remove(index);
