@@ -27,6 +27,8 @@ const MAX_KEYS: u32 = 128;
 const STEP: Duration = Duration::from_secs(5);
 const STEPS: [usize; 4] = [2, 6, 14, 20];
 
+const LEASE: &[u8] = b"lease";
+
 /// The keys, both shared and owned. A key has its TTL in every write, as the guarantees ask.
 const KEYS: [(&[u8], Option<Duration>); 6] = [
     (b"a", None),
@@ -34,7 +36,7 @@ const KEYS: [(&[u8], Option<Duration>); 6] = [
     (b"c", None),
     (b"d", None),
     (b"e", None),
-    (b"lease", Some(Duration::from_secs(30))),
+    (LEASE, Some(Duration::from_secs(30))),
 ];
 
 /// Members are in these zones in turn, if the run has zones.
@@ -85,6 +87,8 @@ struct Run {
     minority: Vec<usize>,
     /// The number of values written, which makes each new one unique.
     values: u64,
+    /// Whether a member has written with a wall clock that was ahead.
+    was_skewed: bool,
 }
 
 impl Run {
@@ -99,7 +103,16 @@ impl Run {
             sim.set_distances(|from, to| Duration::from_millis(DISTANCES[from % 3][to % 3]));
         }
         let (members, minority) = (Vec::new(), Vec::new());
-        let mut run = Self { sim, random, describe, has_zones, members, minority, values: 0 };
+        let mut run = Self {
+            sim,
+            random,
+            describe,
+            has_zones,
+            members,
+            minority,
+            values: 0,
+            was_skewed: false,
+        };
         (0..4 + run.draw(4)).for_each(|_| _ = run.add());
         run.introduce();
         run.sim.run_until_all_know_all(60 * SECOND);
@@ -160,6 +173,7 @@ impl Run {
     /// Lets a member write a shared key while its wall clock is a day ahead.
     fn skew_clock(&mut self) {
         let node = self.any_member();
+        self.was_skewed = true;
         self.sim.apply(&Fault::WallClock { node, ahead: 86_400 });
         self.sim.run_for(STEP);
         _ = self.act(node, |cx| cx.set_key(Scope::Shared, b"skewed", b"", None));
@@ -172,6 +186,9 @@ impl Run {
         if self.one_in(3) {
             let node = self.any_member();
             self.members.retain(|&member| member != node);
+            // TTLs stand still with the clock, and an owner insists on the keys that it holds.
+            _ = self.act(node, |cx| cx.remove_key(Scope::Own, LEASE));
+            self.sim.run_for(SECOND);
             self.sim.sleep(node);
         } else {
             let size = 1 + self.draw(self.members.len() / 2);
@@ -268,8 +285,8 @@ impl Run {
         });
         written
             .unwrap_or_else(|error| self.sim.fail(node, &format!("it refuses a write: {error}")));
-        // Wall clocks order writes by the millisecond.
-        let pause = 2 + self.random.below(500);
+        // Wall clocks order writes by the millisecond, and clocks that run on from a stamp as exactly as it spread.
+        let pause = if self.was_skewed { 1_000 } else { 2 } + self.random.below(500);
         self.sim.run_for(Duration::from_millis(pause));
     }
 

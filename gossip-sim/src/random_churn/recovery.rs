@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use gossip_core::{Status, Value};
+
 use super::{RETENTION, SECOND};
 use crate::Sim;
 
@@ -23,13 +25,17 @@ pub(super) fn keys_settle(sim: &mut Sim) -> Result<(), String> {
 /// members that date a death differently disagree only once the first of them forgets it.
 pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
     let end = sim.now() + RETENTION + LIMIT;
-    let (mut since, mut fewest) = (sim.now(), usize::MAX);
+    let (mut since, mut common) = (sim.now(), None);
     loop {
         sim.run_for(SECOND);
-        // That all have forgotten one more departed member is a change, after which they settle anew.
-        let listed = sim.present().map(|node| sim.node(node).members().count()).max().unwrap_or(0);
-        if listed < fewest && sim.converged().is_ok() {
-            (since, fewest) = (sim.now(), listed);
+        // That all have dropped an expired record is a change, after which they settle anew.
+        let any = sim.present().next().map(|node| sim.node(node));
+        let state = any.map(|node| (node.fingerprint(), node.keys().fingerprint()));
+        if state != common && sim.now() < end && sim.converged().is_ok() {
+            (since, common) = (sim.now(), state);
+        }
+        if disagree_on_dead_signer(sim) && sim.now() < end {
+            since = sim.now();
         }
         match is_settled(sim) {
             Ok(()) => {
@@ -53,4 +59,14 @@ fn is_settled(sim: &Sim) -> Result<(), String> {
     let is_settled = |node| sim.node(node).is_settled() && sim.node(node).keys().is_settled();
     let Some(node) = sim.present().find(|&node| !is_settled(node)) else { return Ok(()) };
     Err(format!("node {node} is not settled"))
+}
+
+/// Returns whether members of a signed cluster show different keys of dead owners. The guarantees allow that until the
+/// owner is forgotten, because nobody can sign a removal for it.
+fn disagree_on_dead_signer(sim: &Sim) -> bool {
+    let signing = sim.present().map(|node| sim.node(node)).filter(|it| it.stats().proofs.valid > 0);
+    let is_of_dead = |key: &Value<'_>| key.owner_status == Some(Status::Dead);
+    let counts: Vec<_> =
+        signing.map(|node| node.keys().iter().filter(is_of_dead).count()).collect();
+    counts.iter().min() != counts.iter().max()
 }

@@ -31,11 +31,14 @@ fn removed_keys_stay_away_and_others_stay() {
 
 #[test]
 fn last_writes_win_and_all_converge_under_churn() {
-    (0..20).for_each(|seed| random_churn(seed, local));
+    // In the last one a newcomer misses its welcome, after a clock was ahead.
+    (0..20).chain([1198]).for_each(|seed| random_churn(seed, local));
 }
 
 #[test]
 fn last_writes_win_and_all_converge_under_churn_in_a_signed_cluster() {
     let signed = |index| local(index).signed(Identity::new([index as u8; 32]));
     (20..24).for_each(|seed| random_churn(seed, signed));
+    // A sleeper wakes among strangers; two sides have forgotten each other, with many accusers.
+    [1256, 3336, 1720].into_iter().for_each(|seed| random_churn(seed, signed));
 }
