@@ -278,7 +278,7 @@ impl Config {
     /// Time until all members know of a crash, of 100 simulated crashes with 0.5 to 2 ms one way:
     ///
     /// - in a cluster of 5: median 2.7 s, worst 5.5 s;
-    /// - in a cluster of 20: median 2.5 s, worst 3.9 s.
+    /// - in a cluster of 20: median 2.6 s, worst 3.9 s.
     ///
     /// With 20 to 150 ms it takes 5 s. Above 100 members the time grows with the logarithm of their number.
     #[must_use]
@@ -342,7 +342,7 @@ impl Config {
     ///
     /// Time until all members know of a crash, of 100 simulated crashes with 20 to 150 ms one way:
     ///
-    /// - in a cluster of 5: median 18.9 s, worst 32.9 s;
+    /// - in a cluster of 5: median 18.7 s, worst 32.6 s;
     /// - in a cluster of 20: median 17.2 s, worst 29.5 s.
     #[must_use]
     pub const fn wan() -> Self {
