@@ -343,7 +343,7 @@ impl Config {
     /// Time until all members know of a crash, of 100 simulated crashes with 20 to 150 ms one way:
     ///
     /// - in a cluster of 5: median 18.7 s, worst 32.6 s;
-    /// - in a cluster of 20: median 17.2 s, worst 29.5 s.
+    /// - in a cluster of 20: median 17.4 s, worst 28.6 s.
     #[must_use]
     pub const fn wan() -> Self {
         let mut config = Self::lan();

@@ -81,7 +81,7 @@ pub enum Scenario {
     Scale(scale::Scale),
     /// The fingerprint of a run, equal on all machines.
     Trace(trace::Trace),
-    /// Many seeds of random faults, absences and load, with all laws checked.
+    /// Many seeds of random faults, absences, churn and load, with all laws checked.
     Soak(soak::Soak),
     /// A liar among honest nodes, which must agree when it falls silent.
     Liar(liar::Liar),
