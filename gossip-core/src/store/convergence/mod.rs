@@ -198,7 +198,8 @@ impl Convergence {
             None if has_teller || self.seed.is_some() => 0,
             _ => 1,
         };
-        let round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
+        let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
+        round.is_awaited |= self.set > self.passed;
         (self.round, self.covered, self.has_written) = (Some(round), self.set, false);
     }
 

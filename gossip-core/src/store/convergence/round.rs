@@ -34,6 +34,8 @@ pub(super) struct Round {
     quorum: usize,
     /// Whether this node hands its shared keys over to a peer that stays.
     is_handover: bool,
+    /// Whether the application waits for peers to get the keys of this node.
+    pub(super) is_awaited: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
     /// The peers that have answered with other keys, and wait for their sweep.
@@ -61,6 +63,7 @@ impl Round {
             salt: rng.next_u32(),
             quorum,
             is_handover,
+            is_awaited: is_handover,
             confirmed: Peers::new(),
             differing: Peers::new(),
             unanswered: 0,
@@ -160,7 +163,12 @@ impl Round {
             return required.filter(|_| is_hopeless && self.missing(cx.table) == 0);
         };
         let with = sweep.with;
-        if is_hopeless || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live()) {
+        // A peer that lacks many keys fetches them itself. A second transfer would share its link.
+        let is_catching_up = !self.is_awaited && sweep.missing_at_peer() >= BULK;
+        if is_hopeless
+            || is_catching_up
+            || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live())
+        {
             (self.sweep, self.unanswered) = (None, 0);
             self.failures = self.failures.saturating_add(1);
             return Some(with);

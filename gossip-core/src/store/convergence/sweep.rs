@@ -57,6 +57,8 @@ struct Difference {
     short: ShortId,
     /// The version that the peer must reach, if this node owes it one.
     owed: Option<Version>,
+    /// Whether the peer has any version.
+    is_listed: bool,
 }
 
 /// A sweep in progress.
@@ -88,6 +90,11 @@ impl Sweep {
     /// Returns the number of keys that are being exchanged.
     pub(super) fn backlog(&self) -> usize {
         self.keys.len()
+    }
+
+    /// Returns how many of them the peer has in no version.
+    pub(super) fn missing_at_peer(&self) -> usize {
+        self.keys.iter().filter(|key| !key.is_listed).count()
     }
 
     /// Requests the next parts, as far as the window allows.
@@ -210,8 +217,8 @@ impl Sweep {
         let theirs = list.iter().filter(|item| item.0 == short).map(|item| item.1);
         let theirs: SmallVec<[u32; 2]> = theirs.collect();
         let ours: SmallVec<[u32; 2]> = records.slots_by_short(short).collect();
-        let is_listed = |&slot: &u32| theirs.contains(&records.slot(slot).version());
-        if ours.len() == theirs.len() && ours.iter().all(is_listed) {
+        let is_equal = |&slot: &u32| theirs.contains(&records.slot(slot).version());
+        if ours.len() == theirs.len() && ours.iter().all(is_equal) {
             return None;
         }
         let owed = match ours[..] {
@@ -219,8 +226,9 @@ impl Sweep {
             [slot] if theirs.len() <= 1 => self.owed(cx, slot),
             _ => Some(UNREACHABLE),
         };
-        let is_wanted = !theirs.is_empty() && !self.is_handover;
-        (owed.is_some() || is_wanted).then_some(Difference { short, owed })
+        let is_listed = !theirs.is_empty();
+        let is_wanted = is_listed && !self.is_handover;
+        (owed.is_some() || is_wanted).then_some(Difference { short, owed, is_listed })
     }
 
     /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
