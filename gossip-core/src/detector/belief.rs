@@ -37,13 +37,17 @@ impl FailureDetector {
         Some(Accusation { level: Level::Suspect, ..accusation.clone() })
     }
 
-    /// Probes a live member whose death nobody has signed, at most one per probe interval. Its accusers may be gone, and
-    /// so may its watchers.
-    pub(crate) fn on_hearsay<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
+    /// Probes a live member whose death nobody has signed, at most one per probe interval. Its accusers may be gone,
+    /// and so may its watchers.
+    pub(crate) fn on_unsigned_death<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         let is_peer = cx.table.local().member.id != id;
         let is_live = cx.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
-        if is_peer && is_live && self.next_hearsay <= cx.now && self.suspicions.get(&id).is_none() {
-            self.next_hearsay = cx.now + cx.config.detector.probe_interval;
+        if is_peer
+            && is_live
+            && self.next_unsigned_probe <= cx.now
+            && self.suspicions.get(&id).is_none()
+        {
+            self.next_unsigned_probe = cx.now + cx.config.detector.probe_interval;
             self.probe(cx, ProbeTarget { ring: None, ..self.schedule.target(id) });
         }
     }

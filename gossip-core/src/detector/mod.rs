@@ -67,7 +67,7 @@ pub(crate) struct FailureDetector {
     suspicions: Deadlines<NodeId, Suspicion>,
     verdicts: Verdicts,
     /// When the next death that nobody has signed is worth a probe.
-    next_hearsay: Instant,
+    next_unsigned_probe: Instant,
     quorum: Quorum,
     isolation: Isolation,
     health: LocalHealth,
@@ -84,7 +84,7 @@ impl FailureDetector {
             relays: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Verdicts::new(secret),
-            next_hearsay: now,
+            next_unsigned_probe: now,
             quorum: Quorum::default(),
             isolation: Isolation::default(),
             health: LocalHealth::new(config.detector.max_local_health),

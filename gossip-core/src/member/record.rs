@@ -91,8 +91,9 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 1
     }
 
-    /// Returns whether the member tells its history also to nodes with other keys, as all do from the minor version 2 on.
-    pub(crate) fn always_tells_history(&self) -> bool {
+    /// Returns whether the member shares its history also with nodes with other keys, as all do from the minor version
+    /// 2 on.
+    pub(crate) fn always_shares_history(&self) -> bool {
         self.versions[1] >= 2
     }
 

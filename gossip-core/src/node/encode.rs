@@ -29,7 +29,7 @@ impl<A: Address> Node<A> {
                     clocks.tell(cx, writer);
                 }
                 if is_ping || matches!(draft, DetectorDraft::Ack { .. }) {
-                    clocks.tell_newcomer(cx, receiver, writer);
+                    clocks.write_for_newcomer(cx, receiver, writer);
                     self.piggyback(writer, receiver);
                 }
                 false

@@ -103,7 +103,7 @@ impl<A: Address> Node<A> {
                 || id == self.local().id && self.refutes_unfounded();
             self.state.stats.proofs.unfounded += u64::from(!is_founded);
             if !is_founded && told.level >= Level::Dead {
-                self.detector.on_hearsay(&mut self.state.cx(), id);
+                self.detector.on_unsigned_death(&mut self.state.cx(), id);
             }
             is_founded.then_some(proven)
         });

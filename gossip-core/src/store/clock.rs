@@ -85,7 +85,7 @@ impl Clock {
         self.writes == u16::MAX || stamp > LAST
     }
 
-    /// Notes a stamp that this node has seen, or was told of. Returns whether it can be true.
+    /// Notes a stamp that this node has seen, in a key or in the clock of a peer. Returns whether it can be true.
     pub(crate) fn see(&mut self, now: Instant, stamp: u64) -> bool {
         if (self.reading(now) + 1..=LAST).contains(&stamp) {
             (self.last, self.moved_at) = (stamp, now.as_micros());

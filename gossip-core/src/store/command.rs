@@ -101,8 +101,8 @@ impl<'a, A: Address> Keys<'a, A> {
     }
 
     /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
-    /// itself. It has also asked a peer which keys were removed, so another member may now be stopped. A node whose store
-    /// is full does not catch up.
+    /// itself. It has also asked a peer which keys were removed, so another member may now be stopped. A node whose
+    /// store is full does not catch up.
     #[must_use]
     pub fn is_caught_up(self) -> bool {
         self.0.is_caught_up()

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::history::{Place, Told};
+use super::history::{Extent, Place};
 use super::message::{
     CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, PIECE, PIECE_WANT, Piece, PieceWant, Reading,
     Value, WallClock,
@@ -15,7 +15,7 @@ use crate::replica::Set;
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
 use crate::{Address, Instant};
 
-/// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page tells all
+/// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page lists all
 /// of them even so. The history of the writer itself has no gaps, and closes those of others as it spreads.
 const RECENT: Duration = Duration::from_secs(10);
 const FEW_GAPS: usize = 64;
@@ -83,19 +83,19 @@ fn write_page<A: Address>(
     writer: &mut Writer<'_>,
     scratch: &mut Vec<u8>,
 ) {
-    let tells = |of: &Sequence, changed: Instant, gaps: usize| {
+    let extent_of = |of: &Sequence, changed: Instant, gaps: usize| {
         let (is_recent, is_live) = (cx.now < changed + RECENT, has_live_owner(cx.table, of));
         if of.is_shared && has_same_history || is_live && !is_recent {
-            Told::Nothing
+            Extent::Nothing
         } else if is_live || is_recent && gaps > FEW_GAPS && !has_same_keys {
-            Told::UpToFirstGap
+            Extent::UpToFirstGap
         } else {
-            Told::All
+            Extent::All
         }
     };
     let room = writer.room().saturating_sub(HEADER + HistoryPage::OVERHEAD);
     scratch.clear();
-    let next = cx.store.history.write(from, tells, room, scratch);
+    let next = cx.store.history.write(from, extent_of, room, scratch);
     writer.put(HISTORY, &page(cx, true, next, scratch));
 }
 

@@ -87,7 +87,7 @@ impl Clocks {
     }
 
     /// Adds this node's clock for an unverified peer, which may have missed its welcome, while stamps are far ahead.
-    pub(crate) fn tell_newcomer<A: Address>(
+    pub(crate) fn write_for_newcomer<A: Address>(
         &self,
         cx: &Context<'_, A>,
         to: Option<NodeId>,

@@ -17,7 +17,7 @@ use crate::{Address, Instant, NodeId};
 /// Number of requests for one page before a node gives the peer up.
 const TRIES: u8 = 3;
 
-/// Number of exchanges that follow the first one soon, because a peer that is new itself has little to tell.
+/// Number of exchanges that follow the first one soon, because a peer that is new itself has little history.
 const REPEATS: u8 = 3;
 
 /// The least time between two exchanges, for each page.
@@ -30,8 +30,8 @@ const GAP_REST: Duration = Duration::from_secs(10);
 /// Number of pages that may wait for a sweep.
 const MAX_PAGES: usize = 64;
 
-/// A peer that tells its history, and the tag of its life.
-type Teller = (NodeId, u32);
+/// The peer whose history is requested, and the tag of its generation.
+type Source = (NodeId, u32);
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
@@ -42,13 +42,13 @@ enum Stage {
         gaps: usize,
     },
     Asking {
-        teller: Teller,
+        source: Source,
         timeout: Instant,
         tries: u8,
     },
     /// Pages wait for a sweep that begins after `ready`. By then no earlier answer of the peer is still on its way.
     Waiting {
-        teller: Teller,
+        source: Source,
         ready: Instant,
     },
 }
@@ -84,7 +84,7 @@ impl Exchange {
     /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
     pub(super) fn awaited(&self) -> Option<(NodeId, Instant)> {
         match self.stage {
-            Stage::Waiting { teller, ready } => Some((teller.0, ready)),
+            Stage::Waiting { source, ready } => Some((source.0, ready)),
             _ => None,
         }
     }
@@ -102,18 +102,18 @@ impl Exchange {
             return;
         }
         let claim = cx.table.get(&with).map(|slot| &slot.member.claim);
-        if claim.is_some_and(|it| it.always_tells_history() || is_equal && it.knows_histories())
-            && let Some(teller) = teller(cx, with)
+        if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.knows_histories())
+            && let Some(source) = source_of(cx, with)
         {
             (self.place, self.count) = (Some(Place::FIRST), 0);
-            self.request(cx, teller, 0);
+            self.request(cx, source, 0);
         }
     }
 
-    fn request<A>(&mut self, cx: &mut Context<'_, A>, teller: Teller, tries: u8) {
+    fn request<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
         let timeout = cx.now + cx.config.detector.probe_timeout;
-        self.stage = Stage::Asking { teller, timeout, tries: tries + 1 };
-        cx.send(teller.0, Draft::Question { from: self.place.unwrap_or(Place::FIRST) });
+        self.stage = Stage::Asking { source, timeout, tries: tries + 1 };
+        cx.send(source.0, Draft::Question { from: self.place.unwrap_or(Place::FIRST) });
     }
 
     /// Handles a page, which this node has learnt already if its sender's keys are `equal`.
@@ -124,16 +124,16 @@ impl Exchange {
         page: &HistoryPage<'_>,
         is_equal: bool,
     ) {
-        let Stage::Asking { teller, .. } = self.stage else { return };
+        let Stage::Asking { source, .. } = self.stage else { return };
         let is_repeated = page.place.is_some() && page.place <= self.place;
-        if teller.0 != from || is_repeated {
+        if source.0 != from || is_repeated {
             return;
         }
         (self.place, self.count) = (page.place, self.count.saturating_add(1));
         if !is_equal && !page.extracts.is_empty() {
             self.pages.push(page.extracts.into());
         }
-        self.stage = Stage::Waiting { teller, ready: cx.now + cx.config.detector.probe_timeout };
+        self.stage = Stage::Waiting { source, ready: cx.now + cx.config.detector.probe_timeout };
         if self.pages.is_empty() || self.place.is_some() && self.pages.len() < MAX_PAGES {
             self.proceed(cx);
         }
@@ -147,11 +147,11 @@ impl Exchange {
         peer: NodeId,
         began: Instant,
     ) -> Option<Vec<Box<[u8]>>> {
-        let Stage::Waiting { teller: told, ready } = self.stage else { return None };
-        if told.0 != peer || began < ready {
+        let Stage::Waiting { source, ready } = self.stage else { return None };
+        if source.0 != peer || began < ready {
             return None;
         }
-        if teller(cx, peer) != Some(told) {
+        if source_of(cx, peer) != Some(source) {
             // It has restarted, and may have lost the keys.
             self.give_up(cx.now);
             return None;
@@ -161,9 +161,9 @@ impl Exchange {
 
     /// Requests the next page, or ends the exchange after the last one.
     pub(super) fn proceed<A>(&mut self, cx: &mut Context<'_, A>) {
-        let Stage::Waiting { teller, .. } = self.stage else { return };
+        let Stage::Waiting { source, .. } = self.stage else { return };
         if self.place.is_some() {
-            return self.request(cx, teller, 0);
+            return self.request(cx, source, 0);
         }
         let rest = REST.saturating_mul(self.count);
         let pause =
@@ -192,15 +192,15 @@ impl Exchange {
             Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
                 self.give_up(cx.now);
             }
-            Stage::Asking { teller, timeout, tries } if timeout <= cx.now => {
-                self.request(cx, teller, tries);
+            Stage::Asking { source, timeout, tries } if timeout <= cx.now => {
+                self.request(cx, source, tries);
             }
             _ => {}
         }
     }
 }
 
-fn teller<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Teller> {
+fn source_of<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Source> {
     let slot = cx.table.get(&id)?;
     Some((id, cx.table.target_tag(&id, slot.member.incarnation())))
 }

@@ -45,7 +45,7 @@ impl<A: Address> Node<A> {
         let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(stamp)) else { return };
         let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
         self.state.store.clock.see(now, stamp);
-        if self.convergence.take_blindness() {
+        if self.convergence.take_lacks_clock() {
             for slot in 0..self.state.store.records.slots() as u32 {
                 if let Some(change) = self.state.store.repeat_write(now, slot, stamp, drift) {
                     self.on_key_change(change, Some(0), None);

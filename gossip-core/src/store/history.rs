@@ -32,9 +32,9 @@ impl Place {
         Self { of: Sequence { is_shared: false, writer: ShortId(0), life: 0 }, version: 1 };
 }
 
-/// How much of a sequence a page tells.
+/// How much of a sequence a page contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum Extent {
     Nothing,
     UpToFirstGap,
     All,
@@ -237,12 +237,12 @@ impl History {
         oldest.into_iter().for_each(|of| self.forget(of));
     }
 
-    /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `tells` gets each with the time
-    /// of its last version and its number of gaps. Returns the next place, if there is one.
+    /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `extent_of` gets each with
+    /// the time of its last version and its number of gaps. Returns the next place, if there is one.
     pub(crate) fn write(
         &self,
         place: Place,
-        tells: impl Fn(&Sequence, Instant, usize) -> Told,
+        extent_of: impl Fn(&Sequence, Instant, usize) -> Extent,
         room: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<Place> {
@@ -252,10 +252,11 @@ impl History {
             if index == LINES {
                 return Some(Place { of, version: first });
             }
-            let told = tells(&of, line.at, line.seen.gaps());
-            let gap = line.seen.missing_from(first).next().filter(|_| told == Told::UpToFirstGap);
+            let extent = extent_of(&of, line.at, line.seen.gaps());
+            let gap =
+                line.seen.missing_from(first).next().filter(|_| extent == Extent::UpToFirstGap);
             let end_of_line = gap.map_or(line.seen.last(), |gap| gap.first - 1);
-            if first > end_of_line || told == Told::Nothing {
+            if first > end_of_line || extent == Extent::Nothing {
                 continue;
             }
             let room = end.saturating_sub(bytes.len() + Extract::HEAD);
@@ -403,7 +404,7 @@ mod tests {
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
             let mut page = Vec::new();
-            place = from.write(next, |_, _, _| Told::All, room, &mut page);
+            place = from.write(next, |_, _, _| Extent::All, room, &mut page);
             assert!(page.len() <= room);
             let mut reader = Reader(&page);
             while !reader.0.is_empty() {
@@ -439,7 +440,7 @@ mod tests {
         #[test]
         fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut page = Vec::new();
-            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _, _| Told::All, 1_000, &mut page);
+            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _, _| Extent::All, 1_000, &mut page);
             let index = flip.index(page.len());
             page[index] = page[index].wrapping_add(bytes.len() as u8);
             bytes.truncate(100);

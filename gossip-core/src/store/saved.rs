@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::history::{Extract, Place, Told};
+use super::history::{Extent, Extract, Place};
 use super::message::{KeyRecord, More, Value};
 use super::sequence::Sequence;
 use super::{Held, Store, millis};
@@ -64,10 +64,11 @@ impl Store {
         }
         let start = bytes.len() + LENGTH;
         bytes.resize(start, 0);
-        let tells = |of: &Sequence, _, _| if of.is_shared { Told::All } else { Told::Nothing };
+        let extent_of =
+            |of: &Sequence, _, _| if of.is_shared { Extent::All } else { Extent::Nothing };
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
-            place = self.history.write(next, tells, HISTORY as usize / 2, bytes);
+            place = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
         }
         let len = (bytes.len() - start) as u32 | HISTORY;
         bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());

@@ -117,8 +117,8 @@ impl Store {
         }
     }
 
-    /// Repeats the write in a slot after the clock has moved to a `stamp`, if this node made it blindly: within the last `drift`,
-    /// while that stamp is further ahead of the wall clock, or without a wall clock.
+    /// Repeats the write in a slot after the clock has moved to a `stamp`, if this node wrote without that clock:
+    /// within the last `drift`, while that stamp is further ahead of the wall clock, or without a wall clock.
     pub(crate) fn repeat_write(
         &mut self,
         now: Instant,
@@ -127,12 +127,12 @@ impl Store {
         drift: Duration,
     ) -> Option<KeyChange> {
         let own = self.record(slot, NOT_A_RUMOR, now)?;
-        let is_blind = self.clock.lead(now, own.stamp).is_none_or(|lead| {
+        let lacked_clock = self.clock.lead(now, own.stamp).is_none_or(|lead| {
             let is_recent = u128::from(lead.unsigned_abs()) <= drift.as_millis();
             is_recent && self.clock.is_ahead(now, stamp, drift)
         });
         let is_own = own.writer.is_shared() && self.is_own(&own.writer.sequence());
-        if !(is_own && is_blind && own.stamp < stamp) {
+        if !(is_own && lacked_clock && own.stamp < stamp) {
             return None;
         }
         let key = own.key.to_vec();

@@ -1,4 +1,5 @@
-//! Clusters in the middle of an upgrade: the present core beside those of `6c89f0c` and `5bf2f5d`, signed and encrypted.
+//! Clusters in the middle of an upgrade: the present core beside those of `6c89f0c` and `5bf2f5d`, signed and
+//! encrypted.
 
 #![cfg(test)]
 

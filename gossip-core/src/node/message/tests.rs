@@ -31,7 +31,7 @@ use crate::repair::message::{
 use crate::replica::{Advert, Entry, Set, Want};
 use crate::rumor::message::{ADVERTS, Message as RumorMessage, write_names};
 use crate::seal::message::{KEY_SHARE, KeyShare, Message as SealMessage};
-use crate::store::history::{History, Place, Told};
+use crate::store::history::{Extent, History, Place};
 use crate::store::message::{
     CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, Message as StoreMessage, More, PIECE, PIECE_WANT,
     Piece, PieceWant, Reading, Value, WANT as KEY_WANT, WallClock,

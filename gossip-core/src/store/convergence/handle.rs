@@ -1,7 +1,7 @@
 //! Barriers, hand-over, and the answers that move a round on.
 
 use super::round::Step;
-use super::{Barrier, Handover, Standing, busy};
+use super::{Barrier, Freshness, Handover, busy};
 use crate::node::Node;
 use crate::repair::message::Message as RepairMessage;
 use crate::replica::Set;
@@ -36,8 +36,8 @@ impl<A: Address> Node<A> {
     /// Returns whether peers have the writes of this node, and this node had their keys lately.
     pub(crate) fn are_keys_settled(&self) -> bool {
         let is_confirmed = matches!(
-            self.convergence.standing,
-            Standing::Busy { trusted_until, is_confirmed: true } if self.state.now < trusted_until
+            self.convergence.freshness,
+            Freshness::Busy { trusted_until, is_confirmed: true } if self.state.now < trusted_until
         );
         (is_confirmed || self.are_keys_quiet()) && self.convergence.seed.is_none()
     }
@@ -45,10 +45,10 @@ impl<A: Address> Node<A> {
     /// Returns whether this node had the keys of its peers lately, and has their history.
     pub(crate) fn is_caught_up(&self) -> bool {
         let convergence = &*self.convergence;
-        let is_trusted = match convergence.standing {
-            Standing::Behind => false,
-            Standing::Quiet => true,
-            Standing::Busy { trusted_until, .. } => self.state.now < trusted_until,
+        let is_trusted = match convergence.freshness {
+            Freshness::Behind => false,
+            Freshness::Quiet => true,
+            Freshness::Busy { trusted_until, .. } => self.state.now < trusted_until,
         };
         let is_waiting = convergence.seed.is_some() || convergence.history.is_first();
         (is_trusted || self.do_digests_agree()) && !is_waiting
@@ -129,7 +129,7 @@ impl<A: Address> Node<A> {
         true
     }
 
-    /// Handles a message of repair if it answers the sweep, and returns whether it does.
+    /// Handles an anti-entropy message if it answers the sweep, and returns whether it does.
     pub(crate) fn on_sweep_answer(
         &mut self,
         from: Option<NodeId>,
@@ -197,7 +197,7 @@ impl<A: Address> Node<A> {
                     self.on_round_confirmed(peer, false);
                     self.review_quarantine(peer);
                 }
-                Step::Finished if self.convergence.standing != Standing::Behind => {
+                Step::Finished if self.convergence.freshness != Freshness::Behind => {
                     self.reconcilers.keys.end_catch_up();
                 }
                 Step::Finished => {}
@@ -208,8 +208,8 @@ impl<A: Address> Node<A> {
     /// Notes that this node has all keys that a peer had when the round began, so it may learn its earlier history.
     fn on_round_confirmed(&mut self, peer: NodeId, is_equal: bool) {
         let Some(began) = self.convergence.round.as_ref().map(|round| round.began) else { return };
-        if let Standing::Busy { is_confirmed, .. } = self.convergence.standing {
-            self.convergence.standing = busy(self.state.now, &self.state.config, is_confirmed);
+        if let Freshness::Busy { is_confirmed, .. } = self.convergence.freshness {
+            self.convergence.freshness = busy(self.state.now, &self.state.config, is_confirmed);
         }
         if self.convergence.handover.is_none()
             && let Some(pages) = self.convergence.history.take_pages(&self.state.cx(), peer, began)

@@ -1,7 +1,7 @@
 //! How a node knows that it has the keys of the cluster, and that the cluster has its own.
 //!
 //! In a quiet cluster the digests in pings show that, at no cost. Beside busy writers they hardly ever agree, so the
-//! node runs a [`round`] of [`sweep`]s every few seconds, which also repairs what rumours have missed. The application
+//! node runs a [`round`] of [`sweep`]s every few seconds, which also fetches what rumours have missed. The application
 //! asks for a round with a [`Barrier`], and a node that leaves runs one to hand its shared keys over.
 
 mod handle;
@@ -29,13 +29,14 @@ const PERIOD: u32 = 25;
 /// Number of periods without agreement or a finished round after which a node has fallen behind.
 const TRUSTED_PERIODS: u32 = 3;
 
-/// A point in time up to which a node exchanges keys with its peers; see [`Node::keys_barrier`](crate::Node::keys_barrier).
+/// A point in time up to which a node exchanges keys with its peers; see
+/// [`Node::keys_barrier`](crate::Node::keys_barrier).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Barrier(u64);
 
 /// How far a node's keys can be trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum Freshness {
     /// The node has started or joined, or a partition has healed.
     Behind,
     /// The digests agreed, and nothing has happened since.
@@ -57,9 +58,9 @@ enum Handover {
 #[derive(Clone, Debug)]
 pub(crate) struct Convergence {
     rng: Rng,
-    standing: Standing,
+    freshness: Freshness,
     /// Whether the node has neither had the keys of a cluster nor heard its hybrid clock.
-    is_blind: bool,
+    lacks_clock: bool,
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     seed: Option<NodeId>,
     /// Whether a member with keys has ever admitted this node.
@@ -81,8 +82,8 @@ impl Convergence {
     pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
         Self {
             rng: Rng::new(entropy, "convergence"),
-            standing: Standing::Behind,
-            is_blind: true,
+            freshness: Freshness::Behind,
+            lacks_clock: true,
             seed: None,
             has_met_keys: false,
             round: None,
@@ -97,8 +98,8 @@ impl Convergence {
     }
 
     /// Returns whether this node may have written without knowing the clock of the cluster, which it knows from now on.
-    pub(crate) fn take_blindness(&mut self) -> bool {
-        core::mem::take(&mut self.is_blind)
+    pub(crate) fn take_lacks_clock(&mut self) -> bool {
+        core::mem::take(&mut self.lacks_clock)
     }
 
     /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
@@ -114,7 +115,7 @@ impl Convergence {
     /// Notes that peers may have keys that this node lacks, and that `seed` surely has some.
     pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>, seed: Option<NodeId>) {
         let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
-        (self.standing, self.seed) = (Standing::Behind, self.seed.or(seed));
+        (self.freshness, self.seed) = (Freshness::Behind, self.seed.or(seed));
         self.has_met_keys |= seed.is_some();
         if self.handover.is_none() {
             self.round = None;
@@ -133,11 +134,11 @@ impl Convergence {
 
     /// Notes a change of the keys, or a peer with other keys.
     fn doubt(&mut self, now: Instant, config: &Config) {
-        if self.standing == Standing::Quiet {
-            self.standing = busy(now, config, false);
+        if self.freshness == Freshness::Quiet {
+            self.freshness = busy(now, config, false);
         }
         if self.due.is_none() {
-            let intervals = if self.standing == Standing::Behind { FIRST_DELAY } else { PERIOD };
+            let intervals = if self.freshness == Freshness::Behind { FIRST_DELAY } else { PERIOD };
             self.schedule(now + config.repair.interval * intervals);
         }
     }
@@ -152,7 +153,7 @@ impl Convergence {
     /// Notes a write of the application.
     fn on_write(&mut self) {
         self.has_written = true;
-        if let Standing::Busy { is_confirmed, .. } = &mut self.standing {
+        if let Freshness::Busy { is_confirmed, .. } = &mut self.freshness {
             *is_confirmed = false;
         }
     }
@@ -167,9 +168,9 @@ impl Convergence {
 
     /// Notes that the last few peers had the same keys as this node.
     fn on_agreement(&mut self, now: Instant) {
-        self.is_blind &= self.seed.is_some();
-        if self.standing == Standing::Behind {
-            self.standing = Standing::Quiet;
+        self.lacks_clock &= self.seed.is_some();
+        if self.freshness == Freshness::Behind {
+            self.freshness = Freshness::Quiet;
         }
         if self.seed.is_some() || self.set > self.passed {
             self.schedule(now);
@@ -181,21 +182,21 @@ impl Convergence {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
         let is_live = |id: &NodeId| cx.table.get(id).is_some_and(|it| it.member.status().is_live());
         self.seed = self.seed.filter(is_live);
-        let teller = self.history.awaited().filter(|(_, ready)| *ready <= began);
-        let teller = teller.map(|(teller, _)| teller);
-        if teller.is_some_and(|teller| !is_live(&teller)) {
+        let source = self.history.awaited().filter(|(_, ready)| *ready <= began);
+        let source = source.map(|(source, _)| source);
+        if source.is_some_and(|source| !is_live(&source)) {
             self.history.give_up(cx.now);
             return self.seed;
         }
-        self.seed.or(teller)
+        self.seed.or(source)
     }
 
     fn begin_round<A: Address>(&mut self, cx: &Context<'_, A>) {
-        let is_urgent = self.set > self.passed || self.standing == Standing::Behind;
-        let has_teller = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
+        let is_urgent = self.set > self.passed || self.freshness == Freshness::Behind;
+        let has_source = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
         let quorum = match self.handover {
             None if is_urgent => QUORUM,
-            None if has_teller || self.seed.is_some() => 0,
+            None if has_source || self.seed.is_some() => 0,
             _ => 1,
         };
         let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
@@ -223,8 +224,8 @@ impl Convergence {
             return;
         }
         if is_confirmed {
-            (self.passed, self.is_blind) = (self.covered, false);
-            self.standing = busy(cx.now, cx.config, !self.has_written);
+            (self.passed, self.lacks_clock) = (self.covered, false);
+            self.freshness = busy(cx.now, cx.config, !self.has_written);
         }
         if cx.table.live().len() == 0 {
             return;
@@ -237,7 +238,8 @@ impl Convergence {
         }
     }
 
-    /// Begins a round if one is needed, or repeats what the present one has no answer to. Returns whether there is a round.
+    /// Begins a round if one is needed, or repeats what the present one has no answer to. Returns whether there is a
+    /// round.
     fn on_due<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -252,7 +254,7 @@ impl Convergence {
         if !is_needed {
             (self.round, self.due) = (None, None);
             if is_quiet && cx.table.live().len() > 0 {
-                self.standing = Standing::Quiet;
+                self.freshness = Freshness::Quiet;
             }
             return false;
         }
@@ -262,7 +264,7 @@ impl Convergence {
             Some(round) => {
                 if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
                     self.seed.take_if(|seed| *seed == peer && round.is_exhausted());
-                    if self.history.awaited().is_some_and(|(teller, _)| teller == peer) {
+                    if self.history.awaited().is_some_and(|(source, _)| source == peer) {
                         self.history.give_up(cx.now);
                     }
                 }
@@ -272,9 +274,9 @@ impl Convergence {
     }
 }
 
-fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Standing {
+fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Freshness {
     let trusted_until = now + config.repair.interval * PERIOD * TRUSTED_PERIODS;
-    Standing::Busy { trusted_until, is_confirmed }
+    Freshness::Busy { trusted_until, is_confirmed }
 }
 
 impl<A: Address> Machine<A> for Convergence {

@@ -108,7 +108,8 @@ impl Round {
         }
     }
 
-    /// Does what needs no waiting. The round does not finish before the `required` peer has confirmed, which it asks last.
+    /// Does what needs no waiting. The round does not finish before the `required` peer has confirmed, which it asks
+    /// last.
     pub(super) fn advance<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -143,7 +144,7 @@ impl Round {
         None
     }
 
-    /// Repeats what has no answer. `is_syncing` tells whether a request is transferring keys. Returns a peer that the
+    /// Repeats what has no answer. `is_syncing` is whether a request is transferring keys. Returns a peer that the
     /// round gives up.
     pub(super) fn on_timeout<A: Address>(
         &mut self,

@@ -5,7 +5,7 @@
 //! at least as great as the one that this node had. Nothing is looked at twice, so later writes add no work.
 //!
 //! At its end this node has all that the peer had at its beginning, or later versions. The peer has the shared keys and
-//! the own keys that this node had. A sweep uses the messages of repair, so peers of any version answer it.
+//! the own keys that this node had. A sweep uses the messages of anti-entropy, so peers of any version answer it.
 
 use alloc::vec::Vec;
 

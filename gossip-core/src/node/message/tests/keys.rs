@@ -85,7 +85,7 @@ fn vector_key_history() {
         history.add(Instant::ORIGIN, writer, (1_700_000_000_000 + millis) << 16 | write);
     }
     let mut extracts = Vec::new();
-    let place = history.write(Place::FIRST, |_, _, _| Told::All, 1_000, &mut extracts);
+    let place = history.write(Place::FIRST, |_, _, _| Extent::All, 1_000, &mut extracts);
     let keys = 0xe8e7_e6e5_e4e3_e2e1;
     let digest = 0xd8d7_d6d5_d4d3_d2d1;
     let page = HistoryPage { keys, digest, is_answer: true, place, extracts: &extracts };

@@ -3,7 +3,7 @@
 use super::*;
 use crate::Scope;
 use crate::store::Holder;
-use crate::store::history::{Place, Told};
+use crate::store::history::{Extent, Place};
 use crate::store::message::{KEY, KeyRecord, More, Value};
 use crate::wire::NOT_A_RUMOR;
 
@@ -99,7 +99,7 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     let mut extracts = Vec::new();
     cluster.nodes[LIAR].state.store.history.write(
         Place::FIRST,
-        |_, _, _| Told::All,
+        |_, _, _| Extent::All,
         1_000,
         &mut extracts,
     );
