@@ -66,7 +66,8 @@ impl Summary {
 
     /// Formats a table of the figures, and one for each figure that is a list.
     pub(crate) fn tables(&self) -> String {
-        let lists = self.0.iter().filter_map(|(_, figure)| list(figure).map(columns));
+        let lists = self.0.iter().filter_map(|(_, figure)| list(figure));
+        let lists = lists.filter(|objects| !objects.is_empty()).map(columns);
         let tables = std::iter::once(self.table()).chain(lists);
         tables.map(|table| table.to_string()).collect::<Vec<_>>().join("\n")
     }
