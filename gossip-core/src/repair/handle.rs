@@ -35,6 +35,7 @@ impl<A: Address> Node<A> {
     ) {
         if set == Set::Keys
             && source.via == Via::Datagram
+            && source.is_ours
             && self.on_sweep_answer(source.member, &message)
         {
             return;

@@ -4,9 +4,10 @@ use alloc::collections::BTreeSet;
 
 use super::cluster::Cluster;
 use super::*;
+use crate::replica::Prefix;
 use crate::seal::Carrier;
 use crate::wire::{ENVELOPE, Envelope};
-use crate::{Delivery, Identity, Reject, SealKey, Suite};
+use crate::{Delivery, Identity, Reject, Scope, SealKey, Suite};
 
 const SENDER: usize = 0;
 const RECEIVER: usize = 1;
@@ -75,6 +76,41 @@ fn redirected_queries_flush_no_replay_window() {
     for is_signed in [false, true] {
         check_replay_after(pair(is_signed), |cluster| join(cluster, Some(SENDER)));
     }
+}
+
+/// Lets the receiver begin a sweep of the sender, and shows it empty lists that the sender encrypted for this node or
+/// for an unknown one. Returns whether they end the sweep.
+fn do_lists_pass_barrier(to: Option<usize>) -> bool {
+    let mut cluster = pair(false);
+    let (now, to, mut buf) = (cluster.now, to.map(|to| cluster.id(to)), [0; 1_200]);
+    let [sender, receiver] = &mut cluster.nodes[..] else { unreachable!() };
+    for key in 0..200_u8 {
+        sender.set_key(now, Scope::Own, &[key + 1], b"value", None).unwrap();
+    }
+    drain(sender, now);
+    let barrier = receiver.keys_barrier(now);
+    let mut ping = receiver.poll_transmit(now, &mut buf).unwrap().bytes.to_vec();
+    sender.handle_datagram(now, &(RECEIVER as u32), &mut ping).unwrap();
+    let mut ack = sender.poll_transmit(now, &mut buf).unwrap().bytes.to_vec();
+    receiver.handle_datagram(now, &(SENDER as u32), &mut ack).unwrap();
+    assert!(!receiver.keys().has_passed(barrier));
+
+    let envelope = sender.envelope(to, None, Carrier::Datagram);
+    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id);
+    for prefix in Prefix::ROOT.children(u16::MAX) {
+        let (first, last) = prefix.range();
+        assert!(writer.put(Set::Keys.kind(SYNC), &Sync { first, last, items: Items(&[]) }));
+    }
+    let (len, _) = writer.finish();
+    sender.close(&mut buf[..len], Carrier::Datagram);
+    receiver.handle_datagram(now, &(SENDER as u32), &mut buf[..len]).unwrap();
+    receiver.keys().has_passed(barrier)
+}
+
+#[test]
+fn redirected_lists_end_no_sweep() {
+    assert!(do_lists_pass_barrier(Some(RECEIVER)));
+    assert!(!do_lists_pass_barrier(None));
 }
 
 #[test]
