@@ -130,6 +130,10 @@ impl Exchange {
             return;
         }
         (self.place, self.count) = (page.place, self.count.saturating_add(1));
+        // A full history takes about 64 bytes for each key that fits into the store.
+        if self.count > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+            return self.give_up(cx.now);
+        }
         if !is_equal && !page.extracts.is_empty() {
             self.pages.push(page.extracts.into());
         }
@@ -178,6 +182,13 @@ impl Exchange {
         self.stage = Stage::Idle { due: now + REST, rested: now + REST, gaps: 0 };
         self.pages = Vec::new();
         self.ended = self.ended.max(1);
+    }
+
+    /// Drops the pages of a peer, if they wait for the sweep that has failed.
+    pub(super) fn on_sweep_failed(&mut self, now: Instant, peer: NodeId) {
+        if self.awaited().is_some_and(|(source, _)| source == peer) {
+            self.give_up(now);
+        }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {

@@ -84,7 +84,7 @@ impl Value<'_> {
     }
 }
 
-/// A question for the history of a member that holds equal keys, or a page of it.
+/// A request for the history of a member, or a page of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HistoryPage<'a> {
     /// The fingerprint of the sender's keys.

@@ -209,6 +209,25 @@ fn newcomers_that_agree_with_each_other_wait_for_the_keys_of_their_seed() {
     sim.run_until(ms(30_000), |sim| ready(sim) == newcomers.len()).unwrap();
 }
 
+#[test]
+fn node_is_not_caught_up_after_a_split_until_it_has_the_keys_of_the_other_side() {
+    let config = Config::lan().with(|config| config.requests.enabled = false);
+    for seed in 0..4 {
+        let mut sim = cluster(seed, 4, &config);
+        sim.apply(&Fault::Partition(vec![0, 1]));
+        sim.run_for(ms(30_000));
+        (0..2_000).for_each(|key| set(&mut sim, key % 4, &format!("key {key}"), &[7; 900]));
+        sim.run_for(ms(30_000));
+        sim.heal();
+        for (from, to) in [(2, 0), (2, 1), (3, 0), (3, 1)] {
+            sim.apply(&Fault::Slow { from, to, by: ms(300) });
+        }
+        sim.run_until(ms(60_000), |sim| sim.node(0).live_peer_count() == 3).unwrap();
+        sim.run_until(ms(120_000), |sim| sim.node(0).keys().is_caught_up()).unwrap();
+        assert_eq!(sim.node(0).keys().iter().count(), 2_000, "seed {seed}");
+    }
+}
+
 /// Lets a node leave. Returns whether it warned.
 fn leave(sim: &mut Sim, node: usize) -> bool {
     sim.record(|logged| logged.event == Event::Key(KeyEvent::NotHandedOver));

@@ -200,7 +200,7 @@ impl<A: Address> Node<A> {
                 Step::Finished if self.convergence.freshness != Freshness::Behind => {
                     self.reconcilers.keys.end_catch_up();
                 }
-                Step::Finished => {}
+                Step::Finished | Step::Overdue(_) => {}
             }
         }
     }

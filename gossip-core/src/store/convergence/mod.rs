@@ -7,6 +7,8 @@
 mod handle;
 mod round;
 mod sweep;
+#[cfg(test)]
+mod tests;
 
 use core::time::Duration;
 
@@ -210,14 +212,17 @@ impl Convergence {
         let round = self.round.as_mut()?;
         let step = round.advance(cx, &mut self.rng, required);
         self.due = Some(cx.now + round.timeout(cx));
-        if step == Some(Step::Finished) {
-            self.finish_round(cx);
+        match step {
+            Some(Step::Finished) => self.finish_round(cx),
+            Some(Step::Overdue(peer)) => self.history.on_sweep_failed(cx.now, peer),
+            Some(Step::Swept(_)) | None => {}
         }
         step
     }
 
     fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
-        let is_confirmed = self.round.take().is_some_and(|round| !round.confirmed.is_empty());
+        let Some(round) = self.round.take() else { return };
+        let is_confirmed = !round.confirmed.is_empty();
         self.due = None;
         if let Some(handover) = &mut self.handover {
             *handover = if is_confirmed { Handover::Confirmed } else { Handover::Impossible };
@@ -225,7 +230,7 @@ impl Convergence {
         }
         if is_confirmed {
             (self.passed, self.lacks_clock) = (self.covered, false);
-            self.freshness = busy(cx.now, cx.config, !self.has_written);
+            self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
         }
         if cx.table.live().len() == 0 {
             return;
@@ -264,9 +269,7 @@ impl Convergence {
             Some(round) => {
                 if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
                     self.seed.take_if(|seed| *seed == peer && round.is_exhausted());
-                    if self.history.awaited().is_some_and(|(source, _)| source == peer) {
-                        self.history.give_up(cx.now);
-                    }
+                    self.history.on_sweep_failed(cx.now, peer);
                 }
             }
         }

@@ -38,6 +38,8 @@ pub(super) struct Round {
     pub(super) is_awaited: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
+    /// Whether one of them has the keys of this node.
+    pub(super) is_delivered: bool,
     /// The peers that have answered with other keys, and wait for their sweep.
     differing: Peers,
     /// Number of pings without an answer.
@@ -49,10 +51,12 @@ pub(super) struct Round {
     failures: u8,
 }
 
-/// The next thing that a round has achieved.
+/// The next thing that has happened in a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Swept(NodeId),
+    /// The sweep with this peer has missed its deadline.
+    Overdue(NodeId),
     Finished,
 }
 
@@ -65,6 +69,7 @@ impl Round {
             is_handover,
             is_awaited: is_handover,
             confirmed: Peers::new(),
+            is_delivered: false,
             differing: Peers::new(),
             unanswered: 0,
             sweep: None,
@@ -99,6 +104,7 @@ impl Round {
         self.timeouts = 0;
         if is_equal {
             self.confirmed.push(from);
+            self.is_delivered = true;
         } else if self.is_handover || !cx.store.records.is_overflowing() {
             self.differing.push(from);
         } else {
@@ -120,10 +126,12 @@ impl Round {
             && cx.table.get(&sweep.with).is_some_and(|slot| self.is_candidate(slot))
         {
             self.confirmed.push(sweep.with);
+            self.is_delivered |= sweep.pushes;
             return Some(Step::Swept(sweep.with));
         }
-        if self.sweep.take_if(|sweep| sweep.deadline <= cx.now).is_some() {
+        if let Some(sweep) = self.sweep.take_if(|sweep| sweep.deadline <= cx.now) {
             self.failures = self.failures.saturating_add(1);
+            return Some(Step::Overdue(sweep.with));
         }
         // Peers that are live but out of reach, or have no room for keys, hold nobody up.
         if self.timeouts > MAX_TIMEOUTS || self.failures > 1 {
@@ -153,6 +161,13 @@ impl Round {
         required: Option<NodeId>,
         is_syncing: bool,
     ) -> Option<NodeId> {
+        // A peer that lacks many keys fetches them itself. A second transfer would share its link.
+        if let Some(sweep) = &mut self.sweep
+            && !self.is_awaited
+            && sweep.missing_at_peer() >= BULK
+        {
+            sweep.stop_pushing();
+        }
         let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK);
         if is_bulk && is_syncing {
             return None;
@@ -164,17 +179,12 @@ impl Round {
             return required.filter(|_| is_hopeless && self.missing(cx.table) == 0);
         };
         let with = sweep.with;
-        // A peer that lacks many keys fetches them itself. A second transfer would share its link.
-        let is_catching_up = !self.is_awaited && sweep.missing_at_peer() >= BULK;
-        if is_hopeless
-            || is_catching_up
-            || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live())
-        {
+        if is_hopeless || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live()) {
             (self.sweep, self.unanswered) = (None, 0);
             self.failures = self.failures.saturating_add(1);
             return Some(with);
         }
-        if !is_syncing && (is_bulk || self.timeouts > 1) {
+        if !is_syncing && (is_bulk || self.timeouts > 1 && sweep.pushes) {
             cx.push(Effect::Exchange { set: Set::Keys, with, in_doubt: true });
         }
         sweep.retry(cx);

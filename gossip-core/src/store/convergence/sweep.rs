@@ -4,8 +4,9 @@
 //! equal at some moment. It exchanges the keys that still differ, and ticks off each one once the peer sends a version
 //! at least as great as the one that this node had. Nothing is looked at twice, so later writes add no work.
 //!
-//! At its end this node has all that the peer had at its beginning, or later versions. The peer has the shared keys and
-//! the own keys that this node had. A sweep uses the messages of anti-entropy, so peers of any version answer it.
+//! At its end this node has all that the peer had at its beginning, or later versions. If the sweep `pushes`, the peer
+//! has the shared keys and the own keys that this node had. A sweep uses the messages of anti-entropy, so peers of any
+//! version answer it.
 
 use alloc::vec::Vec;
 
@@ -24,6 +25,9 @@ use crate::{Address, Instant, NodeId};
 
 /// Number of requests for digests in flight. Each brings up to sixteen answers.
 const WINDOW: usize = 4;
+
+/// Number of parts at which a sweep accepts no further answer. It descends depth-first, so only a liar causes so many.
+const MAX_PARTS: usize = 1_024;
 
 /// Number of differing keys from which on a sweep descends no further until some are ticked off.
 const MAX_KEYS: usize = 256;
@@ -69,6 +73,8 @@ pub(super) struct Sweep {
     pub(super) deadline: Instant,
     /// Whether only the shared keys of this node matter, because it leaves.
     is_handover: bool,
+    /// Whether the peer gets the keys that it has in no version. Otherwise it must fetch them itself.
+    pub(super) pushes: bool,
     /// The deepest last.
     parts: Vec<Part>,
     /// In the order of their short ids.
@@ -78,7 +84,8 @@ pub(super) struct Sweep {
 impl Sweep {
     pub(super) fn new<A>(cx: &Context<'_, A>, with: NodeId, is_handover: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * LONGEST;
-        let mut sweep = Self { with, deadline, is_handover, parts: Vec::new(), keys: Vec::new() };
+        let (parts, keys) = (Vec::new(), Vec::new());
+        let mut sweep = Self { with, deadline, is_handover, pushes: true, parts, keys };
         sweep.descend(Prefix::ROOT, u16::MAX);
         sweep
     }
@@ -95,6 +102,12 @@ impl Sweep {
     /// Returns how many of them the peer has in no version.
     pub(super) fn missing_at_peer(&self) -> usize {
         self.keys.iter().filter(|key| !key.is_listed).count()
+    }
+
+    /// Leaves the keys that the peer has in no version to the peer. This node still gets all keys of the peer.
+    pub(super) fn stop_pushing(&mut self) {
+        self.pushes = false;
+        self.keys.retain(|key| key.is_listed);
     }
 
     /// Requests the next parts, as far as the window allows.
@@ -164,6 +177,9 @@ impl Sweep {
         if !self.tick_off(prefix) {
             return None;
         }
+        if !self.pushes && list.iter().next().is_none() {
+            return Some(true);
+        }
         if cx.store.records.count(prefix) > MAX_LISTED {
             self.descend(prefix, u16::MAX);
         } else {
@@ -228,7 +244,11 @@ impl Sweep {
         };
         let is_listed = !theirs.is_empty();
         let is_wanted = is_listed && !self.is_handover;
-        (owed.is_some() || is_wanted).then_some(Difference { short, owed, is_listed })
+        (owed.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
+            short,
+            owed,
+            is_listed,
+        })
     }
 
     /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
@@ -263,7 +283,8 @@ impl Sweep {
 
     /// Notes that the peer has described a prefix. Returns whether a part waited for that.
     fn tick_off(&mut self, prefix: Prefix) -> bool {
-        let Some((part, bit)) = self.part(prefix) else { return false };
+        let has_room = self.parts.len() < MAX_PARTS;
+        let Some((part, bit)) = self.part(prefix).filter(|_| has_room) else { return false };
         part.digits &= !bit;
         self.parts.retain(|part| part.digits != 0);
         true
