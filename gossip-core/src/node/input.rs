@@ -245,7 +245,22 @@ impl<A: Address> Node<A> {
             self.state.stats.traffic.replies_limited += 1;
             return;
         }
-        let Some(message) = self.proven(message, body, source, reply) else { return };
+        if self.state.table.proofs.is_none() {
+            self.route(message, source, reply, sender);
+        } else if let Some(message) = self.proven(message, body, source, reply) {
+            self.route(message, source, reply, sender);
+        }
+    }
+
+    /// Passes a message to its handler. Inlined, each datagram would pay for the setup of all handlers.
+    #[inline(never)]
+    fn route(
+        &mut self,
+        message: Message<'_, A>,
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+        sender: ShortId,
+    ) {
         match message {
             Message::Detector(message) => self.on_detector_message(message, source, reply),
             Message::Member(message) => self.on_member_message(message, source, reply, sender),

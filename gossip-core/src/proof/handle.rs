@@ -25,9 +25,6 @@ impl<A: Address> Node<A> {
         source: &mut Source<'_, A>,
         reply: &mut Reply,
     ) -> Option<Message<'b, A>> {
-        if self.state.table.proofs.is_none() {
-            return Some(message);
-        }
         let forged = self.state.stats.proofs.forged;
         let proven = match message {
             Message::Member(MemberMessage::Record(_))
