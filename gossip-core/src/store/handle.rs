@@ -8,6 +8,7 @@ use super::history::{Extract, Place};
 use super::message::{self, HistoryPage, KeyRecord, Message, Piece, PieceWant, Reading};
 use super::pieces::PIECES;
 use super::reserved::ANNOUNCED;
+use super::reserved::is_reserved;
 use super::sequence::{KeyWriter, Sequence};
 use super::{Holder, KeyChange, KeyMerge, Refusal};
 use crate::node::Node;
@@ -165,7 +166,9 @@ impl<A: Address> Node<A> {
             let is_proven = source.is_verified || is_signed && self.is_as_claimed(&id, source);
             let lives =
                 self.state.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
-            if lives && is_its_word && is_proven {
+            // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
+            let is_harmless = is_signed && !lives && is_reserved(record.key);
+            if lives && is_its_word && is_proven || is_harmless {
                 return self.state.store.put(now, holder, record);
             }
             if is_signed {
