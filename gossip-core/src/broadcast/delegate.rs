@@ -202,8 +202,13 @@ impl Delegations {
         to: NodeId,
     ) {
         let id = CopyId { to, origin: forward.short, sequence: forward.sequence as u32 };
-        if self.sent.get(&id).is_none() {
-            self.pass_on(cx, forward, Span::All(Range::only(cx.table.short(&to))), 1);
+        match self.sent.get(&id) {
+            None => self.pass_on(cx, forward, Span::All(Range::only(cx.table.short(&to))), 1),
+            // The backoff is for silent members, and this one has just shown that it is not.
+            Some(sent) if sent.tries > 0 && sent.at + Self::patience_with(cx, &to) <= cx.now => {
+                self.send(cx, to, Sent { at: cx.now, ..sent.clone() });
+            }
+            Some(_) => {}
         }
     }
 
