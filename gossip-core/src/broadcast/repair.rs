@@ -264,7 +264,7 @@ impl Broadcast {
             origin.asks_origin = !origin.asks_origin;
             let source = source.filter(|_| origin.asked == 0);
             let source = if origin.asks_origin { source } else { Some(id) };
-            origin.asked = origin.asked.saturating_add(1);
+            origin.on_request();
             let wait = 2 * patience * (1 << origin.asked.min(5));
             origin.ask_after = cx.now + 2 * patience;
             let of = source.or_else(|| {

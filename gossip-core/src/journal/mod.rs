@@ -143,12 +143,16 @@ impl<K: Copy + Ord + Hash> Journal<K> {
         }
         let continues = fragment.is_some_and(Fragment::continues);
         let mark = Mark { sequence, surplus: surplus.total, continues };
+        let is_first_missing = sequence == origin.seen.floor() + 1;
         let Some(total) = origin.seen.insert(now, mark) else {
             host.stats().repeated += 1;
             return Arrival::Repeated;
         };
         host.stats().learned += 1;
         origin.asked = 0;
+        if is_first_missing {
+            origin.stalls = 0;
+        }
         origin.gone = origin.gone.max(copy.floor());
         let mut kept = Kept::of(copy, now);
         kept.surplus.total = total;

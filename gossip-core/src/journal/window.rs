@@ -15,7 +15,7 @@ use crate::broadcast::message::Have;
 use crate::hash::Key;
 use crate::{Instant, NodeId, queue};
 
-/// Number of requests without an answer after which other origins have their turn.
+/// Number of requests that do not bring the first missing number, after which other origins have their turn.
 const IN_VAIN: u8 = 3;
 
 /// Number of places in line that even the smallest window has beyond those of its messages.
@@ -124,7 +124,7 @@ impl<K: Copy + Ord + Hash> Window<K> {
     /// is the first in line. One that was asked for in vain is passed over.
     pub(crate) fn has_room_for(&self, origin: &Origin<K>, max: usize) -> bool {
         let others = || self.origins.iter().filter(|other| other.id != self.own);
-        let lacking = || others().filter(|other| other.seen.has_holes() && other.asked < IN_VAIN);
+        let lacking = || others().filter(|other| other.seen.has_holes() && other.stalls < IN_VAIN);
         let next = || lacking().filter_map(Origin::place_in_line).min();
         self.load.waiting <= max / 8 * 5 || next().is_none_or(|(_, next)| next == origin.id)
     }

@@ -24,6 +24,11 @@ fn publisher_waits_for_a_member_that_is_back_from_a_pause_or_a_partition() {
 }
 
 #[test]
+fn crashed_publisher_does_not_starve_another_one_in_a_full_window() {
+    assert!(gossip_sim::random_messages(1480) > 0);
+}
+
+#[test]
 fn removed_keys_stay_away_and_others_stay() {
     let forgotten: usize = (0..60).map(gossip_sim::random_absences).sum();
     assert!(forgotten <= 3, "{forgotten} keys returned because nobody was left who knew better");
@@ -39,6 +44,7 @@ fn last_writes_win_and_all_converge_under_churn() {
 fn last_writes_win_and_all_converge_under_churn_in_a_signed_cluster() {
     let signed = |index| local(index).signed(Identity::new([index as u8; 32]));
     (20..24).for_each(|seed| random_churn(seed, signed));
-    // A sleeper wakes among strangers; two sides have forgotten each other, with many accusers.
-    [1256, 3336, 1720].into_iter().for_each(|seed| random_churn(seed, signed));
+    // A sleeper wakes among strangers; two sides have forgotten each other, with many accusers; a reserved key of a
+    // dead owner returns.
+    [1256, 3336, 1720, 2992].into_iter().for_each(|seed| random_churn(seed, signed));
 }

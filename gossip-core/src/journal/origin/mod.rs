@@ -121,6 +121,8 @@ pub(crate) struct Origin<K = NodeId> {
     /// anything.
     pub(crate) ask_after: Instant,
     pub(crate) asked: u8,
+    /// Number of requests since the first missing number last arrived. Later ones can be evicted and come again.
+    pub(super) stalls: u8,
     /// Whether the next request goes to the origin itself.
     pub(crate) asks_origin: bool,
     /// Whether this node doubts that all members have all messages.
@@ -147,6 +149,7 @@ impl<K: Copy> Origin<K> {
             streamed: None,
             ask_after: Instant::ORIGIN,
             asked: 0,
+            stalls: 0,
             asks_origin: false,
             is_doubted: false,
         }
@@ -337,6 +340,12 @@ impl<K: Copy> Origin<K> {
         let missing = self.seen.has_holes().then(|| self.seen.floor() + 1);
         let waiting = self.waiting.front().map(|first| first.base);
         missing.into_iter().chain(waiting).min().map(|number| (number, self.id))
+    }
+
+    /// Counts a request for what is missing.
+    pub(crate) fn on_request(&mut self) {
+        self.asked = self.asked.saturating_add(1);
+        self.stalls = self.stalls.saturating_add(1);
     }
 
     /// Returns the first message that waits.

@@ -243,7 +243,7 @@ impl<A: Address> Swarm<A> {
         let answered = self.state.now + self.patience();
         if let Some(origin) = self.journal.window.get_mut(&name) {
             origin.ask_after = answered;
-            origin.asked = origin.asked.saturating_add(1);
+            origin.on_request();
         }
         if let Some(to) = source.or_else(|| self.table.draw(&mut self.rng, 0)) {
             self.send(to, Draft::Ask { origin: name });
