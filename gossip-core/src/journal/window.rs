@@ -121,12 +121,13 @@ impl<K: Copy + Ord + Hash> Window<K> {
     }
 
     /// Returns whether this node may ask for what is missing of an origin: while there is little room, only if it
-    /// is the first in line. One that was asked for in vain is passed over.
+    /// is the first in line. Origins whose requests stall keep their turn, but hold up nobody behind them.
     pub(crate) fn has_room_for(&self, origin: &Origin<K>, max: usize) -> bool {
         let others = || self.origins.iter().filter(|other| other.id != self.own);
         let lacking = || others().filter(|other| other.seen.has_holes() && other.stalls < IN_VAIN);
         let next = || lacking().filter_map(Origin::place_in_line).min();
-        self.load.waiting <= max / 8 * 5 || next().is_none_or(|(_, next)| next == origin.id)
+        self.load.waiting <= max / 8 * 5
+            || next().is_none_or(|next| origin.place_in_line() <= Some(next))
     }
 
     /// Frees the memory of messages that have left, if any have come since the last time.

@@ -24,8 +24,8 @@ fn publisher_waits_for_a_member_that_is_back_from_a_pause_or_a_partition() {
 }
 
 #[test]
-fn crashed_publisher_does_not_starve_another_one_in_a_full_window() {
-    assert!(gossip_sim::random_messages(1480) > 0);
+fn no_publisher_starves_another_one_in_a_full_window() {
+    assert!([1480, 3735].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
 }
 
 #[test]
