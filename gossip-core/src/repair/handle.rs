@@ -92,7 +92,7 @@ impl<A: Address> Node<A> {
     /// Notes the digest of one of a member's sets.
     pub(crate) fn on_digest(&mut self, set: Set, with: NodeId, digest: u32) {
         let hot = !self.rumors[set].is_idle();
-        self.reconcilers[set].on_contact(&self.state.cx(), with, digest, hot);
+        self.reconcilers[set].on_contact(&mut self.state.cx(), with, digest, hot);
     }
 
     pub(crate) fn answer_difference(

@@ -17,6 +17,7 @@ use smallvec::SmallVec;
 
 use super::draft::{Content, Draft};
 use crate::context::{Context, Machine, State};
+use crate::member::Slot;
 use crate::node::effect::Effect;
 use crate::replica::Prefix;
 use crate::replica::Set;
@@ -25,6 +26,10 @@ use crate::{Address, Instant, NodeId, time};
 
 /// Number of members in a row that must agree for this node to be settled.
 const AGREEING: usize = 3;
+
+/// Number of contacts with members that have agreed already, after which an unsettled node asks another one. In a
+/// small cluster, its probes may never involve that member.
+const REPEATED: u8 = 8;
 
 /// Number of the sixteen parts of the table from which on a node that catches up exchanges
 /// everything at once.
@@ -60,6 +65,8 @@ pub(crate) struct Reconciler {
     rest_until: Instant,
     /// The last members that agreed, in a row.
     agreed: SmallVec<[NodeId; AGREEING]>,
+    /// Number of further contacts with them since the last new one.
+    repeated: u8,
     /// The first digits below which the last contact differed.
     differed: u16,
     /// Number of repairs at the present fingerprint since members last agreed.
@@ -86,6 +93,7 @@ impl Reconciler {
             next_recheck: None,
             rest_until: Instant::ORIGIN,
             agreed: SmallVec::new(),
+            repeated: 0,
             differed: 0,
             repairs: 0,
             repaired_at: 0,
@@ -132,15 +140,15 @@ impl Reconciler {
     /// the roots of the member follow.
     pub(crate) fn on_contact<A: Address>(
         &mut self,
-        cx: &Context<'_, A>,
+        cx: &mut Context<'_, A>,
         with: NodeId,
         digest: u32,
         hot: bool,
     ) {
         let view = cx.view(self.set);
         if digest == view.digest() {
-            if self.agreed.len() < AGREEING && !self.agreed.contains(&with) {
-                self.agreed.push(with);
+            if self.agreed.len() < AGREEING {
+                self.on_agreement(cx, with);
             }
             if self.is_settled(cx.table.live().len()) {
                 self.repairs = 0;
@@ -158,6 +166,21 @@ impl Reconciler {
             }
             if !hot && !view.is_overflowing() {
                 self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
+            }
+        }
+    }
+
+    fn on_agreement<A: Address>(&mut self, cx: &mut Context<'_, A>, with: NodeId) {
+        if !self.agreed.contains(&with) {
+            self.agreed.push(with);
+            self.repeated = 0;
+            return;
+        }
+        self.repeated = (self.repeated + 1) % REPEATED;
+        if self.repeated == 0 && self.agreed.len() < cx.table.live().len() {
+            let is_missing = |slot: &Slot<A>| !self.agreed.contains(&slot.member.id);
+            if let Some(&other) = cx.table.sample(&mut self.rng, 1, is_missing).first() {
+                cx.compare(other);
             }
         }
     }
@@ -318,7 +341,7 @@ mod tests {
             }
         }
         let digest = world.table.records.digest();
-        reconciler.on_contact(&world.cx(), id(4), digest, false);
+        reconciler.on_contact(&mut world.cx(), id(4), digest, false);
         assert_eq!(reconciler.next_timeout(&world), None);
     }
 
@@ -326,9 +349,9 @@ mod tests {
     fn differing_ping_starts_comparison_unless_rumours_are_hot() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        reconciler.on_contact(&world.cx(), id(3), 1, true);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
         assert_eq!(reconciler.next_timeout(&world), None);
-        reconciler.on_contact(&world.cx(), id(3), 1, false);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
         world.now = reconciler.next_timeout(&world).unwrap();
         assert_eq!(world.now, Instant::ORIGIN + world.config.repair.interval);
         reconciler.on_timeout(&mut world);
@@ -339,7 +362,7 @@ mod tests {
     fn lone_node_stops_comparing() {
         let mut world = World::new(Config::lan(), 0);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        reconciler.on_contact(&world.cx(), id(3), 1, false);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
         world.now = reconciler.next_timeout(&world).unwrap();
         reconciler.on_timeout(&mut world);
         assert_eq!((world.effects(), reconciler.next_timeout(&world)), ([].into(), None));
@@ -370,12 +393,12 @@ mod tests {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.wait(10_000);
-        reconciler.on_contact(&world.cx(), id(3), 1, true);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
         reconciler.on_roots(&mut world.cx(), id(3), 0b0100, 0);
         assert_eq!(world.effects(), [descend(id(3), 0b0100)]);
         // Roots that are equal by chance hide the difference, which may then be anywhere.
         world.wait(1_000);
-        reconciler.on_contact(&world.cx(), id(3), 1, true);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
         reconciler.on_roots(&mut world.cx(), id(3), 0, 0);
         assert_eq!(world.effects(), [descend(id(3), u16::MAX)]);
     }
@@ -388,7 +411,7 @@ mod tests {
         assert!(!reconciler.is_settled(9));
         for index in [1, 1, 2, 2, 3] {
             assert!(!reconciler.is_settled(9));
-            reconciler.on_contact(&world.cx(), id(index), digest, false);
+            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
         }
         assert!(reconciler.is_settled(9));
         reconciler.on_change();
@@ -407,7 +430,7 @@ mod tests {
             world.now = reconciler.next_timeout(&world).unwrap();
             reconciler.on_timeout(&mut world);
             assert!(compared(&mut world).is_some());
-            reconciler.on_contact(&world.cx(), id(index), digest, false);
+            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
         }
         world.now = reconciler.next_timeout(&world).unwrap();
         reconciler.on_timeout(&mut world);

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use gossip_core::{Config, Event, KeyEvent, Scope};
+use gossip_core::{Config, Event, KeyEvent, NodeId, Scope};
 use gossip_sim::{Fault, Network, Sim, SimConfig, local};
 
 fn ms(millis: u64) -> Duration {
@@ -225,6 +225,24 @@ fn node_is_not_caught_up_after_a_split_until_it_has_the_keys_of_the_other_side()
         sim.run_until(ms(60_000), |sim| sim.node(0).live_peer_count() == 3).unwrap();
         sim.run_until(ms(120_000), |sim| sim.node(0).keys().is_caught_up()).unwrap();
         assert_eq!(sim.node(0).keys().iter().count(), 2_000, "seed {seed}");
+    }
+}
+
+#[test]
+fn clusters_of_four_settle_also_if_two_members_never_probe_each_other() {
+    for first_id in 1..300 {
+        let mut sim = Sim::cluster(0, SimConfig::new(1), &Config::lan());
+        for node in 0..4 {
+            let mut local = local(node);
+            local.id = NodeId::from_u128(first_id + node as u128);
+            sim.add(local, Config::lan());
+        }
+        sim.join_all(Duration::ZERO);
+        sim.run_for(ms(10_000));
+        sim.command(2, |node, now| node.set_meta(now, b"changed")).unwrap();
+        sim.run_for(ms(1_000));
+        let is_settled = |sim: &Sim| (0..4).all(|node| sim.node(node).is_settled());
+        assert!(sim.run_until(ms(15_000), is_settled).is_some(), "ids from {first_id}");
     }
 }
 
