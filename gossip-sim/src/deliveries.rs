@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossip_core::{CommandError, Event, Instant, MemberEvent, Order, Topic, TopicEvent};
+use twox_hash::XxHash3_64;
 
 use crate::Sim;
 use crate::network::Parcel;
@@ -14,8 +15,11 @@ use crate::notes::seconds;
 /// A message, and the members that have not reported it.
 struct Message {
     topic: Topic,
+    /// A hash of the payload, which tells it from a late message of an earlier generation with its number.
+    digest: u64,
     at: Instant,
-    /// The members to which it has to be delivered, and whether each has reported a gap instead.
+    /// The members to which it has to be delivered, and whether each has reported a gap with its number. That gap
+    /// may be of an earlier generation, so it settles nothing.
     owed: BTreeMap<usize, bool>,
 }
 
@@ -51,8 +55,10 @@ impl Deliveries {
         }
     }
 
-    fn report(&mut self, node: usize, origin: usize, sequence: u64) {
-        if let Some(message) = self.messages.get_mut(&(origin, sequence)) {
+    fn report(&mut self, node: usize, topic: Topic, origin: usize, sequence: u64, payload: &[u8]) {
+        if let Some(message) = self.messages.get_mut(&(origin, sequence))
+            && (message.topic, message.digest) == (topic, XxHash3_64::oneshot(payload))
+        {
             self.made += usize::from(message.owed.remove(&node).is_some());
         }
     }
@@ -94,7 +100,8 @@ impl Sim {
         let members = subscribers.map(|&(_, member)| member);
         let owed = members.filter(|&member| self.can_hear(index, member));
         let owed: BTreeMap<_, _> = owed.map(|member| (member, false)).collect();
-        self.deliveries.messages.insert((index, sequence), Message { topic, at: self.now, owed });
+        let message = Message { topic, digest: XxHash3_64::oneshot(payload), at: self.now, owed };
+        self.deliveries.messages.insert((index, sequence), message);
         Ok(sequence)
     }
 
@@ -151,9 +158,9 @@ impl Sim {
         }
         let number = |id| self.bearers.get(id).map(|bearers| bearers.last);
         match event {
-            Event::Topic(TopicEvent::Published { origin, sequence, .. }) => {
+            Event::Topic(TopicEvent::Published { topic, origin, sequence, payload, .. }) => {
                 let Some(origin) = number(origin) else { return };
-                self.deliveries.report(index, origin, *sequence);
+                self.deliveries.report(index, *topic, origin, *sequence, payload);
             }
             Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                 let Some(origin) = number(origin) else { return };

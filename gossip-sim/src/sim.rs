@@ -204,6 +204,7 @@ impl Sim {
         }
         if let Some(checks) = &mut self.checks {
             checks.reset(index);
+            checks.topics.on_start(self.hosts[index].local.id);
         }
         self.start_app(index);
         self.drain(index);

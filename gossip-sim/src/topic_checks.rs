@@ -7,32 +7,37 @@ use gossip_core::{Event, Node, NodeId, Topic, TopicEvent};
 use crate::Sim;
 use crate::checks::Violation;
 
-/// A life, as a member's record names it.
-type Life = Option<(gossip_core::Epoch, u32)>;
-
 /// The numbers of one origin that an observer reported on a topic, as messages or as gaps.
+///
+/// Events name no generation, and the reports of several may interleave. So each generation allows one more report of
+/// each number, and one more message that starts over.
 #[derive(Default)]
 struct Told {
-    life: Life,
-    /// Disjoint ranges, ascending.
-    ranges: Vec<(u64, u64)>,
+    /// Ascending: a number, and how often each was reported from there up to the next entry.
+    steps: Vec<(u64, u32)>,
     /// The last message.
     last: u64,
+    /// The number of messages that were not above the one before, while order was a law.
+    descents: u32,
 }
 
 impl Told {
-    /// Adds a range. Returns whether none of it was there.
-    fn add(&mut self, first: u64, last: u64) -> bool {
-        let index = self.ranges.partition_point(|range| range.1 < first);
-        if self.ranges.get(index).is_some_and(|range| range.0 <= last) {
-            return false;
-        }
-        let before = index.checked_sub(1).filter(|&before| self.ranges[before].1 + 1 == first);
-        match before {
-            Some(before) => self.ranges[before].1 = last,
-            None => self.ranges.insert(index, (first, last)),
-        }
-        true
+    /// Adds a range. Returns how often its most frequent number has now been reported.
+    fn add(&mut self, first: u64, last: u64) -> u32 {
+        let (begin, end) = (self.step_at(first), self.step_at(last.saturating_add(1)));
+        self.steps[begin..end].iter_mut().for_each(|(_, times)| *times += 1);
+        let most = self.steps[begin..end].iter().map(|&(_, times)| times).max();
+        self.steps.dedup_by_key(|(_, times)| *times);
+        most.unwrap_or(0)
+    }
+
+    /// Returns the place of the entry that begins at a number, which it inserts if there is none.
+    fn step_at(&mut self, number: u64) -> usize {
+        self.steps.binary_search_by_key(&number, |&(from, _)| from).unwrap_or_else(|place| {
+            let times = place.checked_sub(1).map_or(0, |before| self.steps[before].1);
+            self.steps.insert(place, (number, times));
+            place
+        })
     }
 }
 
@@ -42,6 +47,8 @@ pub(crate) struct TopicChecks {
     observers: BTreeMap<usize, HashMap<(NodeId, Topic), Told>>,
     /// The topics on which all messages are published in order.
     ordered: BTreeSet<Topic>,
+    /// The number of processes that have started with each id.
+    generations: HashMap<NodeId, u32>,
 }
 
 impl TopicChecks {
@@ -50,8 +57,13 @@ impl TopicChecks {
         self.observers.remove(&observer);
     }
 
-    /// Checks an event of an observer: a number is reported once in a life of its origin, as a message
-    /// or in a gap.
+    /// Notes that a process has started with an id.
+    pub(crate) fn on_start(&mut self, id: NodeId) {
+        *self.generations.entry(id).or_default() += 1;
+    }
+
+    /// Checks an event of an observer: a number is reported once for each generation of its origin, as a
+    /// message or in a gap.
     pub(crate) fn event(
         &mut self,
         observer: usize,
@@ -63,45 +75,32 @@ impl TopicChecks {
             TopicEvent::Published { topic, origin, sequence, .. } => {
                 (topic, origin, sequence, sequence, true)
             }
+            // The observer has forgotten publishers.
+            TopicEvent::Gap { origin, first: 0, last: 0, .. } if origin == node.local().id() => {
+                return Ok(());
+            }
             TopicEvent::Gap { topic, origin, first, last } => (topic, origin, first, last, false),
             _ => return Ok(()),
         };
-        if first > last {
+        if !(1..=last).contains(&first) {
             return Err(format!("a gap without a number: {event:?}"));
         }
-        let must_ascend = is_message && self.ordered.contains(&topic);
-        let life = life(node, &origin);
+        let generations = self.generations.get(&origin).copied().unwrap_or(1);
         let told = self.observers.entry(observer).or_default();
         let told = told.entry((origin, topic)).or_default();
-        let is_first = told.ranges.is_empty();
-        let is_in_order = told.add(first, last) && !(must_ascend && first <= told.last);
-        if !is_in_order && told.life != life {
-            // A new life counts from 1 again. Reports of the old one may come after news of the new one.
-            *told = Told { life, ranges: vec![(first, last)], last: 0 };
-        } else if !is_in_order {
-            let Told { ranges, last, .. } = &told;
-            let recent = &ranges[ranges.len().saturating_sub(4)..];
-            return Err(format!(
-                "after message {last} and numbers {recent:?} it reports {event:?}"
-            ));
-        }
-        if is_first {
-            told.life = life;
-        }
+        let before = told.last;
         if is_message {
-            told.last = told.last.max(last);
+            told.descents += u32::from(first <= before && self.ordered.contains(&topic));
+            told.last = first;
+        }
+        if told.add(first, last) > generations || told.descents >= generations {
+            return Err(format!(
+                "after message {before} it reports {event:?}, which is twice or out of order for \
+                 {generations} generations"
+            ));
         }
         Ok(())
     }
-}
-
-fn life(node: &Node<u32>, id: &NodeId) -> Life {
-    let incarnation = if node.local().id() == *id {
-        Some(node.local().incarnation())
-    } else {
-        node.member(id).map(|member| member.incarnation())
-    };
-    incarnation.map(|incarnation| (incarnation.epoch, incarnation.nonce))
 }
 
 impl Sim {
@@ -120,18 +119,12 @@ impl Sim {
 
 #[cfg(test)]
 mod tests {
-    use gossip_core::{Config, Epoch, Instant, Local};
+    use gossip_core::{Config, Instant};
 
     use super::*;
     use crate::local;
 
     const OBSERVER: usize = 3;
-
-    /// Returns a node in a life of its own that hears its own messages.
-    fn node(life: u64) -> Node<u32> {
-        let local = Local::new(local(0).id, Epoch::new(life).unwrap(), 0);
-        Node::new(Instant::ORIGIN, local, Config::lan(), [1; 32]).unwrap()
-    }
 
     fn topic() -> Topic {
         Topic::new("deploy")
@@ -152,17 +145,19 @@ mod tests {
         Event::Topic(TopicEvent::Gap { topic: topic(), origin: local(0).id, first, last })
     }
 
-    /// Checks events, each in a life of the origin.
-    fn check(is_ordered: bool, events: &[(u64, Event<u32>)]) -> Result<(), Violation> {
+    /// Checks the events of an origin with some generations, which hears its own messages.
+    fn check(generations: u32, is_ordered: bool, events: &[Event<u32>]) -> Result<(), Violation> {
+        let node = Node::new(Instant::ORIGIN, local(0), Config::lan(), [1; 32]).unwrap();
         let mut checks = TopicChecks::default();
+        (0..generations).for_each(|_| checks.on_start(local(0).id));
         if is_ordered {
             checks.ordered.insert(topic());
         }
-        events.iter().try_for_each(|(life, event)| checks.event(OBSERVER, &node(*life), event))
+        events.iter().try_for_each(|event| checks.event(OBSERVER, &node, event))
     }
 
     fn in_one_life(is_ordered: bool, events: Vec<Event<u32>>) -> Result<(), Violation> {
-        check(is_ordered, &events.into_iter().map(|event| (1, event)).collect::<Vec<_>>())
+        check(1, is_ordered, &events)
     }
 
     #[test]
@@ -182,10 +177,18 @@ mod tests {
     }
 
     #[test]
-    fn new_life_of_origin_counts_anew() {
-        let (old, new) = (|number| (1, message(number)), |number| (2, message(number)));
-        let lives = [old(1), old(2), (2, gap(3, 3)), new(1), new(2), new(3)];
-        assert_eq!(check(true, &lives), Ok(()));
-        assert!(check(true, &[old(1), new(1), new(1)]).is_err());
+    fn each_generation_counts_anew_and_its_gaps_may_be_late() {
+        let events = [message(1), message(2), message(1), gap(3, 5), message(2), message(3)];
+        assert_eq!(check(2, true, &events), Ok(()));
+        assert!(check(2, false, &[message(1), gap(1, 2), message(1)]).is_err());
+        assert!(check(2, true, &[message(3), message(2), message(1)]).is_err());
+    }
+
+    #[test]
+    fn own_gap_from_0_to_0_may_repeat() {
+        assert_eq!(in_one_life(true, vec![gap(0, 0), message(1), gap(0, 0)]), Ok(()));
+        assert!(in_one_life(true, vec![gap(0, 1)]).is_err());
+        let foreign = TopicEvent::Gap { topic: topic(), origin: local(1).id, first: 0, last: 0 };
+        assert!(in_one_life(true, vec![Event::Topic(foreign)]).is_err());
     }
 }

@@ -33,6 +33,8 @@ pub(super) struct Host {
     /// The last sequence number of ordered messages, by origin, its life, and topic.
     last: BTreeMap<(usize, usize, usize), u64>,
     gaps: Vec<Gap>,
+    /// By topic: the number of messages that were published before its last gap from 0 to 0.
+    forgotten: [usize; TOPICS],
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -107,6 +109,10 @@ impl Ledger {
                 if remembers {
                     self.note_report(host, number, message);
                 }
+            }
+            TopicEvent::Gap { topic, origin, first: 0, last: 0 } => {
+                assert_eq!(host_with(origin), host, "a gap from 0 to 0 names its reporter");
+                self.hosts[host].forgotten[number_of(topic)] = self.messages.len();
             }
             TopicEvent::Gap { topic, origin, first, last } => {
                 let (origin, topic) = (host_with(origin), number_of(topic));
@@ -191,7 +197,7 @@ impl Ledger {
         own.map(|message| message.sequence).min().unwrap_or(u64::MAX)
     }
 
-    /// Returns whether a gap names one of a message's numbers.
+    /// Returns whether a gap names one of a message's numbers, or one from 0 to 0 came after it.
     fn is_in_gap(&self, host: &Host, number: usize) -> bool {
         let Message { host: origin, life, topic, sequence, .. } = self.messages[number];
         let later = self.messages[number + 1..].iter();
@@ -200,7 +206,7 @@ impl Ledger {
             later.filter(|other| (other.host, other.life, other.topic) == (origin, life, topic));
         let end = later.next().map_or(u64::MAX, |next| next.sequence);
         let mut gaps = host.gaps.iter().filter(|gap| (gap.origin, gap.topic) == (origin, topic));
-        gaps.any(|gap| gap.first < end && gap.last >= sequence)
+        number < host.forgotten[topic] || gaps.any(|gap| gap.first < end && gap.last >= sequence)
     }
 }
 

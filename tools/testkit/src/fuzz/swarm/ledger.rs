@@ -34,7 +34,8 @@ pub(super) struct Ledger {
     is_authentic: bool,
     /// Whether members have room to remember all origins.
     remembers: bool,
-    /// For each member, whether it may pass over a message without a gap: it is a newcomer, has lagged or is lied to.
+    /// For each member, whether it may pass over a message without a gap: it is a newcomer, has lagged, has forgotten
+    /// publishers or is lied to.
     may_skip: Vec<bool>,
     published: BTreeMap<(Origin, u64), (Order, Vec<u8>)>,
     streams: BTreeMap<(usize, Origin), Stream>,
@@ -92,6 +93,9 @@ impl Ledger {
                 assert!(self.is_judged);
                 self.authenticate(&message);
                 self.tickets.push((member, ticket, message));
+            }
+            Event::Gap { origin, first: 0, last: 0, .. } if origin == self.ids[member] => {
+                self.may_skip[member] = true;
             }
             Event::Gap { origin, life, first, last } => {
                 assert!((1..=last).contains(&first), "a gap from {first} to {last}");
