@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gossip_core::NodeId;
 use gossip_core::swarm::{Event, Message};
+use gossip_core::{NodeId, Swarm};
+
+use crate::network::micros;
 
 /// How far messages have come. Each is owed to the live, honest members that had started when it was published, besides
 /// its origin.
@@ -54,6 +56,8 @@ struct Stream {
 #[derive(Default)]
 pub(super) struct Ledger {
     streams: BTreeMap<(NodeId, u32), Stream>,
+    /// By member: the time before which its gaps from 0 to 0 cover all messages, or zero.
+    horizons: Vec<u64>,
 }
 
 /// A broken law, as the end of a sentence about a member.
@@ -72,6 +76,17 @@ impl Ledger {
         self.streams.entry(origin).or_default().publications.insert(sequence, publication);
     }
 
+    /// Forgets what the earlier generation of a member reported.
+    pub(super) fn on_restart(&mut self, member: usize) {
+        *of(&mut self.horizons, member) = 0;
+        for stream in self.streams.values_mut() {
+            *of(&mut stream.last, member) = 0;
+            for publication in stream.publications.values_mut() {
+                *of(&mut publication.fates, member) = Fate::Missing;
+            }
+        }
+    }
+
     pub(super) fn on_refused(&mut self, member: usize, message: &Message) {
         let stream = self.streams.get_mut(&(message.origin, message.life));
         if let Some(publication) =
@@ -85,14 +100,24 @@ impl Ledger {
         &mut self,
         now: u64,
         member: usize,
+        swarm: &Swarm<u32>,
         event: &Event<u32>,
     ) -> Result<(), Violation> {
+        let horizon = of(&mut self.horizons, member);
         match *event {
             Event::Message(Message { origin, life, sequence, hops, ref payload, .. }) => {
                 let stream = self.streams.get_mut(&(origin, life));
                 stream.map_or(Ok(()), |stream| {
-                    stream.on_message(now, member, (sequence, hops), payload)
+                    stream.on_message(now, (member, *horizon), (sequence, hops), payload)
                 })
+            }
+            Event::Gap { origin, first: 0, last: 0, .. } if origin == swarm.id() => {
+                // Members only estimate ages, so the gap covers a little more than what is older than the window.
+                *horizon = now.saturating_sub(micros(swarm.config().broadcast.window) / 6 * 5);
+                Ok(())
+            }
+            Event::Gap { first: 0, .. } => {
+                Err("reports a gap from 0 that is not its own, or not to 0")
             }
             Event::Gap { origin, life, first, last } => {
                 let stream = self.streams.get_mut(&(origin, life));
@@ -110,7 +135,9 @@ impl Ledger {
         {
             for (member, _) in readers.iter().filter(|(member, since)| member != by && since <= at)
             {
+                let is_forgotten = self.horizons.get(*member).is_some_and(|horizon| at < horizon);
                 match fates.get(*member).copied().unwrap_or_default() {
+                    Fate::Missing if is_forgotten => reach.gaps += 1,
                     Fate::Missing => reach.missing += 1,
                     Fate::Gap => reach.gaps += 1,
                     Fate::Refused => {}
@@ -130,7 +157,7 @@ impl Stream {
     fn on_message(
         &mut self,
         now: u64,
-        member: usize,
+        (member, horizon): (usize, u64),
         (sequence, hops): (u64, u8),
         payload: &[u8],
     ) -> Result<(), Violation> {
@@ -144,7 +171,8 @@ impl Stream {
         if last > sequence {
             return Err("reports a message after a later one");
         }
-        let mut between = self.publications.range_mut(last + 1..sequence);
+        let between = self.publications.range_mut(last + 1..sequence);
+        let mut between = between.filter(|(_, other)| other.at >= horizon);
         if last > 0 && between.any(|(_, other)| *of(&mut other.fates, member) == Fate::Missing) {
             return Err("skips a message without a gap");
         }
@@ -182,7 +210,7 @@ mod tests {
         let stream = ledger.streams.get_mut(&origin).unwrap();
         reports.iter().try_for_each(|report| match report.unsigned_abs().into() {
             number if *report < 0 => stream.on_gap(1, number, number),
-            number => stream.on_message(0, 1, (number, 1), payload),
+            number => stream.on_message(0, (1, 0), (number, 1), payload),
         })
     }
 
@@ -194,5 +222,20 @@ mod tests {
         assert_eq!(check(&[-1, 1], b"true"), Err("reports a number twice"));
         assert_eq!(check(&[2, 1], b"true"), Err("reports a message after a later one"));
         assert_eq!(check(&[1, 3], b"true"), Err("skips a message without a gap"));
+    }
+
+    #[test]
+    fn own_gap_from_0_to_0_covers_old_messages() {
+        const MINUTE: u64 = 60_000_000;
+        let (mut ledger, origin) = (Ledger::default(), (NodeId::from_u128(0), 0));
+        ledger.on_published(0, 0, origin, 1, b"old");
+        ledger.on_published(MINUTE, 0, origin, 2, b"young");
+        let config = gossip_core::swarm::Config::default();
+        let swarm =
+            Swarm::new(Default::default(), crate::swarm::local(1), config, [1; 32]).unwrap();
+        let gap = |origin| Event::Gap { origin, life: 0, first: 0, last: 0 };
+        assert!(ledger.on_event(MINUTE, 1, &swarm, &gap(origin.0)).is_err());
+        assert_eq!(ledger.on_event(MINUTE, 1, &swarm, &gap(swarm.id())), Ok(()));
+        assert_eq!(ledger.reach(&[(1, 0)]), Reach { gaps: 1, missing: 1, ..Reach::default() });
     }
 }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use gossip_core::Swarm;
+use gossip_core::swarm::Local;
 
 /// Microseconds for which an address translation lets answers in.
 const MAPPING: u64 = 30_000_000;
@@ -22,7 +23,9 @@ pub struct Machine {
 /// A member that has not crashed. Times are microseconds.
 pub(super) struct Running {
     pub(super) swarm: Swarm<u32>,
+    pub(super) local: Local,
     pub(super) machine: Machine,
+    pub(super) is_paused: bool,
     pub(super) started: u64,
     /// The time of its timer on the timeline.
     pub(super) timer: u64,
@@ -31,8 +34,9 @@ pub(super) struct Running {
 }
 
 impl Running {
-    pub(super) fn new(swarm: Swarm<u32>, machine: Machine, now: u64) -> Self {
-        Self { swarm, machine, started: now, timer: u64::MAX, mappings: HashMap::new() }
+    pub(super) fn new(swarm: Swarm<u32>, local: Local, machine: Machine, now: u64) -> Self {
+        let mappings = HashMap::new();
+        Self { swarm, local, machine, is_paused: false, started: now, timer: u64::MAX, mappings }
     }
 
     pub(super) fn on_sent(&mut self, now: u64, to: u32) {
@@ -42,7 +46,7 @@ impl Running {
     }
 
     pub(super) fn hears(&self, now: u64, from: u32) -> bool {
-        !self.machine.is_behind_nat
-            || self.mappings.get(&from).is_some_and(|sent| now < sent + MAPPING)
+        let is_mapped = || self.mappings.get(&from).is_some_and(|sent| now < sent + MAPPING);
+        !self.is_paused && (!self.machine.is_behind_nat || is_mapped())
     }
 }

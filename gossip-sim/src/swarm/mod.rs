@@ -22,6 +22,7 @@
 
 mod ledger;
 mod machine;
+mod random_deliveries;
 mod run;
 
 use std::time::Duration;
@@ -32,6 +33,7 @@ use ledger::Ledger;
 pub use ledger::Reach;
 pub use machine::Machine;
 use machine::Running;
+pub use random_deliveries::random_deliveries;
 use run::Entry;
 
 use crate::network::{Links, Network, micros};
@@ -88,19 +90,49 @@ impl SwarmSim {
     ///
     /// Panics if the configuration is invalid.
     pub fn start(&mut self, machine: Machine) -> usize {
-        self.start_as(Local::new(NodeId::from_u128(self.members.len() as u128)), machine)
+        self.start_as(local(self.members.len()), machine)
     }
 
     /// Does as [`start`](Self::start), for a member with its own id, keys or identity.
     pub fn start_as(&mut self, local: Local, machine: Machine) -> usize {
+        let member = self.members.len();
+        self.members.push(None);
+        self.launch(member, local, machine);
+        member
+    }
+
+    fn launch(&mut self, member: usize, local: Local, machine: Machine) {
         // A member that never gives a verdict acknowledges everything, and passes nothing on.
         let config = self.config.clone().with(|config| config.judge |= machine.is_hostile);
-        let swarm = Swarm::new(self.now(), local, config, self.entropy.bytes());
+        let swarm = Swarm::new(self.now(), local.clone(), config, self.entropy.bytes());
         let swarm = swarm.unwrap_or_else(|error| panic!("a member cannot start: {error}"));
-        let member = self.members.len();
-        self.members.push(Some(Box::new(Running::new(swarm, machine, self.now))));
+        self.members[member] = Some(Box::new(Running::new(swarm, local, machine, self.now)));
         self.command(member, |swarm, now| swarm.set_seeds(now, 0..SEEDS as u32));
-        member
+    }
+
+    /// Ends a member without a word, and starts its next generation with the same id, address and machine.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the member has crashed, as do [`pause`](Self::pause) and [`resume`](Self::resume).
+    pub fn restart(&mut self, member: usize) {
+        let running = self.process(member);
+        let (local, machine) = (running.local.clone(), running.machine);
+        self.ledger.on_restart(member);
+        self.launch(member, local, machine);
+    }
+
+    /// Suspends a member, as a pause of its process or the sleep of its machine does. No timer fires, datagrams to it
+    /// are lost, and its clock goes on.
+    pub fn pause(&mut self, member: usize) {
+        let running = self.process(member);
+        (running.is_paused, running.timer) = (true, u64::MAX);
+    }
+
+    /// Ends the pause of a member.
+    pub fn resume(&mut self, member: usize) {
+        self.process(member).is_paused = false;
+        self.drain(member);
     }
 
     /// Ends a member without a word.
@@ -142,9 +174,14 @@ impl SwarmSim {
     /// # Errors
     ///
     /// Those of [`Swarm::publish`].
+    ///
+    /// # Panics
+    ///
+    /// Panics if the member is paused.
     pub fn publish(&mut self, member: usize, payload: &[u8]) -> Result<u64, PublishError> {
         let now = self.now();
         let running = self.members[member].as_mut().ok_or(PublishError::Stopped)?;
+        assert!(!running.is_paused, "member {member} is paused");
         let published = running.swarm.publish(now, payload, Order::Fifo);
         if let Ok(sequence) = published {
             self.ledger.on_published(
@@ -163,14 +200,15 @@ impl SwarmSim {
     ///
     /// # Panics
     ///
-    /// Panics if the member has crashed.
+    /// Panics if the member has crashed or is paused.
     pub fn command<T>(
         &mut self,
         member: usize,
         command: impl FnOnce(&mut Swarm<u32>, Instant) -> T,
     ) -> T {
         let now = self.now();
-        let running = self.members[member].as_mut().expect("the member has not crashed");
+        let running = self.process(member);
+        assert!(!running.is_paused, "member {member} is paused");
         let result = command(&mut running.swarm, now);
         self.drain(member);
         result
@@ -239,11 +277,21 @@ impl SwarmSim {
         self.members().map(of_member).sum()
     }
 
+    fn process(&mut self, member: usize) -> &mut Running {
+        self.members[member].as_mut().expect("the member has not crashed")
+    }
+
     fn running(&self) -> impl Iterator<Item = (usize, &Running)> {
         let members = self.members.iter().enumerate();
         let present = members.filter_map(|(number, running)| Some((number, running.as_deref()?)));
         present.filter(|(_, running)| !running.swarm.is_stopped())
     }
+}
+
+/// Returns the description that [`SwarmSim::start`] gives the member with this number.
+#[must_use]
+pub fn local(member: usize) -> Local {
+    Local::new(NodeId::from_u128(member as u128))
 }
 
 /// Returns in how many subtrees of a member there are some ascending positions.

@@ -89,7 +89,7 @@ impl SwarmSim {
             if running.machine.is_hostile {
                 continue;
             }
-            if let Err(law) = self.ledger.on_event(self.now, member, &event) {
+            if let Err(law) = self.ledger.on_event(self.now, member, &running.swarm, &event) {
                 panic!(
                     "seed {}, after {} us: member {member} {law}: {event:?}",
                     self.seed, self.now

@@ -32,6 +32,7 @@ mod quarantine;
 mod query;
 mod questions;
 mod random;
+mod random_deliveries;
 mod request_timing;
 mod restart;
 mod retention;

@@ -6,13 +6,16 @@ use serde::Serialize;
 
 use super::parallel::{Finally, in_parallel};
 use super::{Curve, Error, Outcome};
-use gossip_sim::{local, random_absences, random_churn, random_faults, random_messages};
+use gossip_sim::{
+    local, random_absences, random_churn, random_deliveries, random_faults, random_messages, swarm,
+};
 
-/// One seed in this many runs its churn in a signed cluster, which takes longer.
+/// One seed in this many runs its churn and its deliveries with members that sign, which takes longer.
 const SIGNED: u64 = 8;
 
 /// Runs many seeds of random faults ([`random_faults`]), churn ([`random_churn`]), load
-/// ([`random_messages`]) and absences ([`random_absences`]) on all cores, with all laws checked.
+/// ([`random_messages`]), deliveries ([`random_deliveries`], also in a swarm) and absences
+/// ([`random_absences`]) on all cores, with all laws checked.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Soak {
     /// Number of seeds, beginning with --seed.
@@ -55,8 +58,14 @@ impl Soak {
             let _done = Finally(&done);
             let seed = first.wrapping_add(number);
             random_faults(seed);
-            random_churn(seed, if seed.is_multiple_of(SIGNED) { signed } else { local });
-            Ok((random_messages(seed), random_absences(seed)))
+            let is_signed = seed.is_multiple_of(SIGNED);
+            let node = if is_signed { signed } else { local };
+            let peer = if is_signed { signed_peer } else { swarm::local };
+            random_churn(seed, node);
+            let deliveries = random_messages(seed)
+                + random_deliveries(seed, node).delivered
+                + swarm::random_deliveries(seed, peer).delivered;
+            Ok((deliveries, random_absences(seed)))
         });
         let failed = |(number, result): (u64, &Result<(usize, usize), Error>)| {
             let what = result.as_ref().err()?.clone();
@@ -73,4 +82,8 @@ impl Soak {
 
 fn signed(index: usize) -> Local<u32> {
     local(index).signed(Identity::new([index as u8; 32]))
+}
+
+fn signed_peer(index: usize) -> gossip_core::swarm::Local {
+    swarm::local(index).signed(Identity::new([index as u8; 32]))
 }

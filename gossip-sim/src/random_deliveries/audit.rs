@@ -1,0 +1,253 @@
+//! The delivery invariant, as a check of a run's history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::history::{Gap, History, Message, Process, SAMPLE};
+use super::{KEPT, WINDOW};
+
+/// The time in reach of a member with a message after which a subscriber must have fetched it.
+const FETCH: Duration = Duration::from_secs(10);
+
+/// The number of false gaps that a run may have besides its 2 %, as it may have few gaps in all.
+const SPARE_GAPS: usize = 3;
+
+/// Fewer bytes than a fragment holds. On a node each fragment takes a sequence number.
+const FRAGMENT: usize = 800;
+
+/// What became of the messages of a run, added up over the processes that run at its end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DeliveryCounts {
+    /// Messages that were owed and reported.
+    pub delivered: usize,
+    /// Messages in whose place a gap was reported.
+    pub in_gaps: usize,
+    /// Messages that only crashed processes knew of.
+    pub unknowable: usize,
+    /// Gaps at members that never restarted, without those from 0 to 0.
+    pub gaps: usize,
+    /// Those of them that name no message which the member missed.
+    pub false_gaps: usize,
+}
+
+/// Checks a history in which members may have had to forget publishers, or not. The error counts each kind of
+/// violation, and describes its first case.
+pub(super) fn check(history: &History, may_forget: bool) -> Result<DeliveryCounts, String> {
+    let mut audit = Audit { history, counts: DeliveryCounts::default(), found: BTreeMap::new() };
+    for process in &history.processes {
+        for &index in &process.disordered {
+            audit.note_message("twice or out of order", process, index);
+        }
+        if !may_forget && !process.forgot.is_empty() {
+            audit
+                .note("forgot publishers below the limit", || format!("member {}", process.member));
+        }
+        if process.ended.is_none() {
+            audit.check_survivor(process);
+        }
+    }
+    let Audit { counts, found, .. } = audit;
+    let found =
+        found.iter().map(|(kind, (count, first))| format!("{count} {kind} (first: {first})"));
+    let mut found: Vec<String> = found.collect();
+    if counts.false_gaps > SPARE_GAPS + counts.gaps / 50 {
+        found.push(format!("{} false gaps", counts.false_gaps));
+    }
+    if found.is_empty() { Ok(counts) } else { Err(format!("{}; {counts:?}", found.join("; "))) }
+}
+
+struct Audit<'a> {
+    history: &'a History,
+    counts: DeliveryCounts,
+    /// By kind of violation: the number of cases, and the first one.
+    found: BTreeMap<&'static str, (usize, String)>,
+}
+
+impl Audit<'_> {
+    fn note(&mut self, kind: &'static str, describe: impl FnOnce() -> String) {
+        self.found.entry(kind).or_insert_with(|| (0, describe())).0 += 1;
+    }
+
+    fn note_message(&mut self, kind: &'static str, subscriber: &Process, index: usize) {
+        let Message { process, topic, sequence, len, at } = self.history.messages[index];
+        let Process { member, generation, .. } = self.history.processes[process];
+        self.note(kind, || {
+            format!(
+                "at member {}, generation {}: message {sequence} of member {member}, generation \
+                 {generation}, of {len} bytes on topic {topic} at {at:?}",
+                subscriber.member, subscriber.generation
+            )
+        });
+    }
+
+    fn check_survivor(&mut self, subscriber: &Process) {
+        let history = self.history;
+        let owed = subscriber.first_owed..history.messages.len();
+        let missed: Vec<usize> =
+            owed.clone().filter(|index| !subscriber.messages.contains_key(index)).collect();
+        self.counts.delivered += owed.len() - missed.len();
+        let mut used = BTreeSet::new();
+        for &index in &missed {
+            if !history.is_known(index) {
+                self.counts.unknowable += 1;
+            } else if !history.is_in_gap(subscriber, index, &mut used) {
+                self.note_message("lost without a gap", subscriber, index);
+            } else if history.was_in_reach(subscriber, index)
+                && !history.was_overtaken(subscriber, index)
+            {
+                self.note_message("not fetched", subscriber, index);
+            } else {
+                self.counts.in_gaps += 1;
+            }
+        }
+        // A restarted member cannot always tell which messages are older than itself.
+        if subscriber.generation == 0 {
+            let is_false =
+                |(at, gap): &&_| !missed.iter().any(|&it| history.concerns(*at, gap, it));
+            self.counts.gaps += subscriber.gaps.len();
+            self.counts.false_gaps += subscriber.gaps.iter().filter(is_false).count();
+        }
+    }
+}
+
+impl History {
+    /// Returns whether a process that still runs has published a message, or reported it or a later one of its
+    /// generation.
+    fn is_known(&self, index: usize) -> bool {
+        let publisher = self.messages[index].process;
+        let knows = |process: &Process| {
+            process.messages.range(index..).any(|(&it, _)| self.messages[it].process == publisher)
+        };
+        self.processes[publisher].ended.is_none()
+            || self.current.iter().any(|&process| knows(&self.processes[process]))
+    }
+
+    /// Returns whether a gap that was reported at some time may name a message or one of its fragments. The topic does
+    /// not count, since a node cannot know that of a message which it missed.
+    fn concerns(&self, reported: Duration, gap: &Gap, index: usize) -> bool {
+        let Message { process, sequence, len, at, .. } = self.messages[index];
+        let Process { member, generation, .. } = self.processes[process];
+        let last = sequence + if self.are_nodes { (len / FRAGMENT) as u64 } else { 0 };
+        gap.publisher == member
+            && gap.generation.is_none_or(|named| named == generation)
+            && at <= reported
+            && sequence <= *gap.numbers.end()
+            && *gap.numbers.start() <= last
+    }
+
+    /// Returns whether a gap covers a message. A number in a gap stands for one generation only, so `used` holds the
+    /// gaps and numbers that cover earlier messages.
+    fn is_in_gap(
+        &self,
+        subscriber: &Process,
+        index: usize,
+        used: &mut BTreeSet<(usize, u64)>,
+    ) -> bool {
+        let Message { topic, sequence, at, .. } = self.messages[index];
+        let is_named = subscriber.gaps.iter().enumerate().any(|(place, (reported, gap))| {
+            gap.topic == topic
+                && gap.numbers.contains(&sequence)
+                && self.concerns(*reported, gap, index)
+                && used.insert((place, sequence))
+        });
+        is_named || subscriber.forgot.get(&topic).is_some_and(|&reported| at + KEPT <= reported)
+    }
+
+    /// Returns whether a process with a message was in reach of a subscriber for long enough, while it kept it.
+    fn was_in_reach(&self, subscriber: &Process, index: usize) -> bool {
+        let expiry = self.messages[index].at + KEPT;
+        let sample = |time: Duration| time.as_millis().div_ceil(SAMPLE.as_millis()) as usize;
+        self.processes.iter().any(|holder| {
+            let Some(&since) = holder.messages.get(&index) else { return false };
+            let until = holder.ended.map_or(expiry, |ended| ended.min(expiry));
+            let samples = self.samples.get(sample(since)..sample(until)).unwrap_or_default();
+            let mut spells = samples.split(|it| !it.can_fetch(subscriber.member, holder.member));
+            spells.any(|spell| SAMPLE * spell.len() as u32 > FETCH)
+        })
+    }
+
+    /// Returns whether a node reported a later generation of a message's publisher on its topic, while the message
+    /// was kept or could still wait for earlier ones.
+    fn was_overtaken(&self, subscriber: &Process, index: usize) -> bool {
+        let Message { process, topic, at, .. } = self.messages[index];
+        let overtakes = |(&later, &reported): (&usize, &Duration)| {
+            let later = &self.messages[later];
+            later.process != process
+                && self.processes[later.process].member == self.processes[process].member
+                && later.topic == topic
+                && reported <= at + 2 * WINDOW
+        };
+        self.are_nodes && subscriber.messages.range(index..).any(overtakes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::history::{Report, Sample};
+    use super::*;
+
+    /// Returns the history of two nodes, in reach or apart, in which node 0 has published and reported two messages.
+    fn history(is_in_reach: bool) -> History {
+        let mut history = History::new(2, true);
+        let groups = vec![0, usize::from(!is_in_reach)];
+        history.samples = vec![Sample { groups, unreachable: None }; 200];
+        (1..=2).for_each(|sequence| publish(&mut history, sequence));
+        history
+    }
+
+    fn publish(history: &mut History, sequence: u64) {
+        history.on_published(0, 0, sequence, 40);
+        history.on_report(0, Report::Message(history.messages.len() - 1));
+    }
+
+    fn gap(first: u64, last: u64) -> Report {
+        Report::Gap(Gap { publisher: 0, generation: None, topic: 0, numbers: first..=last })
+    }
+
+    /// Lets node 1 report. Returns the first kind of violation, with its count.
+    fn outcome(mut history: History, reports: impl IntoIterator<Item = Report>) -> String {
+        reports.into_iter().for_each(|report| history.on_report(1, report));
+        let error = check(&history, true).err().unwrap_or_default();
+        error.split(['(', ';']).next().unwrap().trim().into()
+    }
+
+    #[test]
+    fn each_violation_is_found() {
+        let both = || [0, 1].map(Report::Message);
+        assert_eq!(outcome(history(true), both()), "");
+        assert_eq!(outcome(history(false), [gap(1, 2)]), "");
+        assert_eq!(outcome(history(false), [gap(1, 1)]), "1 lost without a gap");
+        assert_eq!(outcome(history(true), [gap(1, 2)]), "2 not fetched");
+        assert_eq!(outcome(history(true), [1, 0].map(Report::Message)), "1 twice or out of order");
+        let false_gaps = (3..7).map(|number| gap(number, number));
+        assert_eq!(outcome(history(true), false_gaps.chain(both())), "4 false gaps");
+    }
+
+    #[test]
+    fn forgetting_covers_old_messages_only() {
+        let after = |now| outcome(History { now, ..history(false) }, [Report::Forgot { topic: 0 }]);
+        assert_eq!(after(WINDOW), "");
+        assert_eq!(after(WINDOW / 2), "2 lost without a gap");
+    }
+
+    #[test]
+    fn restart_excuses_what_no_survivor_knows_and_what_is_overtaken() {
+        let restarted = |is_in_reach| {
+            let mut history = History { now: KEPT, ..history(is_in_reach) };
+            history.on_restart(0);
+            publish(&mut history, 1);
+            history
+        };
+        assert_eq!(outcome(restarted(false), [Report::Message(2)]), "");
+        assert_eq!(
+            outcome(restarted(true), [gap(1, 1), Report::Message(1), Report::Message(2)]),
+            ""
+        );
+        // Both generations have a number 1, and each needs a gap.
+        assert_eq!(
+            outcome(restarted(false), [gap(1, 1), Report::Message(1)]),
+            "1 lost without a gap"
+        );
+    }
+}

@@ -1,0 +1,132 @@
+//! Random runs that check the delivery invariant, which is the same for nodes and for swarms.
+
+mod audit;
+mod history;
+mod nodes;
+mod plan;
+
+use std::time::Duration;
+
+pub use audit::DeliveryCounts;
+pub(crate) use history::{Gap, Report};
+use history::{History, Sample};
+pub use nodes::random_deliveries;
+use plan::{Action, TICK};
+pub(crate) use plan::{Change, Plan, TOPICS};
+
+/// The time for which members keep a message.
+const WINDOW: Duration = Duration::from_secs(30);
+
+/// The time after its publication for which a message is surely kept.
+const KEPT: Duration = Duration::from_secs(25);
+
+/// The longest time that members may take to find each other after the last fault. A node that was unreachable may
+/// stay marked as dead for minutes.
+const REUNION: Duration = Duration::from_secs(900);
+
+/// The time from then until all messages and gaps must have been reported.
+const CALM: Duration = Duration::from_secs(90);
+
+/// The members of a run, nodes or a swarm, and their network.
+pub(crate) trait Members {
+    /// Whether messages have topics, and events name no generation, as on a node.
+    const ARE_NODES: bool;
+
+    /// Publishes in order. Returns the sequence number, unless the member refuses.
+    fn publish(&mut self, member: usize, topic: usize, payload: &[u8]) -> Option<u64>;
+
+    /// Begins or ends a fault.
+    fn apply(&mut self, change: &Change);
+
+    fn run_for(&mut self, time: Duration);
+
+    /// Returns the reports since the last call, each with its member.
+    fn take_reports(&mut self) -> Vec<(usize, Report)>;
+
+    /// Returns whether a member runs, counts another one as a live peer, and is not cut off from it.
+    fn is_in_touch(&self, member: usize, peer: usize) -> bool;
+}
+
+/// Carries out a plan, waits for the members to recover, and checks the invariant.
+pub(crate) fn run<M: Members>(plan: &Plan, members: M) -> DeliveryCounts {
+    let mut run =
+        Run { members, history: History::new(plan.members, M::ARE_NODES), unreachable: None };
+    for (at, action) in &plan.actions {
+        run.run_to(*at);
+        run.act(action);
+    }
+    let limit = run.history.now + REUNION;
+    while run.groups().iter().any(|&group| group != 0) {
+        assert!(run.history.now < limit, "{plan}: the members stay apart: {:?}", run.groups());
+        run.run_to(run.history.now + Duration::from_secs(1));
+    }
+    run.run_to(run.history.now + CALM);
+    let audit = audit::check(&run.history, plan.max_origins.is_some());
+    audit.unwrap_or_else(|violations| panic!("{plan}: {violations}"))
+}
+
+struct Run<M> {
+    members: M,
+    history: History,
+    /// The node whose address leads nowhere. In a swarm, its peers still reach a member behind a NAT.
+    unreachable: Option<usize>,
+}
+
+impl<M: Members> Run<M> {
+    fn run_to(&mut self, time: Duration) {
+        while self.history.now < time {
+            if self.history.wants_sample() {
+                self.history
+                    .samples
+                    .push(Sample { groups: self.groups(), unreachable: self.unreachable });
+            }
+            self.members.run_for(TICK);
+            self.history.now += TICK;
+            self.note_reports();
+        }
+    }
+
+    fn act(&mut self, action: &Action) {
+        match *action {
+            Action::Publish { member, topic, len } => {
+                let topic = if M::ARE_NODES { topic } else { 0 };
+                let payload = self.history.next_payload(len);
+                if let Some(sequence) = self.members.publish(member, topic, &payload) {
+                    self.history.on_published(member, topic, sequence, len);
+                }
+            }
+            Action::Change(ref change) => {
+                match *change {
+                    Change::Restart(member) => self.history.on_restart(member),
+                    Change::Reachable(member, is_reachable) if M::ARE_NODES => {
+                        self.unreachable = (!is_reachable).then_some(member);
+                    }
+                    _ => {}
+                }
+                self.members.apply(change);
+            }
+        }
+        self.note_reports();
+    }
+
+    fn note_reports(&mut self) {
+        for (member, report) in self.members.take_reports() {
+            self.history.on_report(member, report);
+        }
+    }
+
+    /// Returns for each member the lowest one in its reach: a chain of members that are in touch leads there.
+    fn groups(&self) -> Vec<usize> {
+        let in_touch = |one, other| self.members.is_in_touch(one, other);
+        let mut groups: Vec<usize> = (0..self.history.current.len()).collect();
+        for one in 0..groups.len() {
+            for other in 0..one {
+                let (low, high) = (groups[one].min(groups[other]), groups[one].max(groups[other]));
+                if low != high && in_touch(one, other) && in_touch(other, one) {
+                    groups.iter_mut().filter(|group| **group == high).for_each(|it| *it = low);
+                }
+            }
+        }
+        groups
+    }
+}
