@@ -1,5 +1,6 @@
 //! Messages to all members in small clusters: cost, delay, order and gaps.
 
+use gossip_lab::scenario::delivery::{Case, Delivery};
 use gossip_lab::scenario::{Conditions, Outcome, Scenario, broadcast::Broadcast, stream::Stream};
 
 fn figure(outcome: &Outcome, name: &str) -> f64 {
@@ -35,6 +36,18 @@ fn message_reaches_survivors_and_joiners() {
     let joining = Broadcast { crash: 0.0, join: 10, ..broadcast };
     let joining = Scenario::Broadcast(joining).run(1).unwrap();
     at_most(&joining, &[("all_s", 2.0), ("missed", 0.0)]);
+}
+
+#[test]
+fn member_that_was_cut_off_fetches_all_messages() {
+    for swarm in [false, true] {
+        let (case, conditions) = (Case::Fetch, Conditions::lan(0.0));
+        let fetch =
+            Delivery { case, swarm, nodes: 4, messages: 200, rate: 100, bytes: 50, conditions };
+        let outcome = Scenario::Delivery(fetch).run(1).unwrap();
+        assert_eq!(figure(&outcome, "delivered"), 600.0, "{:?}", outcome.figures);
+        at_most(&outcome, &[("in_gaps", 0.0), ("silent", 0.0)]);
+    }
 }
 
 #[test]

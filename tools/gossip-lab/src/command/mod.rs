@@ -129,6 +129,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Query(_) => "query",
         Scenario::Stream(_) => "stream",
         Scenario::Flow(_) => "flow",
+        Scenario::Delivery(_) => "delivery",
         Scenario::Reconcile(_) => "reconcile",
         Scenario::Partition(_) => "partition",
         Scenario::Churn(_) => "churn",

@@ -13,6 +13,7 @@ pub mod broadcast;
 pub mod churn;
 mod conditions;
 pub mod crash;
+pub mod delivery;
 pub mod detect;
 pub mod flow;
 pub mod join;
@@ -63,6 +64,11 @@ pub enum Scenario {
     Stream(stream::Stream),
     /// Messages as fast as nodes take them: their speed, and that none is missing.
     Flow(flow::Flow),
+    /// The cost of reliable messages in a cluster or a swarm, and the recovery of missed ones.
+    ///
+    /// `delivered`, `in_gaps` and `silent` count pairs of a message and a member other than its publisher. A time is
+    /// absent if the thing did not happen within 90 s. Times have a resolution of 1 ms.
+    Delivery(delivery::Delivery),
     /// Two nodes with large tables find where they differ.
     Reconcile(reconcile::Reconcile),
     /// Two halves are separated, and meet again.
@@ -159,6 +165,7 @@ impl Scenario {
             Self::Query(scenario) => scenario.run(seed),
             Self::Stream(scenario) => scenario.run(seed),
             Self::Flow(scenario) => scenario.run(seed),
+            Self::Delivery(scenario) => scenario.run(seed),
             Self::Reconcile(scenario) => scenario.run(seed),
             Self::Partition(scenario) => scenario.run(seed),
             Self::Churn(scenario) => scenario.run(seed),
