@@ -5,8 +5,8 @@ use core::time::Duration;
 
 /// A point in time: microseconds since an origin that the driver chooses.
 ///
-/// The core has no clock. A driver maps its monotonic clock to this type, and a simulator counts it
-/// up by hand. All arithmetic saturates, so that no input can make it panic.
+/// The core has no clock. A driver maps a monotonic clock that counts sleep to this type, and a simulator
+/// counts it up by hand. All arithmetic saturates, so that no input can make it panic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Instant(u64);

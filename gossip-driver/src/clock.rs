@@ -1,17 +1,20 @@
-//! The core's time, from the monotonic clock of the system, the wall clock, and the epoch of a new life.
+//! The core's time, from the monotonic clock and the time slept, the wall clock, and the epoch of a new life.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use gossip_core::Epoch;
 
-/// A clock that starts at its creation.
+use crate::suspend::{Suspend, boot_clock};
+
+/// A clock that starts at its creation, and counts the time for which the machine sleeps.
 #[derive(Debug)]
 pub(crate) struct Clock {
     /// The time of the runtime. In tests it may stand still, or run ahead of the system's.
     time: fn() -> Instant,
     start: Instant,
-    /// The latest time told, in microseconds. Threads outside of the runtime see the system's time.
+    suspend: Suspend,
+    /// The latest time of the runtime, in microseconds. Threads outside of the runtime see the system's time.
     latest: AtomicU64,
     /// Microseconds by which a test has advanced the clock.
     #[cfg(test)]
@@ -26,6 +29,7 @@ impl Clock {
         Self {
             time,
             start: time(),
+            suspend: Suspend::new(boot_clock),
             latest: AtomicU64::new(0),
             #[cfg(test)]
             ahead: AtomicU64::new(0),
@@ -36,14 +40,19 @@ impl Clock {
 
     /// Returns the time of the node, which never goes back.
     pub(crate) fn now(&self) -> gossip_core::Instant {
+        gossip_core::Instant::from_micros(self.awake() + self.suspend.slept())
+    }
+
+    /// Returns the microseconds that the runtime has counted, which never decrease.
+    fn awake(&self) -> u64 {
         let now = (self.time)().saturating_duration_since(self.start);
         let now = now.as_micros() as u64 + self.ahead();
-        gossip_core::Instant::from_micros(now.max(self.latest.fetch_max(now, Ordering::Relaxed)))
+        now.max(self.latest.fetch_max(now, Ordering::Relaxed))
     }
 
     /// Returns the same time as an instant of the runtime.
     pub(crate) fn instant(&self) -> Instant {
-        self.start + Duration::from_micros(self.now().as_micros())
+        self.start + Duration::from_micros(self.awake())
     }
 
     /// Returns the wall clock in milliseconds since 1970, or `None` if it is not set. It moves with the time of
@@ -88,8 +97,9 @@ impl Clock {
 
     /// Converts an instant of the core, at most a day ahead, to one of the runtime.
     pub(crate) fn at(&self, instant: gossip_core::Instant) -> Instant {
-        const DAY: Duration = Duration::from_secs(86_400);
-        self.start + Duration::from_micros(instant.min(self.now() + DAY).as_micros())
+        const DAY: u64 = 86_400_000_000;
+        let awake = instant.as_micros().saturating_sub(self.suspend.slept());
+        self.start + Duration::from_micros(awake.min(self.awake() + DAY))
     }
 }
 
@@ -99,28 +109,33 @@ const WALL_CLOCK: Duration = Duration::from_secs(60);
 /// Milliseconds by which the wall clock may run apart from the node's in this time.
 const JUMP: u64 = 1_000;
 
-/// Follows the wall clock, and notices its jumps.
+/// Follows the wall clock, and notices its jumps. A sleep counts as one: a hibernated machine may resume from the
+/// same image twice.
 #[derive(Debug)]
 pub(crate) struct WallWatch {
     /// When to tell the wall clock again.
     due: gossip_core::Instant,
     /// The wall clock at the origin of the node's time, in milliseconds, as it was last.
     origin: Option<u64>,
+    /// The microseconds that the machine had slept by then.
+    slept: u64,
 }
 
 impl WallWatch {
     pub(crate) fn new(clock: &Clock) -> Self {
         let origin = clock.wall().map(|wall| wall_origin(clock.now(), wall));
-        Self { due: clock.now() + WALL_CLOCK, origin }
+        Self { due: clock.now() + WALL_CLOCK, origin, slept: clock.suspend.slept() }
     }
 
     /// Returns the wall clock and whether it has jumped: at once if so, and otherwise once in a while.
     pub(crate) fn look(&mut self, now: gossip_core::Instant, clock: &Clock) -> Option<(u64, bool)> {
         let wall = clock.wall()?;
         let origin = wall_origin(now, wall);
-        let has_jumped = self.origin.is_none_or(|known| known.abs_diff(origin) > JUMP);
+        let slept = clock.suspend.last_slept();
+        let has_slept = slept - self.slept > JUMP * 1_000;
+        let has_jumped = has_slept || self.origin.is_none_or(|known| known.abs_diff(origin) > JUMP);
         (has_jumped || self.due <= now).then(|| {
-            *self = Self { due: now + WALL_CLOCK, origin: Some(origin) };
+            *self = Self { due: now + WALL_CLOCK, origin: Some(origin), slept };
             (wall, has_jumped)
         })
     }
@@ -169,7 +184,67 @@ fn next(epoch: Epoch) -> Epoch {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::sync::LazyLock;
+
     use super::*;
+
+    const HOUR: Duration = Duration::from_secs(3_600);
+
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+    thread_local!(static SLEPT: Cell<Duration> = const { Cell::new(Duration::ZERO) });
+
+    /// Returns a clock on a machine that a test can suspend.
+    fn suspendable() -> Clock {
+        Clock {
+            suspend: Suspend::new(|| Some(START.elapsed() + SLEPT.get())),
+            ..Clock::new(Instant::now)
+        }
+    }
+
+    /// Suspends the machine: only the boot clock and the wall clock go on.
+    fn suspend(clock: &Clock, time: Duration) {
+        SLEPT.set(SLEPT.get() + time);
+        clock.set_wall_forward(time);
+    }
+
+    #[test]
+    fn sleep_counts_for_the_core_and_not_for_the_runtime() {
+        let clock = suspendable();
+        let deadline = clock.now() + HOUR / 2;
+        suspend(&clock, HOUR);
+        let now = clock.now();
+        assert!(now > deadline && now < deadline + HOUR);
+        assert!(clock.at(deadline) <= Instant::now(), "it passed during the sleep");
+        assert!(clock.instant() <= Instant::now());
+        let wait = clock.at(now + HOUR) - clock.instant();
+        assert!(wait > HOUR / 2 && wait <= HOUR, "{wait:?}");
+        let ahead = Duration::from_millis(clock.wall().unwrap() - wall_clock().get());
+        assert!(ahead.abs_diff(HOUR) < HOUR / 2, "the wall clock counts it once");
+        assert!(!clock.is_simulated());
+    }
+
+    #[test]
+    fn paused_runtime_is_no_sleep() {
+        let clock = Clock::new(|| *START);
+        let begin = Instant::now();
+        // Long enough for several measurements.
+        while begin.elapsed() < Duration::from_millis(30) {
+            assert_eq!(clock.now(), gossip_core::Instant::ORIGIN);
+        }
+        assert_eq!(clock.at(clock.now() + HOUR), *START + HOUR);
+    }
+
+    #[test]
+    fn sleep_is_reported_once_as_a_jump() {
+        let clock = suspendable();
+        let mut watch = WallWatch::new(&clock);
+        let mut has_jumped = || watch.look(clock.now(), &clock).is_some_and(|(_, jumped)| jumped);
+        assert!(!has_jumped());
+        suspend(&clock, HOUR);
+        assert_eq!([has_jumped(), has_jumped()], [true, false]);
+    }
 
     #[test]
     fn instants_convert_both_ways_without_overflow() {

@@ -67,6 +67,7 @@ mod requests;
 pub mod seal;
 pub mod seeds;
 mod sockets;
+mod suspend;
 pub mod swarm;
 pub mod topics;
 mod trace;

@@ -188,6 +188,10 @@ impl<A> Local<A> {
 /// overloaded, and gives other members as much more time. Joins, queries, requests and leaving end in
 /// time all the same.
 ///
+/// `now` should count the time for which the machine sleeps, as `CLOCK_BOOTTIME` does on Linux.
+/// `std::time::Instant` does not on Linux and macOS. With such a clock the node cannot notice a sleep: its TTLs
+/// and timeouts last longer by the time slept, and its own keys return after they have expired on other members.
+///
 /// The same seed and the same calls give the same outputs, byte for byte, on every target. A clone is
 /// for tests: it draws the same nonces, and two nodes with one id duel.
 #[derive(Clone, Debug)]

@@ -152,7 +152,7 @@ impl<A: Address> Node<A> {
 
     /// Draws new nonces, and a new name for the writes of shared keys, from fresh entropy. Call it after the
     /// memory of this process may have been copied or restored, as when a virtual machine returns to a snapshot,
-    /// and so whenever the wall clock has jumped: nothing that others have seen may be used twice.
+    /// and so after each sleep or jump of the wall clock: nothing that others have seen may be used twice.
     ///
     /// [Tell](Self::set_wall_clock) the wall clock first. A machine that returns to one image twice may draw the
     /// same entropy both times.
