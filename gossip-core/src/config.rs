@@ -36,7 +36,8 @@ pub struct Config {
     /// fragmented datagram is lost if any fragment is. A node leaves 44 of these bytes unused,
     /// reserved for encryption. Presets: 1,200.
     pub datagram_budget: usize,
-    /// Longest time that leaving may take; 0 to 1 h. Presets: LAN 5 s, WAN 15 s, local 2 s.
+    /// Longest time that leaving may take; 0 to 1 h. A node waits for up to 92 % of it until peers have its
+    /// messages and shared keys. Presets: LAN 5 s, WAN 15 s, local 2 s.
     pub leave_timeout: Duration,
     /// Reaction to another process with this node's id. Presets: `Report`.
     pub on_conflict: OnConflict,

@@ -11,6 +11,13 @@ use crate::{Address, Instant, NodeId, Status};
 /// Number of members that must acknowledge each stage of leaving.
 const WITNESSES: usize = 3;
 
+/// Percent of `leave_timeout` that each stage may take.
+const LEAVING_PERCENT: u32 = 60;
+const LEFT_PERCENT: u32 = 40;
+
+/// Percent of `leave_timeout` that the first stage may take while it waits for messages or keys.
+const WAITING_PERCENT: u32 = 92;
+
 /// Salts of the cookies in pings that announce a stage of leaving.
 const LEAVING: u8 = 1;
 const LEFT: u8 = 2;
@@ -20,8 +27,12 @@ const LEFT: u8 = 2;
 pub(super) struct Farewell {
     /// Members that acknowledged this stage.
     witnesses: SmallVec<[NodeId; WITNESSES]>,
-    /// When this stage ends in any case.
+    /// When this node began to leave.
+    begun: Instant,
+    /// When this stage ends at the latest, unless it waits.
     end: Instant,
+    /// When this stage ends at the latest while it waits.
+    waiting_end: Instant,
     /// When this node tells more members.
     next: Instant,
     /// When this stage ends at the earliest. Where others leave too, the news of it takes a moment.
@@ -32,7 +43,12 @@ pub(super) struct Farewell {
 
 impl Farewell {
     pub(super) fn next_timeout(&self) -> Instant {
-        self.next.min(self.end)
+        self.next.min(self.deadline())
+    }
+
+    /// Returns when this stage ends in any case.
+    fn deadline(&self) -> Instant {
+        if self.is_waiting { self.waiting_end } else { self.end }
     }
 }
 
@@ -64,14 +80,17 @@ impl<A: Address> OwnClaim<A> {
         let now = state.now;
         state.table.claim(now, |claim| claim.phase = phase);
         state.cx().push(Effect::SpreadOwn);
-        // The messages and keys of this node may need most of the time.
-        let share = if phase == Phase::Leaving { 3 } else { 2 };
-        let end = now + state.config.leave_timeout * share / 5;
+        let timeout = state.config.leave_timeout;
+        let begun = self.farewell.as_ref().map_or(now, |farewell| farewell.begun);
+        let percent = if phase == Phase::Leaving { LEAVING_PERCENT } else { LEFT_PERCENT };
+        let end = (now + timeout * percent / 100).min(begun + timeout);
+        let waiting_end = begun + timeout * WAITING_PERCENT / 100;
         let others_leave = state.table.live().any(|slot| slot.member.claim.phase != Phase::Up);
         let waits = phase == Phase::Left && others_leave;
         let earliest = if waits { end.min(now + state.config.rumors.interval) } else { now };
         let witnesses = SmallVec::new();
-        self.farewell = Some(Farewell { witnesses, end, next: now, earliest, is_waiting });
+        self.farewell =
+            Some(Farewell { witnesses, begun, end, waiting_end, next: now, earliest, is_waiting });
         self.tell_farewell(state);
         self.check_farewell(state);
     }
@@ -103,7 +122,7 @@ impl<A: Address> OwnClaim<A> {
         let is_told = !farewell.is_waiting
             && farewell.earliest <= state.now
             && has_enough(state, &farewell.witnesses);
-        if !is_told && farewell.end > state.now {
+        if !is_told && farewell.deadline() > state.now {
             return;
         }
         if state.table.local().member.claim.phase == Phase::Left {

@@ -300,17 +300,22 @@ fn leavers_are_witnesses_where_all_leave() {
 
 #[test]
 fn leaver_gives_up_after_its_timeout() {
-    let mut world = World::new(Config::lan(), 30);
-    let mut claim = OwnClaim::new(&[1; 32]);
-    let start = world.now;
-    claim.leave(&mut world, false);
-    let mut left = false;
-    while !left {
-        world.now = claim.next_timeout(&world).unwrap();
-        claim.on_timeout(&mut world);
-        left = world.effects().contains(&Effect::Leave);
+    for (is_waiting, first_stage) in [(false, 3_000), (true, 4_600)] {
+        let mut world = World::new(Config::lan(), 30);
+        let mut claim = OwnClaim::new(&[1; 32]);
+        let start = world.now;
+        claim.leave(&mut world, is_waiting);
+        while world.table.local().member.claim.phase == Phase::Leaving {
+            world.now = claim.next_timeout(&world).unwrap();
+            claim.on_timeout(&mut world);
+        }
+        assert_eq!(world.now, start + Duration::from_millis(first_stage));
+        while !world.effects().contains(&Effect::Leave) {
+            world.now = claim.next_timeout(&world).unwrap();
+            claim.on_timeout(&mut world);
+        }
+        assert_eq!(world.now, start + world.config.leave_timeout);
     }
-    assert_eq!(world.now, start + world.config.leave_timeout);
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, LocalEvent, MemberEvent, Status};
-use gossip_sim::{Network, Sim, SimConfig};
+use gossip_core::{Config, Event, LocalEvent, MemberEvent, Order, Status, Topic, TopicEvent};
+use gossip_sim::{Fault, Network, Sim, SimConfig};
 
 fn leave(loss: f64) {
     let set_up = SimConfig::new(11).network(Network::lan().loss(loss));
@@ -100,4 +100,31 @@ fn all_can_leave_at_once() {
     (0..50).for_each(|index| sim.leave(index));
     let limit = Config::lan().leave_timeout + Duration::from_secs(1);
     sim.run_until(limit, |sim| sim.present().next().is_none()).expect("all have left");
+}
+
+/// Lets node 0 publish and leave while node 4 is cut off for this long. Returns the time that leaving took, and
+/// whether node 4 received the message.
+fn leave_during_outage(outage: Duration) -> (Duration, bool) {
+    let config = Config::lan().with(|config| config.detector.suspicion_timeout = 10 * outage);
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(2), &config);
+    sim.run_for(Duration::from_secs(12));
+    let topic = Topic::new("news");
+    sim.command(4, |node, _| node.subscribe(topic));
+    sim.record(|told| matches!(told.event, Event::Topic(TopicEvent::Published { .. })));
+    sim.apply(&Fault::Partition(vec![4]));
+    sim.schedule(outage, Fault::Heal);
+    sim.command(0, |node, now| node.publish(now, topic, &[7; 20_000], Order::Fifo)).unwrap();
+    sim.leave(0);
+    let took = sim.run_until(2 * config.leave_timeout, |sim| sim.node(0).is_stopped()).unwrap();
+    assert_eq!(sim.node(1).member(&sim.id(0)).unwrap().status(), Status::Left);
+    (took, sim.log().iter().any(|told| told.node == 4))
+}
+
+#[test]
+fn leaver_waits_for_its_messages_for_most_of_the_timeout() {
+    let timeout = Config::lan().leave_timeout;
+    let (took, is_received) = leave_during_outage(timeout * 7 / 10);
+    assert!(is_received && took <= timeout, "{took:?}");
+    let (took, _) = leave_during_outage(2 * timeout);
+    assert!((timeout * 92 / 100..=timeout).contains(&took), "{took:?}");
 }
