@@ -19,6 +19,9 @@ const DEATHS_REMEMBERED: Duration = Duration::from_secs(600);
 const ABSENCE: Duration = Duration::from_secs(5);
 const MAX_ABSENCE: Duration = Duration::from_secs(300);
 
+/// Number of probe intervals after an accusation within which a reachable node is pinged.
+const UNPINGED_INTERVALS: u32 = 8;
+
 /// The deaths of a node, and its absence after them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Absence {
@@ -26,6 +29,10 @@ pub(super) struct Absence {
     deaths: SmallVec<[Instant; 8]>,
     /// When this node refutes a death, and the incarnation that it refutes.
     returning: Option<(Instant, Incarnation)>,
+    /// When this node heard the first accusation since the last ping at its address.
+    unpinged_since: Option<Instant>,
+    /// Whether this node is absent because it is unreachable, so that a ping ends the absence.
+    awaits_ping: bool,
 }
 
 impl Absence {
@@ -41,9 +48,24 @@ impl Absence {
     pub(super) fn cancel(&mut self) {
         self.returning = None;
     }
+
+    /// Returns whether this node was accused a while ago, and no ping has reached its address since.
+    fn is_unreachable<A>(&self, state: &State<A>) -> bool {
+        let timeout = state.config.detector.probe_interval * UNPINGED_INTERVALS;
+        self.unpinged_since.is_some_and(|since| since + timeout < state.now)
+    }
 }
 
 impl<A: Address> OwnClaim<A> {
+    /// Notes a ping at this node's address, other than a ping-back. A node that was unreachable returns at once.
+    pub(crate) fn on_reached(&mut self, now: Instant) {
+        self.absence.unpinged_since = None;
+        if let Some((at, _)) = self.absence.returning.as_mut().filter(|_| self.absence.awaits_ping)
+        {
+            *at = now;
+        }
+    }
+
     /// Handles an accusation against this node. Returns whether the sender should receive this
     /// node's record.
     pub(super) fn on_accusation(
@@ -73,8 +95,11 @@ impl<A: Address> OwnClaim<A> {
         }
         // A suspicion that is as old as this node's death does not end its absence.
         let absent = self.absence.returning.is_some_and(|(_, last)| accused <= last);
-        let is_grave = situation.is_troubled && is_supported(state, accusation);
-        if (absent || dead && is_grave) && self.stay_away(state, accused) {
+        self.absence.unpinged_since.get_or_insert(state.now);
+        // For an unreachable node a suspicion counts as a death: it would refute most of them in time.
+        let is_grave = self.absence.is_unreachable(state)
+            || dead && situation.is_troubled && is_supported(state, accusation);
+        if (absent || is_grave) && self.stay_away(state, accused) {
             return false;
         }
         self.refute(state, accused);
@@ -117,6 +142,7 @@ impl<A: Address> OwnClaim<A> {
         }
         let absence = (ABSENCE * (1 << deaths.len())).min(MAX_ABSENCE);
         self.absence.returning = Some((state.now + absence, accused));
+        self.absence.awaits_ping = self.absence.is_unreachable(state);
         true
     }
 

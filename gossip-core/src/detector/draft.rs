@@ -20,7 +20,7 @@ pub(crate) enum Draft {
         nonce: u32,
         target_tag: u32,
         attach: Option<NodeId>,
-        /// The ring in which this node watches the receiver.
+        /// The ring in which this node watches the receiver, or [`Ping::BACK`].
         ring: Option<u8>,
     },
     /// An ack, with the standing of the receiver, and its record if it is not live here.
@@ -72,8 +72,7 @@ impl Draft {
                     writer.put(set.kind(ROOTS), &Roots::of(cx.view(set)));
                 }
                 if let Some((nonce, target_tag)) = ping_back {
-                    writer
-                        .put(PING, &Ping { nonce, target_tag, digest, ring: Ping::NO_RING, keys });
+                    writer.put(PING, &Ping { nonce, target_tag, digest, ring: Ping::BACK, keys });
                 }
                 write_attached(cx, writer, about.filter(|_| whole));
             }

@@ -52,6 +52,9 @@ impl<A: Address> Node<A> {
             reply.own_record = true;
             return;
         }
+        if ping.ring != Ping::BACK {
+            self.claim.on_reached(self.state.now);
+        }
         let nonce = ping.nonce;
         let differs = ping.digest != self.state.table.records.digest();
         let keys_differ = ping.keys != self.state.store.records.digest();

@@ -48,7 +48,7 @@ pub(crate) struct Ping {
     /// The digest of the sender's table.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) digest: u32,
-    /// The ring in which the sender watches the target, or [`NO_RING`](Self::NO_RING).
+    /// The ring in which the sender watches the target, [`NO_RING`](Self::NO_RING) or [`BACK`](Self::BACK).
     pub(crate) ring: u8,
     /// The digest of the sender's keys; left out if it is zero, as without keys.
     #[serde(with = "postcard::fixint::le", skip_serializing_if = "is_zero")]
@@ -57,6 +57,8 @@ pub(crate) struct Ping {
 
 impl Ping {
     pub(crate) const NO_RING: u8 = u8::MAX;
+    /// Marks a ping-back. It goes to the source of a datagram, so it does not show that the target's address works.
+    pub(crate) const BACK: u8 = u8::MAX - 1;
 
     #[inline(always)]
     fn read(body: &[u8]) -> Option<Self> {

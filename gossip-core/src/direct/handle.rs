@@ -1,6 +1,7 @@
 //! Payloads that arrive.
 
 use crate::detector::draft::Draft as DetectorDraft;
+use crate::detector::message::Ping;
 use crate::direct::draft::Draft as DirectDraft;
 use crate::direct::message::Payload;
 use crate::id::ShortId;
@@ -69,7 +70,7 @@ impl<A: Address> Node<A> {
         let Some(slot) = table.get(id) else { return };
         let target_tag = table.target_tag(id, slot.member.incarnation());
         let nonce = table.cookie(id, 0);
-        let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: None };
+        let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
         self.respond(source, reply, Draft::Detector(ping));
     }
 }

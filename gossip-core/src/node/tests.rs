@@ -542,6 +542,49 @@ fn absence_outlasts_suspicions_and_new_metadata() {
     assert_eq!(now, at(21_000));
 }
 
+/// Pings the node from member 1, and handles what is due then.
+fn ping_in_ring(node: &mut Node<u32>, now: Instant, ring: u8) {
+    let target_tag = node.state.table.target_tag(&id(0), node.local().incarnation());
+    let ping = Ping { nonce: 7, target_tag, digest: 7, ring, keys: 0 };
+    let mut datagram = forge(node, 1, |writer| {
+        writer.put(PING, &ping);
+    });
+    node.handle_datagram(now, &1, &mut datagram).unwrap();
+    node.handle_timeout(now);
+}
+
+/// Suspects the node. Returns whether it refutes that.
+fn refutes_suspicion(node: &mut Node<u32>, now: Instant) -> bool {
+    let accused = node.local().incarnation();
+    let mut datagram = accusation_of(node, Level::Suspect);
+    node.handle_datagram(now, &1, &mut datagram).unwrap();
+    node.local().incarnation() > accused
+}
+
+#[test]
+fn unreachable_node_stays_away_until_it_is_pinged() {
+    let mut node = taught(5, Config::lan());
+    let refuted = [1_000, 11_000, 21_000].map(|millis| {
+        ping_in_ring(&mut node, at(millis), Ping::BACK);
+        refutes_suspicion(&mut node, at(millis))
+    });
+    assert_eq!(refuted, [true, true, false]);
+    let accused = node.local().incarnation();
+    ping_in_ring(&mut node, at(22_000), Ping::BACK);
+    assert_eq!(node.local().incarnation(), accused);
+    ping_in_ring(&mut node, at(23_000), Ping::NO_RING);
+    assert!(node.local().incarnation() > accused);
+}
+
+#[test]
+fn pinged_node_refutes_all_suspicions() {
+    let mut node = taught(5, Config::lan());
+    for second in 1..60 {
+        ping_in_ring(&mut node, at(1_000 * second), Ping::NO_RING);
+        assert!((0..3).all(|_| refutes_suspicion(&mut node, at(1_000 * second))));
+    }
+}
+
 #[test]
 fn pause_with_queued_datagrams_counts_once() {
     let mut node = taught(5, Config::lan());

@@ -46,3 +46,40 @@ fn members_that_are_slow_at_times_harm_themselves_alone() {
     }
     assert_eq!(sim.log(), []);
 }
+
+/// An address at which no node is.
+const NOWHERE: u32 = 999;
+
+#[test]
+fn unreachable_member_stays_dead_until_its_address_works() {
+    for (seed, nodes) in [(83, 2), (84, 3), (85, 5), (86, 20)] {
+        let mut sim = Sim::formed_cluster(nodes, SimConfig::new(seed), &Config::lan());
+        sim.run_for(10 * SECOND);
+        let address = *sim.node(1).local().address();
+        sim.command(1, |node, now| node.set_address(now, NOWHERE)).unwrap();
+        let mut live = 0;
+        for _ in 0..600 {
+            sim.run_for(SECOND);
+            live += u32::from(sim.knows(0, 1));
+        }
+        assert!(live < 60, "{nodes} nodes: live for {live} of 600 s");
+
+        sim.command(1, |node, now| node.set_address(now, address)).unwrap();
+        sim.run_until_all_know_all(2 * SECOND);
+        for _ in 0..60 {
+            sim.run_for(SECOND);
+            assert_eq!(sim.listed_by(1), nodes - 1);
+        }
+    }
+}
+
+#[test]
+fn unreachable_member_returns_when_a_ping_reaches_it() {
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(87), &Config::lan());
+    sim.command(1, |node, now| node.set_address(now, NOWHERE)).unwrap();
+    // By then it stays away for five minutes.
+    sim.run_for(400 * SECOND);
+    assert_eq!(sim.listed_by(1), 0);
+    sim.relocate(1, NOWHERE);
+    sim.run_until_all_know_all(15 * SECOND);
+}
