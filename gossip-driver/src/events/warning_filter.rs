@@ -82,11 +82,10 @@ impl WarningFilter {
 
     /// Notes that others hold this node suspect or dead. Returns whether this is news.
     pub(crate) fn accused(&mut self, now: Instant, dead: bool) -> bool {
-        let before = self.accused.replace((now, dead));
-        let is_known = |&(at, was_dead): &(Instant, bool)| {
-            now.saturating_duration_since(at) < QUIET && was_dead >= dead
-        };
-        !before.as_ref().is_some_and(is_known)
+        let recent = self.accused.filter(|(at, _)| now.saturating_duration_since(*at) < QUIET);
+        let gravest = recent.map(|(_, was_dead)| was_dead);
+        self.accused = Some((now, dead || gravest == Some(true)));
+        gravest < Some(dead)
     }
 }
 
@@ -184,5 +183,10 @@ mod tests {
         let accused = [(0, false), (30, false), (80, true), (90, true), (95, false), (155, false)];
         let news = accused.map(|(seconds, dead)| filter.accused(at(seconds), dead));
         assert_eq!(news, [true, false, true, false, false, true]);
+        let relapse = [(300, true), (301, false), (302, true)];
+        assert_eq!(
+            relapse.map(|(seconds, dead)| filter.accused(at(seconds), dead)),
+            [true, false, false]
+        );
     }
 }
