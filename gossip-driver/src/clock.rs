@@ -106,7 +106,11 @@ impl Clock {
 /// Time after which the node is told the wall clock again.
 const WALL_CLOCK: Duration = Duration::from_secs(60);
 
-/// Milliseconds by which the wall clock may run apart from the node's in this time.
+/// Milliseconds by which the wall clock may run apart from the node's before it is told at once. Where the node's clock
+/// misses a sleep, that is how the node learns its own age.
+const STEP: u64 = 50;
+
+/// Milliseconds from which on such a step is a jump.
 const JUMP: u64 = 1_000;
 
 /// Follows the wall clock, and notices its jumps. A sleep counts as one: a hibernated machine may resume from the
@@ -127,14 +131,15 @@ impl WallWatch {
         Self { due: clock.now() + WALL_CLOCK, origin, slept: clock.suspend.slept() }
     }
 
-    /// Returns the wall clock and whether it has jumped: at once if so, and otherwise once in a while.
+    /// Returns the wall clock and whether it has jumped: at once after a step, and otherwise once in a while.
     pub(crate) fn look(&mut self, now: gossip_core::Instant, clock: &Clock) -> Option<(u64, bool)> {
         let wall = clock.wall()?;
         let origin = wall_origin(now, wall);
         let slept = clock.suspend.last_slept();
         let has_slept = slept - self.slept > JUMP * 1_000;
-        let has_jumped = has_slept || self.origin.is_none_or(|known| known.abs_diff(origin) > JUMP);
-        (has_jumped || self.due <= now).then(|| {
+        let step = self.origin.map_or(u64::MAX, |known| known.abs_diff(origin));
+        let has_jumped = has_slept || step > JUMP;
+        (has_jumped || step > STEP || self.due <= now).then(|| {
             *self = Self { due: now + WALL_CLOCK, origin: Some(origin), slept };
             (wall, has_jumped)
         })
@@ -244,6 +249,14 @@ mod tests {
         assert!(!has_jumped());
         suspend(&clock, HOUR);
         assert_eq!([has_jumped(), has_jumped()], [true, false]);
+    }
+
+    #[test]
+    fn short_step_is_told_at_once_and_is_no_jump() {
+        let clock = Clock::new(|| *START);
+        let mut watch = WallWatch::new(&clock);
+        clock.set_wall_forward(Duration::from_millis(JUMP / 2));
+        assert_eq!(watch.look(clock.now(), &clock).map(|(_, jumped)| jumped), Some(false));
     }
 
     #[test]

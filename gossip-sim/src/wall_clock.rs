@@ -8,6 +8,9 @@ use crate::Sim;
 const ORIGIN: u64 = 1_800_000_000_000;
 
 /// Milliseconds by which a wall clock may run apart from the node's own before the node is told.
+const STEP: u64 = 50;
+
+/// Milliseconds from which on such a step is a jump.
 const JUMP: u64 = 1_000;
 
 /// The wall clock of a host.
@@ -56,12 +59,12 @@ impl Sim {
         let (now, wall) = (host.clock.shows(self.now), host.wall_clock.shows(self.now));
         let origin = wall.saturating_sub(now.as_micros() / 1_000);
         let told = host.wall_clock.told;
-        if told.is_some_and(|told| told.abs_diff(origin) <= JUMP) {
+        if told.is_some_and(|told| told.abs_diff(origin) <= STEP) {
             return;
         }
         host.wall_clock.told = Some(origin);
         node.set_wall_clock(now, wall);
-        if told.is_some() {
+        if told.is_some_and(|told| told.abs_diff(origin) > JUMP) {
             node.reseed(&self.entropy.bytes());
         }
     }

@@ -125,7 +125,7 @@ impl State {
         self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
     }
 
-    /// Tells the node the wall clock once in a while, and at once if it has jumped: the machine slept, somebody
+    /// Tells the node the wall clock once in a while, and at once after a step: the machine slept, somebody
     /// set the clock, or the memory of this process was restored from an image.
     pub(crate) fn follow_wall_clock(&mut self, now: Instant, clock: &Clock) {
         let Some((wall, has_jumped)) = self.wall_watch.look(now, clock) else { return };
