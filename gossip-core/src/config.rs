@@ -127,8 +127,9 @@ pub struct BroadcastConfig {
     /// 4 KiB to 2^40. If they come faster, it keeps them for less time, but its own ones until all members
     /// have them: this bounds how much it publishes at once. Presets: 8 MiB.
     pub window_bytes: usize,
-    /// Number of origins of messages that a node tells apart; 2 to 2^20. If more publish within a window, a
-    /// node may report a message twice. Presets: 2^12.
+    /// Number of publishers that a node remembers, each start counted apart; 2 to 2^20. Beyond it, all members forget
+    /// those that were silent for a window, and report a gap from 0 to 0. So all should have the same value. If more
+    /// publish within a window, a node may report a message twice. Presets: 2^12.
     pub max_origins: u32,
     /// Longest time for which a message waits for those before it; 10 ms to 1 h, of which `window` counts at
     /// most. A shorter one trades missing messages for a bounded delay. Presets: 30 s.
@@ -263,8 +264,8 @@ pub struct RequestsConfig {
 #[non_exhaustive]
 pub struct QueuesConfig {
     /// Number of queued events without payloads; 16 to 2^24. Half as many payloads may wait
-    /// besides, of at most two frames or `broadcast.window_bytes` in all. The node drops and counts further ones. Presets:
-    /// 2^16.
+    /// besides, of at most two frames or `broadcast.window_bytes` in all, and always a whole window of messages to
+    /// all members. The node drops and counts further ones. Presets: 2^16.
     pub max_events: usize,
     /// Number of queued messages and replies; 16 to 2^20. Each leaves in one or several datagrams.
     /// As many again may wait for the pace of repair. The node drops and counts further ones.

@@ -99,6 +99,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod author;
 mod broadcast;
 mod claim;
 pub mod config;
@@ -109,6 +110,7 @@ mod detector;
 mod direct;
 mod error;
 mod event_queue;
+mod gap_buffer;
 mod hash;
 mod id;
 #[cfg(feature = "inspect")]

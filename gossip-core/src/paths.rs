@@ -5,18 +5,12 @@ use core::time::Duration;
 use crate::Instant;
 use crate::rtt::Rtt;
 
-/// Share of datagrams that must be answered at the first try, in 2^16ths: 85 %, with about 8 % lost in
-/// each direction.
-const GOOD: u32 = 55_705;
-
-/// The round trip, and the shares of datagrams and of members that were answered.
+/// The round trip, and the share of unverified members that answered.
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
     rtt: Rtt,
     /// The round trip of copies that stay in their zone. They are so many that they would hide all others.
     near: Rtt,
-    /// Moving share of datagrams that were answered at the first try, in 2^16ths.
-    answered: u32,
     /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
     /// never answered this node.
     unverified: u32,
@@ -33,7 +27,6 @@ impl Paths {
     pub(crate) const UNKNOWN: Self = Self {
         rtt: Rtt::UNKNOWN,
         near: Rtt::UNKNOWN,
-        answered: 1 << 16,
         unverified: 1 << 16,
         silences: 0,
         silent_until: Instant::ORIGIN,
@@ -42,28 +35,18 @@ impl Paths {
     /// Notes that a member answered the first datagram after `rtt`.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
-        self.count_answer();
+        self.silences = 0;
     }
 
     /// Notes such an answer to a copy that stayed in its zone.
     pub(crate) fn on_near_answer(&mut self, rtt: Duration) {
         self.near.sample(rtt);
-        self.count_answer();
-    }
-
-    fn count_answer(&mut self) {
         self.silences = 0;
-        self.answered += ((1 << 16) - self.answered).div_ceil(64);
     }
 
     /// Returns the round trip to all members together.
     pub(crate) fn rtt(&self) -> Rtt {
         self.rtt
-    }
-
-    /// Notes that a live member did not answer the first datagram.
-    pub(crate) fn on_silence(&mut self) {
-        self.answered -= self.answered / 64;
     }
 
     /// Doubles the patience after first datagrams without an answer, from the second silence in a row on: the first
@@ -107,34 +90,11 @@ impl Paths {
     pub(crate) fn backed_off(&self, time: Duration) -> Duration {
         time * (1 << self.silences.saturating_sub(1))
     }
-
-    /// Returns whether so much is lost that one answer is not enough to go by.
-    pub(crate) fn lose_much(&self) -> bool {
-        self.answered < GOOD
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn losses_show_after_some_dozens() {
-        let mut paths = Paths::UNKNOWN;
-        let until = |paths: &mut Paths, lost: u32, much: bool| {
-            (0..).find(|number| {
-                if number % 100 * lost / 100 < (number % 100 + 1) * lost / 100 {
-                    paths.on_silence();
-                } else {
-                    paths.on_answer(Duration::from_millis(2));
-                }
-                paths.lose_much() == much
-            })
-        };
-        assert_eq!(until(&mut paths, 36, true), Some(36));
-        assert_eq!(until(&mut paths, 0, false), Some(2));
-        assert_eq!(paths.rtt.smooth(), Some(Duration::from_millis(2)));
-    }
 
     #[test]
     fn patience_doubles_from_the_second_silence_on() {

@@ -18,6 +18,16 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     Some(first)
 }
 
+/// Number of items for which a trimmed queue keeps room.
+const MIN_ROOM: usize = 32;
+
+/// Frees the room of a queue that is mostly empty.
+pub(crate) fn trim<T>(queue: &mut VecDeque<T>) {
+    if queue.capacity() > MIN_ROOM.max(4 * queue.len()) {
+        queue.shrink_to(2 * queue.len());
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -234,7 +234,7 @@ impl Gossip {
     /// Leaves the cluster and stops; the other members see this node leave, not fail. Joins in
     /// progress end with [`SeedError::Stopped`](crate::SeedError::Stopped).
     ///
-    /// Completes when enough members know, or after
+    /// Completes when enough members know and all live ones have this node's messages, or after
     /// [`Config::leave_timeout`](gossip_core::Config::leave_timeout), and when the sockets are closed
     /// and the snapshot is written.
     pub fn leave(&self) -> Pending<()> {

@@ -98,10 +98,11 @@ impl Sim {
     }
 
     /// Lets the machine of a node sleep with its process, as a laptop does. Datagrams to it are lost. Its
-    /// own clock stands still, as on Linux and macOS, and the wall clock goes on.
+    /// own clock stands still, as in a frozen VM or a driver that counts no sleep, and the wall clock goes on. With
+    /// the adapters, a sleep is a [`pause`](Self::pause).
     ///
     /// From the first sleep or [`Fault::WallClock`](crate::Fault::WallClock) on, all nodes are told
-    /// their wall clocks, as drivers do: at the start, and after each jump.
+    /// their wall clocks, as drivers do: at the start, and after each step.
     pub fn sleep(&mut self, index: usize) {
         self.tell_wall_clocks();
         self.hold(index, State::Asleep);

@@ -45,6 +45,8 @@ impl Told {
 #[derive(Default)]
 pub(crate) struct TopicChecks {
     observers: BTreeMap<usize, HashMap<(NodeId, Topic), Told>>,
+    /// The observers that have forgotten publishers. Their gaps from 1 on may name what they had reported before.
+    forgetful: BTreeSet<usize>,
     /// The topics on which all messages are published in order.
     ordered: BTreeSet<Topic>,
     /// The number of processes that have started with each id.
@@ -55,6 +57,7 @@ impl TopicChecks {
     /// Resets an observer that begins a new life, or has incomplete events.
     pub(crate) fn reset(&mut self, observer: usize) {
         self.observers.remove(&observer);
+        self.forgetful.remove(&observer);
     }
 
     /// Notes that a process has started with an id.
@@ -75,10 +78,11 @@ impl TopicChecks {
             TopicEvent::Published { topic, origin, sequence, .. } => {
                 (topic, origin, sequence, sequence, true)
             }
-            // The observer has forgotten publishers.
             TopicEvent::Gap { origin, first: 0, last: 0, .. } if origin == node.local().id() => {
+                self.forgetful.insert(observer);
                 return Ok(());
             }
+            TopicEvent::Gap { first: 1, .. } if self.forgetful.contains(&observer) => return Ok(()),
             TopicEvent::Gap { topic, origin, first, last } => (topic, origin, first, last, false),
             _ => return Ok(()),
         };

@@ -262,7 +262,8 @@ pub(crate) enum TopicMessage {
         name: Option<String>,
         messages: u64,
     },
-    /// The reader was too slow, or the agent too busy. The number is 0 if nobody knows it.
+    /// The reader was too slow, or the agent was too busy or has forgotten publishers. The number is 0 if nobody knows
+    /// it.
     Lagged { messages: u64 },
 }
 

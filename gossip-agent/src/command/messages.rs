@@ -70,8 +70,12 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), Fault> {
                     member(name.as_deref(), &origin)
                 ));
             }
+            TopicMessage::Lagged { messages: 0 } => {
+                note(format_args!(
+                    "some messages may be lost: the agent was too busy, or has forgotten publishers"
+                ));
+            }
             TopicMessage::Lagged { messages } => {
-                let messages = if messages == 0 { "some".to_owned() } else { messages.to_string() };
                 note(format_args!("{messages} messages are lost: this command reads too slowly"));
             }
         }

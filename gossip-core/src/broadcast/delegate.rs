@@ -9,14 +9,13 @@
 //! answer of an [unverified member](super::parking).
 
 use alloc::collections::VecDeque;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use hashbrown::HashMap;
 
 use super::draft::Draft;
 use super::flight::Flight;
-use super::message::{Part, Range, Span};
+use super::message::{OriginName, Part, Range, Span};
 use super::parking::Parking;
 use super::ring::{self, PARTS, Ring, STEP};
 use crate::context::Context;
@@ -80,13 +79,15 @@ struct CopyId {
 struct Silence {
     count: u8,
     until: Instant,
+    /// Until then a copy for the member is retransmitted although it is unresponsive.
+    retried_until: Instant,
 }
 
 /// A message to pass on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Forward {
     pub(super) origin: NodeId,
-    pub(super) short: ShortId,
+    pub(super) name: OriginName,
     pub(super) sequence: u64,
     pub(super) turn: usize,
     pub(super) is_fragment: bool,
@@ -102,14 +103,6 @@ pub(super) struct Unsent {
     tries: u8,
 }
 
-/// A message that some members may lack.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Doubt {
-    pub(super) origin: NodeId,
-    /// The part of the ring whose member was silent.
-    pub(super) part: Option<Span>,
-}
-
 /// The copies that this node waits for, and the members that do not answer.
 #[derive(Clone, Debug)]
 pub(super) struct Delegations {
@@ -121,8 +114,6 @@ pub(super) struct Delegations {
     pub(super) parking: Parking<Unsent>,
     silent: HashMap<NodeId, Silence, Key>,
     pub(super) flight: Flight,
-    /// Messages with a copy that was not acknowledged at once, or that did not leave.
-    pub(super) doubts: Vec<Doubt>,
 }
 
 impl Delegations {
@@ -134,7 +125,6 @@ impl Delegations {
             parking: Parking::new(secret),
             silent: HashMap::with_hasher(secret),
             flight: Flight::EMPTY,
-            doubts: Vec::new(),
         }
     }
 
@@ -181,7 +171,7 @@ impl Delegations {
         parts: usize,
     ) {
         let table = cx.table;
-        for part in ring::parts(table, span, forward.short, parts) {
+        for part in ring::parts(table, span, forward.name.short, parts) {
             if forward.is_fragment && !self.has_room() {
                 self.waiting.extend(part.span(table).map(|span| Unsent {
                     forward,
@@ -201,7 +191,7 @@ impl Delegations {
         forward: Forward,
         to: NodeId,
     ) {
-        let id = CopyId { to, origin: forward.short, sequence: forward.sequence as u32 };
+        let id = CopyId { to, origin: forward.name.short, sequence: forward.sequence as u32 };
         match self.sent.get(&id) {
             None => self.pass_on(cx, forward, Span::All(Range::only(cx.table.short(&to))), 1),
             // The backoff is for silent members, and this one has just shown that it is not.
@@ -240,7 +230,7 @@ impl Delegations {
 
     fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, window: &Window, unsent: Unsent) {
         let Unsent { forward, span, tries } = unsent;
-        if window.has(&forward.origin, forward.sequence) {
+        if window.has(&forward.name, forward.sequence) {
             self.begin(cx, forward, Ring::of(cx.table, span), tries);
         }
     }
@@ -266,12 +256,20 @@ impl Delegations {
             .or_else(|| part.nearest(table, place, &other));
         let Some(to) = to else { return };
         if self.sent.len() >= MAX_COPIES {
-            return self.leave_out(cx, forward);
+            cx.stats.broadcast.not_passed_on += 1;
+            return;
         }
         let span = part.span(table).filter(|_| !part.is_single(table));
-        // An unresponsive member that is alone in its part gets one copy.
+        // An unresponsive member that is alone in its part gets one message at a time with all tries, and others once.
         let is_alone = span.is_none() && self.is_shunned(cx.now, &to);
-        let max_tries = if is_alone { 1 } else { TRIES };
+        let max_tries = match self.silent.get_mut(&to).filter(|_| is_alone) {
+            Some(silence) if cx.now < silence.retried_until => 1,
+            Some(silence) => {
+                silence.retried_until = cx.now + Self::patience(cx) * (1 << (TRIES - PROMPT_TRIES));
+                TRIES
+            }
+            None => TRIES,
+        };
         self.offer(cx, to, Sent { forward, span, tries, max_tries, at: cx.now });
     }
 
@@ -287,21 +285,15 @@ impl Delegations {
         if self.parking.park(Unsent { forward, span, tries }) {
             self.flight.on_sent(forward.own_bytes);
         } else {
-            self.leave_out(cx, forward);
+            cx.stats.broadcast.not_passed_on += 1;
         }
-    }
-
-    /// Leaves a part to requests, because too many copies wait.
-    fn leave_out<A>(&mut self, cx: &mut Context<'_, A>, forward: Forward) {
-        cx.stats.broadcast.not_passed_on += 1;
-        self.doubts.push(Doubt { origin: forward.origin, part: None });
     }
 
     fn send<A: Address>(&mut self, cx: &mut Context<'_, A>, to: NodeId, sent: Sent) {
         let part = sent.span.map_or(Part::Leaf, Part::Span);
-        let Forward { origin, short, sequence, .. } = sent.forward;
+        let Forward { name: origin, sequence, .. } = sent.forward;
         cx.send(to, Draft::Copies { origin, first: sequence, count: 1, part });
-        let id = CopyId { to, origin: short, sequence: sequence as u32 };
+        let id = CopyId { to, origin: origin.short, sequence: sequence as u32 };
         if let Some(before) = self.sent.remove(&id) {
             self.on_end(&to, &before.forward);
         }
@@ -349,15 +341,11 @@ impl Delegations {
             self.on_silence(cx.now, to, sent.at);
             if sent.tries == 0 {
                 let patience = Self::patience(cx);
-                cx.paths.on_silence();
                 cx.paths.back_off(cx.now, patience);
                 self.flight.on_loss();
-                // Later fragments tell of the ones before them.
-                let part = sent.span.filter(|_| !sent.forward.is_fragment);
-                self.doubts.push(Doubt { origin: sent.forward.origin, part });
             }
             let sent = Sent { tries: sent.tries + 1, at: cx.now, ..sent };
-            let is_here = window.has(&sent.forward.origin, sent.forward.sequence);
+            let is_here = window.has(&sent.forward.name, sent.forward.sequence);
             match self.next(cx, to, &sent).filter(|_| is_here) {
                 Some(to) => {
                     cx.stats.broadcast.handed_over += 1;
@@ -391,9 +379,10 @@ impl Delegations {
                 return;
             }
         }
-        let silence = self.silent.entry(member).or_insert(Silence { count: 0, until: sent_at });
+        let first = Silence { count: 0, until: sent_at, retried_until: sent_at };
+        let silence = self.silent.entry(member).or_insert(first);
         if sent_at + SHUNNED >= silence.until {
-            *silence = Silence { count: silence.count.saturating_add(1), until: now + SHUNNED };
+            (silence.count, silence.until) = (silence.count.saturating_add(1), now + SHUNNED);
         }
     }
 

@@ -29,7 +29,10 @@ pub enum TopicEvent {
     },
     /// This node missed messages of an origin, and no member could bring them in time. At least one
     /// may have been on this topic. Reported once, before any later message of the origin on this topic that waited
-    /// for them.
+    /// for them. After a restart of the origin, the numbers may be those of its former life.
+    ///
+    /// A gap from 0 to 0 with this node's id says that the cluster has forgotten
+    /// [publishers](crate::BroadcastConfig::max_origins), so earlier messages of any origin may be missing.
     Gap {
         /// The topic.
         topic: Topic,
@@ -68,6 +71,9 @@ impl Display for TopicEvent {
         match self {
             Self::Published { topic, origin, payload, .. } => {
                 write!(f, "{origin:.8} publishes {} on topic {topic}", Bytes(payload))
+            }
+            Self::Gap { topic, last: 0, .. } => {
+                write!(f, "messages of forgotten publishers may be missing on topic {topic}")
             }
             Self::Gap { topic, origin, first, last } => {
                 write!(f, "messages {first} to {last} of {origin:.8} are missing on topic {topic}")

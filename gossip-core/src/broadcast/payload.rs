@@ -56,12 +56,6 @@ pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - Copy::OVERHEAD - signature
 }
 
-/// Returns whether a member has the minor version 0. It gives up what comes faster than it keeps it, and passes
-/// no surplus on.
-pub(super) fn is_mixed<A: Address>(cx: &Context<'_, A>) -> bool {
-    cx.table.live().any(|slot| !slot.member.claim.hears_stability_checks())
-}
-
 /// Returns the pace of fragments in bytes per second, if anything but receipts bounds it: a slow link, or old
 /// members.
 pub(super) fn pace<A>(cx: &Context<'_, A>, is_mixed: bool) -> Option<u32> {
@@ -123,7 +117,7 @@ impl Broadcast {
         let Some(large) = &self.publisher.stream.large else { return 0 };
         let own = cx.table.local().member.id;
         let (mut streams, mut before) = (1, 0);
-        for other in self.journal.window.origins().iter().filter(|origin| origin.id != own) {
+        for other in self.journal.window.origins().iter().filter(|origin| origin.author.id != own) {
             let Some(streamed) = other.streamed else { continue };
             streams += usize::from(streamed + STREAMING > cx.now);
             let is_before = other.place_in_line().is_some_and(|place| place < (large.base, own));

@@ -225,14 +225,6 @@ impl Ring {
         (member.status().is_live() && member.id != table.local().member.id).then_some(member.id)
     }
 
-    /// Returns the live members but this node.
-    pub(crate) fn live<A: Address>(self, table: &Table<A>) -> impl Iterator<Item = NodeId> {
-        let is_zones = self.order == Order::Zones;
-        let rings = (0..if is_zones { self.len } else { 1 })
-            .map(move |step| if is_zones { Self::whole(table, self.first + step) } else { self });
-        rings.flat_map(move |ring| (0..ring.len).filter_map(move |at| ring.live_at(table, at)))
-    }
-
     /// Returns whether there is exactly one member.
     pub(crate) fn is_single<A: Address>(self, table: &Table<A>) -> bool {
         self.len == 1 && (self.order != Order::Zones || Self::whole(table, self.first).len == 1)

@@ -6,20 +6,20 @@
 //!
 //! Nobody is waited for without end: neither the dead, nor a member that is late for longer than the origin
 //! has patience. The origin does not wait for such a member again until it has caught up, or, if the member was
-//! silent and not slow, until it responds again.
+//! silent and not slow, until it responds again. Either excuse ends with the window.
 
 use core::time::Duration;
 
 use smallvec::SmallVec;
 
+use super::Broadcast;
 use super::delegate::Delegations;
 use super::draft::Draft;
 use super::message::{
-    HAVE, Have, MAX_SEQUENCE, Range, STABILITY_ANSWER, STABILITY_CHECK, Span, StabilityAnswer,
-    StabilityCheck, write_items,
+    HAVE, Have, MAX_SEQUENCE, OriginName, Range, STABILITY_ANSWER, STABILITY_CHECK, Span,
+    StabilityAnswer, StabilityCheck, write_items,
 };
 use super::ring::{self, PARTS, Ring};
-use super::{Broadcast, find_origin};
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::id::{ShortId, ShortIds};
@@ -151,7 +151,7 @@ impl Call {
     }
 
     /// Asks the parts of the ring that have not answered in time. `silent` members get one question.
-    fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId, silent: &[NodeId]) {
+    fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName, silent: &[NodeId]) {
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
             if branch.has_answered || branch.ask_at > cx.now {
@@ -194,16 +194,19 @@ impl Call {
 }
 
 /// The stability checks of all origins, the last one of each.
-pub(super) type Calls = Deadlines<NodeId, Call>;
+pub(super) type Calls = Deadlines<OriginName, Call>;
 
 impl Broadcast {
     /// Begins a stability check of this node's messages if one is due.
     pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let own = cx.table.local().member.id;
+        let own = self.journal.window.own;
         if self.is_calling() || !self.needs_stability_check(cx) {
             return;
         }
         if let Some(high) = self.unconfirmed() {
+            if self.publisher.excused_until <= cx.now {
+                (self.publisher.late, self.publisher.silent) = Default::default();
+            }
             let excused = self.publisher.late.clone();
             let range = Range::all_but(cx.table.local().short);
             let call = Call::new(cx, (high, range), longest(cx), excused);
@@ -220,22 +223,21 @@ impl Broadcast {
         question: StabilityCheck<'_>,
     ) {
         let StabilityCheck { origin, high, range, wait, excused } = question;
-        let own = cx.table.local().member.id;
-        let Some(id) = find_origin(cx.table, origin).filter(|id| *id != own) else { return };
-        if high > MAX_SEQUENCE {
+        let is_known = self.publisher_of(cx.table, origin).is_some();
+        if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
             return;
         }
         // The same question again, perhaps of another member, gets the same answer.
-        if let Some(call) = self.calls.get_mut(&id).filter(|call| call.is_about(high, range)) {
+        if let Some(call) = self.calls.get_mut(&origin).filter(|call| call.is_about(high, range)) {
             call.asker = Some(from);
-            cx.send(from, Draft::StabilityAnswer { origin: id });
+            cx.send(from, Draft::StabilityAnswer { origin });
             return;
         }
         let excused = excused.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
         let wait = Duration::from_millis(wait.into()).min(longest(cx));
         let call = Call::new(cx, (high, range), wait, excused);
-        self.calls.set(id, call.end, Call { asker: Some(from), ..call });
-        self.go_on(cx, id);
+        self.calls.set(origin, call.end, Call { asker: Some(from), ..call });
+        self.go_on(cx, origin);
     }
 
     /// Handles the answer of a member, which may be that it still waits.
@@ -246,9 +248,10 @@ impl Broadcast {
         answer: StabilityAnswer<'_>,
     ) {
         self.publisher.on_heard(from);
-        let Some(id) = find_origin(cx.table, answer.origin) else { return };
+        let origin = answer.origin;
         let patience = Delegations::patience(cx);
-        let open = self.calls.get_mut(&id).filter(|call| call.high == answer.high && !call.is_over);
+        let open =
+            self.calls.get_mut(&origin).filter(|call| call.high == answer.high && !call.is_over);
         let Some(call) = open else { return };
         let is_excused = call.excused.contains(&cx.table.short(&from));
         let asked = call.branches.iter_mut().find(|branch| branch.to == from);
@@ -271,7 +274,7 @@ impl Broadcast {
             branch.has_answered = true;
             answer.late.iter().for_each(|id| call.note_late(ShortId::from_bytes(id)));
         }
-        self.go_on(cx, id);
+        self.go_on(cx, origin);
     }
 
     /// Goes on with the stability checks that are due.
@@ -286,7 +289,7 @@ impl Broadcast {
     }
 
     /// Looks whether this node has what a stability check asks for, after a message of the origin arrived.
-    pub(super) fn answer_call<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId) {
+    pub(super) fn answer_call<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
         let Some(call) = self.calls.get(&origin).filter(|call| !call.has_all) else { return };
         if self.journal.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= call.high) {
             self.go_on(cx, origin);
@@ -294,7 +297,7 @@ impl Broadcast {
     }
 
     /// Asks the members that have not answered, and ends a stability check if nothing is left to wait for.
-    fn go_on<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: NodeId) {
+    fn go_on<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
         let floor = self.journal.window.get(&origin).map_or(0, |origin| origin.seen.floor());
         let Some(mut call) = self.calls.remove(&origin) else { return };
         call.has_all |= floor >= call.high;
@@ -309,6 +312,7 @@ impl Broadcast {
         let (high, asker) = (call.high, call.asker);
         if has_ended && asker.is_none() {
             self.publisher.late = call.late.clone();
+            self.publisher.excused_until = cx.now + cx.config.broadcast.window;
             let before = core::mem::take(&mut self.publisher.silent);
             let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
             self.publisher.silent.extend(call.branches.iter().filter(is_silent).map(|it| it.to));
@@ -327,16 +331,16 @@ impl Broadcast {
     pub(super) fn write_stability_check<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        id: &NodeId,
+        origin: OriginName,
         range: Range,
         writer: &mut Writer<'_>,
     ) {
-        let Some(call) = self.calls.get(id).filter(|call| call.is_open()) else { return };
-        let Some(known) = self.journal.window.get(id) else { return };
-        let (origin, high) = (known.name, call.high);
-        let first = known.kept.front().map_or(high, |first| first.sequence.min(high));
+        let Some(call) = self.calls.get(&origin).filter(|call| call.is_open()) else { return };
+        let (known, high) = (self.journal.window.get(&origin), call.high);
+        let first =
+            known.and_then(|known| known.kept.front()).map_or(high, |it| it.sequence.min(high));
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
-        let age = known.get(high).map_or(0, |kept| kept.age(cx.now));
+        let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
         write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
         // The answers of the part have to come back in time.
         let end = call.end.saturating_sub(Delegations::patience(cx));
@@ -348,12 +352,9 @@ impl Broadcast {
         );
     }
 
-    pub(super) fn write_stability_answer(&self, id: &NodeId, writer: &mut Writer<'_>) {
-        let (Some(call), Some(known)) = (self.calls.get(id), self.journal.window.get(id)) else {
-            return;
-        };
-        let (late, is_waiting) = (id_bytes(&call.late, writer), !call.is_over);
-        let (origin, high) = (known.name, call.high);
+    pub(super) fn write_stability_answer(&self, origin: OriginName, writer: &mut Writer<'_>) {
+        let Some(call) = self.calls.get(&origin) else { return };
+        let (high, late, is_waiting) = (call.high, id_bytes(&call.late, writer), !call.is_over);
         writer.put(
             STABILITY_ANSWER,
             &StabilityAnswer { origin, high, is_waiting, late: Items(&late) },

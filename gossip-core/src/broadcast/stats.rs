@@ -1,6 +1,6 @@
 //! Counters of broadcasts.
 
-use super::message::{ASK, COPY, HAVE, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
+use super::message::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::counters::{counters, message_counters};
 
 counters! {
@@ -46,5 +46,7 @@ message_counters! {
         stability_check = STABILITY_CHECK,
         /// Answers to these.
         stability_answer = STABILITY_ANSWER,
+        /// The last sequence numbers of publishers, and their comparison.
+        heads = HEADS,
     }
 }

@@ -2,6 +2,7 @@
 
 mod age;
 mod delegate;
+mod heads;
 mod order;
 mod stability;
 mod window;
@@ -9,9 +10,11 @@ mod window;
 use alloc::vec::Vec;
 
 use super::draft::Draft;
-use super::message::{Fragment, Surplus};
+use super::message::{Fragment, Have, Span, Surplus};
 use super::topic::Order;
 use super::*;
+use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::message::{Aged, Head};
 use crate::node::outbox;
 use crate::testing::{World, claim, id};
 
@@ -45,8 +48,8 @@ impl Bench {
 
     fn with(config: Config, peers: u32) -> Self {
         let world = World::new(config, peers);
-        let mut broadcast =
-            Broadcast::new(world.now, id(0), &world.config, &[3; 32], Key::new(1, 2));
+        let own = OriginName { short: world.table.local().short, life: world.table.local_tag() };
+        let mut broadcast = Broadcast::new(world.now, own, &world.config, Key::new(1, 2));
         broadcast.journal.subscribe(NEWS);
         Self { world, broadcast }
     }
@@ -87,6 +90,47 @@ impl Bench {
 
     fn take_of(&mut self, sender: Option<NodeId>, copy: Copy<'_>) -> Taken {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
+    }
+
+    /// Takes the name of a message from a member.
+    fn hear(&mut self, member: u32, have: Have) -> Taken {
+        self.broadcast.on_have(&mut self.world.cx(), have, id(member))
+    }
+
+    /// Takes a head of member 1 from a member: its last number and an old one, each with its age in milliseconds.
+    fn take_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
+        let author = author(&self.world.table, self.name(1)).unwrap();
+        self.take_head_of(member, author.byline(), last, old);
+    }
+
+    fn take_head_of(&mut self, member: u32, author: Byline<'_>, last: (u64, u64), old: (u64, u64)) {
+        let [last, old] = [last, old].map(|(sequence, age)| Aged { sequence, surplus: 0, age });
+        let name = name_of(&self.world.table, author).unwrap();
+        let head = Head { author, last, old, proof: &[] };
+        self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));
+    }
+
+    /// Takes the requests that the node sends: the member asked, and the holes.
+    fn requests(&mut self) -> Vec<(NodeId, Vec<(u64, u64)>)> {
+        let request = |(to, draft)| match draft {
+            Draft::Journal(JournalDraft::Request { spans, .. }) => {
+                Some((to, spans.iter().map(|span| (span.first, span.last)).collect()))
+            }
+            _ => None,
+        };
+        self.sent().into_iter().filter_map(request).collect()
+    }
+
+    /// Returns the last number that the node has published.
+    fn own_last(&self) -> u64 {
+        self.broadcast.publisher.numbering.last
+    }
+
+    /// Lets a member claim the minor version 1.
+    fn downgrade(&mut self, member: u32) {
+        let claim = crate::member::Claim { versions: [0, 1], ..claim(member, 1) };
+        let now = self.world.now;
+        self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
     }
 
     /// Takes the messages that the node sends.

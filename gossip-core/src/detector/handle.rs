@@ -140,7 +140,9 @@ impl<A: Address> Node<A> {
         let table = &self.state.table;
         let pinged = || source.member.filter(|id| is_of_round || ack.nonce == table.cookie(id, 0));
         let Some(id) = probed.or_else(pinged) else {
-            if !self.claim.on_rival_ack(&mut self.state, ack.nonce)
+            if ack.nonce == table.source_cookie(source.address) {
+                self.unverified.validate(table.address_hash(source.address));
+            } else if !self.claim.on_rival_ack(&mut self.state, ack.nonce)
                 && let Some(from) = source.member
             {
                 self.claim.on_farewell_ack(&mut self.state, from, ack.nonce);

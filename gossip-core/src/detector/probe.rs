@@ -283,9 +283,8 @@ impl FailureDetector {
         let id = probe.target.id;
         let is_first = !is_later && !by_request;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
-        match rtt {
-            Some(rtt) => cx.paths.on_answer(rtt),
-            None => cx.paths.on_silence(),
+        if let Some(rtt) = rtt {
+            cx.paths.on_answer(rtt);
         }
         if self.schedule.on_ack(cx, probe.target, rtt, appointment, by_request) {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));

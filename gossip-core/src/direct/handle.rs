@@ -64,12 +64,14 @@ impl<A: Address> Node<A> {
         (is_here && sender != self.own_id).then_some(slot)
     }
 
-    /// Pings a source, so that it is verified when it sends more.
+    /// Pings a source, so that it is verified or validated when it sends more.
     pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
         let table = &self.state.table;
         let Some(slot) = table.get(id) else { return };
         let target_tag = table.target_tag(id, slot.member.incarnation());
-        let nonce = table.cookie(id, 0);
+        let is_claimed = slot.member.claim.address == *source.address;
+        let nonce =
+            if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
         self.respond(source, reply, Draft::Detector(ping));
     }

@@ -1,12 +1,15 @@
 //! The names of the fields of messages to all members.
 
+use alloc::format;
+
 use super::fields::{Fields, SIGNATURE};
+use crate::author::Byline;
 use crate::broadcast::message::{
-    Ask, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span, StabilityAnswer,
-    StabilityCheck,
+    Ask, Asks, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span,
+    StabilityAnswer, StabilityCheck,
 };
 use crate::id::ShortId;
-use crate::wire::Items;
+use crate::journal::message::{Aged, Head, Message as JournalMessage};
 
 /// Takes the name of an origin, which is two fields in a cluster and one in a swarm.
 type TakeOrigin = fn(&mut Fields<'_>, OriginName);
@@ -24,7 +27,8 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
         Message::Have(items) => {
             fields.items(items.iter().map(Have::from_bytes), |fields, it| have(fields, it, origin));
         }
-        Message::Ask(items) => asks(fields, items, origin),
+        Message::Ask(it) => asks(fields, it, origin),
+        Message::Heads(it) => heads(fields, it, origin),
         Message::StabilityCheck(it) => {
             let StabilityCheck { origin: name, high, range: part, wait, excused } = it;
             origin(fields, name);
@@ -51,15 +55,61 @@ pub(super) fn have(fields: &mut Fields<'_>, have: Have, origin: TakeOrigin) {
     fields.fixed("age in ms", 4, age);
 }
 
-pub(super) fn asks(fields: &mut Fields<'_>, items: Items<'_, { Ask::SIZE }>, origin: TakeOrigin) {
-    fields.items(
-        items.iter().map(Ask::from_bytes),
-        |fields, Ask { origin: name, first, count }| {
+pub(super) fn asks(fields: &mut Fields<'_>, asks: Asks<'_>, origin: TakeOrigin) {
+    fields.items(asks.iter(), |fields, Ask { origin: name, first, count }| {
+        origin(fields, name);
+        fields.fixed("first sequence number", 8, first);
+        fields.fixed("messages", 2, count);
+    });
+    if let Some(max_age) = asks.max_age {
+        fields.varint("maximum age in ms", max_age);
+    }
+}
+
+pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin: TakeOrigin) {
+    fields.choice("form", &["sum", "buckets", "head", "next"]);
+    match message {
+        JournalMessage::Sum { sum, horizon } => {
+            fields.fixed("sum of heads", 8, format_args!("{:016x}", u64::from_le_bytes(sum)));
+            fields.varint("age of the horizon in ms", horizon);
+        }
+        JournalMessage::Buckets { salt, horizon, max_age, hashes } => {
+            fields.fixed("salt", 1, salt);
+            fields.varint("age of the horizon in ms", horizon);
+            fields.varint("maximum age in ms", max_age);
+            fields.long("hashes", hashes.0, format!("{} buckets", hashes.0.len() / 2));
+        }
+        JournalMessage::Head(Head { author, last, old, proof }) => {
+            fields.id("id of the origin", &author.id);
+            fields.varint("epoch", author.epoch);
+            credentials(fields, author);
+            for (name, Aged { sequence, surplus, age }) in
+                [("last number", last), ("old number", old)]
+            {
+                fields.varint(name, sequence);
+                fields.varint("surplus", surplus);
+                fields.varint("age in ms", age);
+            }
+            fields.long("proof", proof, format!("{} bytes", proof.len()));
+        }
+        JournalMessage::Next { origin: name, sequence } => {
             origin(fields, name);
-            fields.fixed("first sequence number", 8, first);
-            fields.fixed("messages", 2, count);
-        },
-    );
+            fields.varint("next sequence number", sequence);
+        }
+    }
+}
+
+/// Takes the nonce and the credentials of an author.
+pub(super) fn credentials(fields: &mut Fields<'_>, author: Byline<'_>) {
+    fields.hash("life", author.nonce);
+    let len = author.credentials.len();
+    fields.fixed("bytes of credentials", 1, len);
+    if len > 0 {
+        fields.fixed("public key", 32, "of the origin");
+    }
+    if len > 32 {
+        fields.fixed("certificate", SIGNATURE, "of the authority");
+    }
 }
 
 pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) {

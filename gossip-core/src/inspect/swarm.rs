@@ -4,10 +4,11 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use super::broadcast::{asks, copy, have};
-use super::fields::{Fields, SIGNATURE};
+use super::broadcast::{asks, copy, credentials, have, heads};
+use super::fields::Fields;
 use crate::broadcast::message::OriginName;
-use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt, Summary};
+use crate::journal::legacy::Summary;
+use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {
@@ -23,6 +24,7 @@ pub(super) fn name(kind: u8) -> Option<&'static str> {
         wire::ASK => "swarm ask",
         wire::HELP => "swarm help",
         wire::SUMMARY => "swarm summary",
+        wire::HEADS => "swarm heads",
         _ => return None,
     })
 }
@@ -51,7 +53,8 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             fields.fixed("level", 1, level);
             have(fields, it, origin);
         }
-        Message::Ask(items) => asks(fields, items, origin),
+        Message::Ask(it) => asks(fields, it, origin),
+        Message::Heads(it) => heads(fields, it, origin),
         Message::Help(Help { subtree, origin: name, sequence }) => {
             fields.fixed("subtree", 1, subtree);
             origin(fields, name);
@@ -91,15 +94,7 @@ fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {
     token(fields, "token", own.0);
     fields.fixed("level", 1, level);
     fields.id("id of the origin", &byline.id);
-    fields.hash("life", byline.life);
-    let len = byline.credentials.len();
-    fields.fixed("bytes of credentials", 1, len);
-    if len > 0 {
-        fields.fixed("public key", 32, "of the origin");
-    }
-    if len > 32 {
-        fields.fixed("certificate", SIGNATURE, "of the authority");
-    }
+    credentials(fields, byline);
     copy(fields, it, origin);
 }
 

@@ -1,26 +1,29 @@
 //! A message that a node keeps for others.
 
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 
 use serde::Serialize;
 
+use super::origin::head::Dated;
 use super::payload::Shared;
 use super::seen::Mark;
 use crate::Instant;
 use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
 use crate::broadcast::topic::{Order, Topic};
-use crate::proof::Signature;
+use crate::proof::{Signature, digest};
 use crate::wire::Rest;
 
 /// Bytes that a kept message counts besides its payload.
 pub(crate) const KEPT: usize = 112;
 
-/// Whether a member has passed a message on to the members for which it answers. It does so once.
+/// Whether a member has passed a message on to the members for which it answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
     /// No copy has brought a duty yet.
     Open,
     Done,
+    DoneTwice,
     /// Nobody gets the message unless the application accepts it. Then copies go to the subtrees from this level on.
     HeldCopies(u8),
     /// The same for a message that this member asked for: then names go there.
@@ -59,13 +62,12 @@ pub(crate) struct Kept {
 
 impl Kept {
     pub(crate) fn of(copy: &Copy<'_>, now: Instant) -> Self {
-        let age = i64::from(copy.age) * 1_000;
         Self {
             sequence: copy.sequence,
             predecessor: before(copy.sequence, copy.predecessor),
             recent: copy.recent,
             surplus: copy.surplus,
-            published: now.as_signed_micros().saturating_sub(age),
+            published: published_at(now, copy.age.into()),
             received: now,
             topic: copy.topic,
             order: copy.order,
@@ -106,9 +108,20 @@ impl Kept {
         (self.copy(origin, now, part), Rest(signature), self.surplus)
     }
 
+    /// Returns what proves that the origin has published this number, or nothing unless members sign.
+    pub(crate) fn proof(&self, origin: OriginName) -> Vec<u8> {
+        let Some(signature) = self.signature.as_deref() else { return Vec::new() };
+        let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
+        let copy = Copy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
+        postcard::to_extend(&(copy, Rest(signature), self.surplus), Vec::new()).unwrap_or_default()
+    }
+
     pub(crate) fn age(&self, now: Instant) -> u32 {
-        let micros = now.as_signed_micros().saturating_sub(self.published).max(0) as u64;
-        u32::try_from(micros / 1_000).unwrap_or(u32::MAX)
+        u32::try_from(age_of(now, self.published)).unwrap_or(u32::MAX)
+    }
+
+    pub(crate) fn dated(&self) -> Dated {
+        Dated { sequence: self.sequence, surplus: self.surplus.total, published: self.published }
     }
 
     /// Returns the turn of the tree: which member of a part passes the message on. It stays the same
@@ -155,6 +168,16 @@ impl Kept {
     pub(crate) fn base(&self) -> u64 {
         self.fragment.map_or(self.sequence, |fragment| self.sequence - fragment.distance)
     }
+}
+
+/// Returns the milliseconds since a time.
+pub(crate) fn age_of(now: Instant, published: i64) -> u64 {
+    now.as_signed_micros().saturating_sub(published).max(0) as u64 / 1_000
+}
+
+/// Returns the time of an age in milliseconds. Ages beyond 34 years are all the same.
+pub(crate) fn published_at(now: Instant, age: u64) -> i64 {
+    now.as_signed_micros() - age.min(1 << 40) as i64 * 1_000
 }
 
 /// Returns the number at a distance before another, or zero for no distance.

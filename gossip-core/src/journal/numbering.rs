@@ -44,14 +44,13 @@ impl Numbering {
 
     /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin. The messages
     /// published `since` then count as recent: members ask for these.
-    pub(crate) fn number<'a, K: core::marker::Copy>(
+    pub(crate) fn number<'a>(
         &mut self,
         (since, now): (Instant, Instant),
-        ours: &mut Origin<K>,
+        ours: &mut Origin,
         piece: Piece<'a>,
     ) -> Copy<'a> {
         let Piece { heading: Heading { topic, order, predecessor }, fragment, payload } = piece;
-        ours.begin(self.last, Surplus::default());
         ours.active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;

@@ -97,6 +97,11 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 2
     }
 
+    /// Returns whether the member compares the heads of publishers, as all do from the minor version 2 on.
+    pub(crate) fn has_heads(&self) -> bool {
+        self.versions[1] >= 2
+    }
+
     /// Returns whether the member remembers a question until its end, as all do from the minor version 1
     /// on. Earlier ones forget it after five minutes, and their applications would hear it again.
     pub(crate) fn remembers_questions(&self) -> bool {

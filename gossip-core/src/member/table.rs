@@ -116,6 +116,11 @@ impl<A: Address> Table<A> {
         }
     }
 
+    /// Returns the nonce of a ping to a source address that no member claims. The answer validates only that address.
+    pub(crate) fn source_cookie(&self, address: &A) -> u32 {
+        self.secret.hash(&self.address_hash(address).to_le_bytes()) as u32
+    }
+
     /// Returns a secret hash of an address.
     pub(crate) fn address_hash(&self, address: &A) -> u64 {
         let mut bytes = [0; MAX_ADDRESS];

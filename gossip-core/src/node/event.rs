@@ -86,6 +86,10 @@ impl<A> Queued for Report<A> {
         Self::Event(Event::Lagged { lost })
     }
 
+    fn is_broadcast(&self) -> bool {
+        matches!(self, Self::Message(..))
+    }
+
     fn payload_len(&self) -> Option<usize> {
         match self {
             Self::Message(_, whole) => Some(whole.payload.len()),

@@ -57,10 +57,13 @@ impl<A: Address> Node<A> {
         self.state.stats.traffic.datagrams_received += 1;
         self.state.stats.traffic.datagram_bytes_received += len as u64;
         let mut source = self.source(&from, &opened.content, Via::Datagram);
-        if !source.is_verified && source.is_ours {
-            self.unverified.on_heard(self.state.table.address_hash(&from));
-        }
         let mut reply = Reply::new(&source, len, Vec::new());
+        if !source.is_verified
+            && source.is_ours
+            && self.unverified.on_heard(self.state.table.address_hash(&from))
+        {
+            reply.bytes = None;
+        }
         self.receive(&opened, &mut source, &mut reply);
         self.run_effects();
         Ok(())

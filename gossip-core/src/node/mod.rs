@@ -63,6 +63,7 @@ pub use requests::{Request, RequestId};
 use unverified::Unverified;
 
 use crate::broadcast::Broadcast;
+use crate::broadcast::message::OriginName;
 use crate::claim::OwnClaim;
 use crate::context::State;
 use crate::detector::rules::Rules;
@@ -303,12 +304,13 @@ impl<A: Address> Node<A> {
             life: cluster.target_tag(&local.id, own.incarnation()),
             name: ShortId(keys.next_u32()),
         };
+        let own_name = OriginName { short: writer.short, life: writer.life };
         let events = EventQueue::new(config.queues.max_events, payload_bytes(&config));
         let mut node = Self {
             detector: FailureDetector::new(now, &config, &seed, secret),
             rumors: PerSet::new(|set| Rumors::new(&seed, set)),
             reconcilers: PerSet::new(|set| Reconciler::new(&seed, set)),
-            broadcast: Dormant::new(Broadcast::new(now, local.id, &config, &seed, secret)),
+            broadcast: Dormant::new(Broadcast::new(now, own_name, &config, secret)),
             queries: Dormant::new(Queries::new(&seed, secret)),
             claim: OwnClaim::new(&seed),
             seeds: Seeds::new(now, &config, &seed),

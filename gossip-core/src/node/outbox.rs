@@ -74,7 +74,7 @@ impl Draft {
         match self {
             Self::Rumor(rumor::draft::Draft::Records(_, items)) => items[..] != [own],
             Self::Repair(draft) => !matches!(draft.content, Content::Answer { .. }),
-            Self::Broadcast(draft) => matches!(draft, broadcast::draft::Draft::Answer { .. }),
+            Self::Broadcast(draft) => draft.is_bulk(),
             Self::Keys(draft) => matches!(draft, store::draft::Draft::Pieces { .. }),
             _ => false,
         }
@@ -88,7 +88,7 @@ impl Draft {
             Self::Repair(repair::draft::Draft { content: Content::Descend(prefixes), .. }) => {
                 prefixes.len()
             }
-            Self::Broadcast(broadcast::draft::Draft::Answer { sequences, .. }) => sequences.len(),
+            Self::Broadcast(broadcast::draft::Draft::Journal(draft)) => draft.datagrams(),
             _ => 1,
         }
     }
@@ -106,9 +106,8 @@ impl Draft {
                     prefixes.drain(..count);
                 }
             }
-            Self::Broadcast(broadcast::draft::Draft::Answer { sequences, .. }) if some_left => {
-                sequences.drain(..count);
-            }
+            // The member asks again for all of it.
+            Self::Broadcast(_) => return false,
             _ => {}
         }
         some_left

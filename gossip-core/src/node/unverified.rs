@@ -2,6 +2,9 @@
 //!
 //! A record can name any address. Without this bound, one forged record directs the pings and pushes
 //! of a whole cluster to somebody outside of it.
+//!
+//! The same table remembers the source addresses that no member claims, but that have answered a ping: those of members
+//! behind a NAT. Replies to them need no amplification limit.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -34,6 +37,12 @@ struct Bound {
     /// The copies during this pause.
     copies: u8,
     next: Instant,
+    is_validated: bool,
+}
+
+impl Bound {
+    const NEW: Self =
+        Self { key: 0, sent: 0, copies: 0, next: Instant::ORIGIN, is_validated: false };
 }
 
 /// The datagrams that an address may get now.
@@ -48,7 +57,7 @@ pub(crate) enum Allowance {
 impl Unverified {
     pub(crate) fn new(max_members: u32) -> Self {
         let counted = (max_members as usize).clamp(MIN_COUNTED, MAX_COUNTED);
-        Self(alloc::vec![Bound { key: 0, sent: 0, copies: 0, next: Instant::ORIGIN }; counted])
+        Self(alloc::vec![Bound::NEW; counted])
     }
 
     /// Takes the next datagram for the address with this hash, if it may get one.
@@ -56,7 +65,7 @@ impl Unverified {
         let (place, key) = self.place(hash);
         let known = &mut self.0[place];
         if known.key != key {
-            *known = Bound { key, sent: 0, copies: 0, next: now };
+            *known = Bound { key, next: now, ..Bound::NEW };
         }
         if known.sent >= FREE && now < known.next {
             let goes_on = is_copy && known.copies < COPIES;
@@ -73,12 +82,20 @@ impl Unverified {
         allowance
     }
 
-    /// Notes a packet from the address with this hash. It counts anew.
-    pub(crate) fn on_heard(&mut self, hash: u64) {
+    /// Notes a packet from the address with this hash. It counts anew. Returns whether the address is validated.
+    pub(crate) fn on_heard(&mut self, hash: u64) -> bool {
         let (place, key) = self.place(hash);
-        if self.0[place].key == key {
-            self.0[place].sent = 0;
-        }
+        let known = Some(&mut self.0[place]).filter(|known| known.key == key);
+        known.is_some_and(|known| {
+            known.sent = 0;
+            known.is_validated
+        })
+    }
+
+    /// Notes that the address with this hash has answered a ping that went there.
+    pub(crate) fn validate(&mut self, hash: u64) {
+        let (place, key) = self.place(hash);
+        self.0[place] = Bound { key, is_validated: true, ..Bound::NEW };
     }
 
     fn place(&self, hash: u64) -> (usize, u32) {

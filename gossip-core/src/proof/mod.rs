@@ -189,25 +189,41 @@ impl Proofs {
         signature: &Signature,
     ) -> bool {
         let Some(member) = self.members.get(by) else { return false };
-        self.checked = *signature;
-        self.is_signed_with(&member.key, statement, fields, data, signature)
+        let key = member.key;
+        self.is_signed_by(&key, statement, fields, &digest(data), signature)
     }
 
-    /// Returns whether the holder of a key signed a statement.
+    /// Does as [`is_signed_with`](Self::is_signed_with), and keeps the signature as the last one.
+    pub(crate) fn is_signed_by(
+        &mut self,
+        key: &PublicKey,
+        statement: Statement,
+        fields: &impl Serialize,
+        digest: &[u8; 32],
+        signature: &Signature,
+    ) -> bool {
+        self.checked = *signature;
+        self.is_signed_with(key, statement, fields, digest, signature)
+    }
+
+    /// Returns whether the holder of a key signed a statement about data with this digest.
     pub(crate) fn is_signed_with(
         &self,
         key: &PublicKey,
         statement: Statement,
         fields: &impl Serialize,
-        data: &[u8],
+        digest: &[u8; 32],
         signature: &Signature,
     ) -> bool {
-        is_valid(key, &text(self.cluster, statement, fields, &digest(data)), signature)
+        is_valid(key, &text(self.cluster, statement, fields, digest), signature)
     }
 
-    /// Returns what others need to check and admit this node.
-    pub(crate) fn credentials(&self) -> (PublicKey, Option<Certificate>) {
-        (self.identity.public_key(), self.identity.certificate().copied())
+    /// Returns what others need to check and admit this node, or a known member.
+    pub(crate) fn credentials(&self, id: &NodeId) -> Option<(PublicKey, Option<Certificate>)> {
+        if *id == self.identity.id() {
+            return Some((self.identity.public_key(), self.identity.certificate().copied()));
+        }
+        self.members.get(id).map(|member| (member.key, member.certificate.as_deref().copied()))
     }
 
     /// Returns the signature that was checked last.
@@ -342,7 +358,7 @@ impl Proofs {
     }
 }
 
-fn digest(data: &[u8]) -> [u8; 32] {
+pub(crate) fn digest(data: &[u8]) -> [u8; 32] {
     Sha256::digest(data).into()
 }
 

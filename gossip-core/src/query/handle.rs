@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::broadcast::Broadcast;
+use crate::journal::Host;
 use crate::node::Node;
 use crate::node::source::Source;
 use crate::query::draft::Draft as QueryDraft;
@@ -32,7 +32,7 @@ impl<A: Address> Node<A> {
         self.advance(now);
         self.ensure_running()?;
         let cx = &mut self.state.cx();
-        let times = (timeout, Broadcast::patience(cx));
+        let times = (timeout, cx.timeout());
         let asked = self.queries.ask(cx, topic, payload, targets, times);
         self.run_effects();
         asked

@@ -80,8 +80,7 @@ pub struct Config {
     /// Sizes of messages, and the window in which they are kept. An origin does not learn who has its messages, so it
     /// keeps them as it keeps those of others. Default: as for a node.
     pub broadcast: BroadcastConfig,
-    /// Bounds of the output queues. Default: as for a node, but 160,000 events. Their half for payloads holds a whole
-    /// window of small messages, which the end of one wait can release at once.
+    /// Bounds of the output queues. Default: as for a node, but 160,000 events.
     pub queues: QueuesConfig,
 }
 

@@ -17,6 +17,9 @@ pub enum Event<A> {
     Message(Message),
     /// This member missed messages of an origin, and no contact could bring them in time. Reported before the later
     /// messages that waited for them.
+    ///
+    /// A gap from 0 to 0 with this member's id says that the swarm has forgotten
+    /// [publishers](crate::BroadcastConfig::max_origins), so earlier messages of any origin may be missing.
     Gap {
         /// The member that published what is missing.
         origin: NodeId,
@@ -119,6 +122,10 @@ impl<A> Queued for Event<A> {
         Self::Lagged { lost }
     }
 
+    fn is_broadcast(&self) -> bool {
+        self.payload_len().is_some()
+    }
+
     fn payload_len(&self) -> Option<usize> {
         match self {
             Self::Message(message) | Self::Pending { message, .. } => Some(message.payload.len()),
@@ -132,6 +139,9 @@ impl<A: Debug> Display for Event<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Message(message) => Display::fmt(message, f),
+            Self::Gap { last: 0, .. } => {
+                f.write_str("messages of forgotten publishers may be missing")
+            }
             Self::Gap { origin, first, last, .. } if first == last => {
                 write!(f, "message {first} of {origin:.8} is missing")
             }

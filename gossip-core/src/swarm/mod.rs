@@ -53,26 +53,25 @@ pub(crate) mod wire;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
-use author::Author;
 pub use config::{Config, Local};
 pub use contacts::contact::Contact;
 use contacts::search::Search;
 use contacts::table::Table;
 use contacts::upkeep::Upkeep;
 pub use event::{ContactEvent, Event, Message, Parting, Ticket};
-use messages::congestion::Congestion;
+use messages::check::Checks;
 use messages::delegate::Delegations;
 pub use messages::publish::PublishError;
 use messages::publish::Publisher;
-use messages::repair::Repair;
 pub use messages::verdict::Verdict;
 use output::{Draft, Outgoing};
 use state::State;
 pub use stats::{ContactStats, DatagramStats, ScreeningStats, Stats};
 use subtree::Name;
 
+use crate::author::Author;
 use crate::hash::{Key, Stamp};
-use crate::journal::Journal;
+use crate::journal::{Format, Journal};
 use crate::proof::Proofs;
 use crate::rng::Rng;
 use crate::seal::Seal;
@@ -80,9 +79,10 @@ use crate::{Address, ConfigError, Instant, NodeId, time};
 
 /// One member of a swarm: a state machine without clock, socket, thread or entropy of its own.
 ///
-/// It has the [contract of a node](crate::Node#contract), without requests. It needs no address of its own, because
-/// others know it by the source of its datagrams. What a partial view cannot know is absent: there is no list of
-/// members, and there are no keys and no queries. Nor are there topics: each topic is a swarm.
+/// It has the [contract of a node](crate::Node#contract), without requests. Its `now` has to count the time for which
+/// the machine sleeps, or it takes messages for older than its start, and skips them without a gap. It needs no address
+/// of its own, because others know it by the source of its datagrams. What a partial view cannot know is absent: there
+/// is no list of members, and there are no keys and no queries. Nor are there topics: each topic is a swarm.
 #[derive(Clone, Debug)]
 pub struct Swarm<A = core::net::SocketAddr> {
     state: State<A>,
@@ -100,8 +100,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     journal: Journal<Name>,
     publisher: Publisher,
     delegations: Delegations,
-    congestion: Congestion,
-    repair: Repair,
+    checks: Checks,
     outbox: VecDeque<Outgoing<A>>,
     phase: Phase,
 }
@@ -145,8 +144,9 @@ impl<A: Address> Swarm<A> {
         if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
             return Err(ConfigError::NotAdmitted);
         }
-        let author = Author::own(local.id, keys.next_u32(), proofs.as_deref());
-        let name = author.name();
+        let author = Author::new(local.id, (0, keys.next_u32()), proofs.as_deref());
+        let name = author::name(author.byline());
+        let format = (Format::new(wire::HEADS, wire::ASK, config.datagram_budget), wire::TOPIC);
         let swarm = Key::of_swarm(&local.name, proofs.is_some());
         let process =
             [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
@@ -160,14 +160,13 @@ impl<A: Address> Swarm<A> {
             search: Search::new(now),
             upkeep: Upkeep::new(now, &config, &mut rng),
             rng,
-            journal: Journal::new(now, name, wire::TOPIC, config.broadcast.window, tables),
+            journal: Journal::new(now, name, format, config.broadcast.window, tables),
             publisher: Publisher::default(),
             delegations: Delegations::new(tables),
-            congestion: Congestion::default(),
-            repair: Repair::new(tables),
+            checks: Checks::new(tables),
             outbox: VecDeque::new(),
             phase: Phase::Running,
-            state: State::new(now, config, author, tables),
+            state: State::new(now, config, author),
         })
     }
 
@@ -180,7 +179,7 @@ impl<A: Address> Swarm<A> {
     /// Returns the [life](Message::life) in which this member publishes.
     #[must_use]
     pub fn life(&self) -> u32 {
-        self.state.own.life
+        self.state.own.nonce
     }
 
     /// Returns the place of this member among all others: its name, with the first digit in the highest two bits. Each
@@ -235,7 +234,7 @@ impl<A: Address> Swarm<A> {
         self.repeat_attempts();
         self.hand_over();
         self.send_names();
-        self.repair_holes();
+        self.send_requests();
         self.go_on();
     }
 
@@ -252,7 +251,8 @@ impl<A: Address> Swarm<A> {
             self.search.next_timeout(),
             self.publisher.next_timeout,
             self.delegations.next_timeout(),
-            self.repair.next_timeout(),
+            self.checks.next(),
+            self.journal.wants.next(),
         ])
     }
 

@@ -37,11 +37,6 @@ impl Subtree {
 }
 
 impl Name {
-    #[inline]
-    pub(super) fn position(self) -> u64 {
-        u64::from(self.short.0) << 32 | u64::from(self.life)
-    }
-
     /// Returns the number of first digits that two names have in common.
     #[inline]
     pub(super) fn kinship(self, other: Self) -> u8 {

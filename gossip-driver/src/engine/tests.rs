@@ -84,6 +84,16 @@ fn cluster(count: u8, config: &Config) -> Nodes {
     nodes
 }
 
+/// Returns a configuration whose event queue holds 8 KiB of messages.
+fn with_short_queue() -> Config {
+    Config::lan().with(|config| {
+        config.queues.max_events = 16;
+        config.requests.max_frame = 4_096;
+        config.broadcast.max_payload = 1_024;
+        config.broadcast.window_bytes = 8_192;
+    })
+}
+
 fn gossip(nodes: &Nodes, index: usize) -> &Gossip {
     &nodes[index].1.handle
 }

@@ -18,7 +18,8 @@ impl State {
             match event {
                 Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                     self.log.push(Entry::Missing { topic, origin, first, last });
-                    self.deliver(topic, TopicUpdate::Gap { origin, first, last });
+                    let gap = TopicUpdate::Gap { origin, first, last };
+                    self.deliver(topic, if last == 0 { TopicUpdate::Lagged } else { gap });
                 }
                 Event::Topic(_) => {}
                 Event::Query(event) => {

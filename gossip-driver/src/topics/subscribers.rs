@@ -193,6 +193,9 @@ pub enum TopicUpdate<P = Arc<[u8]>> {
     Message(Message<P>),
     /// The subscriber missed messages of an origin: no member could bring them in time, or the
     /// subscriber was too slow. At least one of the range may have been on this topic.
+    ///
+    /// The length of the range is no count of losses. It may include other topics, and numbers that
+    /// did arrive: they begin at 1 again when the origin restarts.
     Gap {
         /// The member that published them.
         origin: NodeId,
@@ -202,7 +205,8 @@ pub enum TopicUpdate<P = Arc<[u8]>> {
         last: u64,
     },
     /// The subscriber may have missed messages of any origin, because the node was too busy to pass
-    /// on all of its events. It follows on what the log calls "events lost".
+    /// on all of its events, which the log calls "events lost", or because the cluster has forgotten
+    /// [publishers](gossip_core::BroadcastConfig::max_origins).
     Lagged,
 }
 

@@ -145,13 +145,15 @@ impl History {
         used: &mut BTreeSet<(usize, u64)>,
     ) -> bool {
         let Message { topic, sequence, at, .. } = self.messages[index];
-        let is_named = subscriber.gaps.iter().enumerate().any(|(place, (reported, gap))| {
+        if subscriber.forgot.get(&topic).is_some_and(|&reported| at < reported) {
+            return true;
+        }
+        subscriber.gaps.iter().enumerate().any(|(place, (reported, gap))| {
             gap.topic == topic
                 && gap.numbers.contains(&sequence)
                 && self.concerns(*reported, gap, index)
                 && used.insert((place, sequence))
-        });
-        is_named || subscriber.forgot.get(&topic).is_some_and(|&reported| at + KEPT <= reported)
+        })
     }
 
     /// Returns whether a process with a message was in reach of a subscriber for long enough, while it kept it.
@@ -225,10 +227,10 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_covers_old_messages_only() {
+    fn forgetting_covers_earlier_messages_only() {
         let after = |now| outcome(History { now, ..history(false) }, [Report::Forgot { topic: 0 }]);
-        assert_eq!(after(WINDOW), "");
-        assert_eq!(after(WINDOW / 2), "2 lost without a gap");
+        assert_eq!(after(SAMPLE), "");
+        assert_eq!(after(Duration::ZERO), "2 lost without a gap");
     }
 
     #[test]

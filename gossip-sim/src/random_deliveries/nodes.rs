@@ -23,7 +23,7 @@ const NOWHERE: u32 = 9_999;
 /// invariant:
 ///
 /// - Each process reports each message that was accepted after its start once and in order, or a gap that names it. A
-///   gap from 0 to 0 covers all messages that are older than about a window.
+///   gap from 0 to 0 covers all earlier messages.
 /// - It reports the message itself if a member that had it was in reach for ten seconds of the message's first 25.
 /// - At members that never restarted, at most 2 % of the gaps and three more name no missed message.
 ///

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossip_core::{BroadcastConfig, KeyRing, SealKey, Suite};
 
-use super::WINDOW;
+use super::{KEPT, WINDOW};
 use crate::random::Random;
 
 /// A random stream that no member uses.
@@ -65,7 +65,7 @@ impl Plan {
         draft.faults = vec![(0, false); members];
         for tick in 0..TICKS {
             if draft.once_in(120) {
-                draft.add_fault(tick);
+                draft.add_fault(tick, is_forgetful);
             }
             if is_forgetful && draft.once_in(80) {
                 draft.add_restart(tick);
@@ -172,7 +172,10 @@ impl Draft {
     }
 
     /// Adds a fault of 0.1 to 100 s. One cut, one unreachable member and a third of all suspended may coincide.
-    fn add_fault(&mut self, tick: u32) {
+    ///
+    /// A suspended member may pass on what it had as younger than it is. Those that have forgotten the publisher
+    /// meanwhile report that again, so where they are `forgetful`, a suspension ends before they can.
+    fn add_fault(&mut self, tick: u32, is_forgetful: bool) {
         let Some(member) = self.healthy(tick) else { return };
         let members = self.faults.len();
         let suspended = (0..members).filter(|&member| self.is_suspended(member, tick)).count();
@@ -187,7 +190,7 @@ impl Draft {
                 self.cut_ends = end;
                 (Change::Cut(side), Change::Heal)
             }
-            3 | 4 if suspended < members / 3 => {
+            3 | 4 if suspended < members / 3 && !(is_forgetful && TICK * (end - tick) > KEPT) => {
                 self.faults[member] = (end, true);
                 let suspend = if self.once_in(2) { Change::Pause } else { Change::Sleep };
                 (suspend(member), Change::Resume(member))

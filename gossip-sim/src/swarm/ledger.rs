@@ -6,8 +6,6 @@ use std::time::Duration;
 use gossip_core::swarm::{Event, Message};
 use gossip_core::{NodeId, Swarm};
 
-use crate::network::micros;
-
 /// How far messages have come. Each is owed to the live, honest members that had started when it was published, besides
 /// its origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,7 +54,7 @@ struct Stream {
 #[derive(Default)]
 pub(super) struct Ledger {
     streams: BTreeMap<(NodeId, u32), Stream>,
-    /// By member: the time before which its gaps from 0 to 0 cover all messages, or zero.
+    /// By member: the time of its last gap from 0 to 0, which covers all earlier messages, or zero.
     horizons: Vec<u64>,
 }
 
@@ -112,8 +110,7 @@ impl Ledger {
                 })
             }
             Event::Gap { origin, first: 0, last: 0, .. } if origin == swarm.id() => {
-                // Members only estimate ages, so the gap covers a little more than what is older than the window.
-                *horizon = now.saturating_sub(micros(swarm.config().broadcast.window) / 6 * 5);
+                *horizon = now;
                 Ok(())
             }
             Event::Gap { first: 0, .. } => {
@@ -121,7 +118,13 @@ impl Ledger {
             }
             Event::Gap { origin, life, first, last } => {
                 let stream = self.streams.get_mut(&(origin, life));
-                stream.map_or(Ok(()), |stream| stream.on_gap(member, first, last))
+                let named = stream.map(|stream| {
+                    // A member that has forgotten an origin does not know what it had reported of it.
+                    let is_forgotten = first == 1 && *horizon > 0;
+                    let first = if is_forgotten { stream.first_missing(member) } else { first };
+                    if first > last { Ok(()) } else { stream.on_gap(member, first, last) }
+                });
+                named.unwrap_or(Ok(()))
             }
             _ => Ok(()),
         }
@@ -179,6 +182,13 @@ impl Stream {
         Ok(())
     }
 
+    /// Returns the number after the last one of which a member has said anything.
+    fn first_missing(&self, member: usize) -> u64 {
+        let is_told =
+            |it: &Publication| it.fates.get(member).is_some_and(|fate| *fate != Fate::Missing);
+        self.publications.iter().rfind(|(_, it)| is_told(it)).map_or(1, |(last, _)| last + 1)
+    }
+
     fn on_gap(&mut self, member: usize, first: u64, last: u64) -> Result<(), Violation> {
         self.publications
             .range_mut(first..=last)
@@ -225,11 +235,11 @@ mod tests {
     }
 
     #[test]
-    fn own_gap_from_0_to_0_covers_old_messages() {
+    fn own_gap_from_0_to_0_covers_earlier_messages() {
         const MINUTE: u64 = 60_000_000;
         let (mut ledger, origin) = (Ledger::default(), (NodeId::from_u128(0), 0));
         ledger.on_published(0, 0, origin, 1, b"old");
-        ledger.on_published(MINUTE, 0, origin, 2, b"young");
+        ledger.on_published(MINUTE, 0, origin, 2, b"later");
         let config = gossip_core::swarm::Config::default();
         let swarm =
             Swarm::new(Default::default(), crate::swarm::local(1), config, [1; 32]).unwrap();

@@ -122,7 +122,7 @@ impl SwarmSim {
         self.launch(member, local, machine);
     }
 
-    /// Suspends a member, as a pause of its process or the sleep of its machine does. No timer fires, datagrams to it
+    /// Suspends a member, as the sleep of its machine does. No timer fires, datagrams to it
     /// are lost, and its clock goes on.
     pub fn pause(&mut self, member: usize) {
         let running = self.process(member);

@@ -6,6 +6,7 @@ mod apps;
 mod broadcast;
 mod busy_host;
 mod caches;
+mod catch_up;
 mod conflict;
 mod convergence;
 mod crash;

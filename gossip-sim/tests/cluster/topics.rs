@@ -96,7 +96,7 @@ fn absence_beyond_the_window_is_one_gap() {
 }
 
 #[test]
-fn silence_costs_nothing_after_the_window() {
+fn silence_costs_only_a_rare_sum_after_the_window() {
     let mut sim = readers(20, 3, &Config::lan());
     for node in 0..20 {
         publish(&mut sim, node);
@@ -108,10 +108,11 @@ fn silence_costs_nothing_after_the_window() {
         }
         sent
     };
-    sim.run_for(Config::lan().broadcast.window + SECOND);
+    sim.run_for(Config::lan().broadcast.window + 2 * SECOND);
     let before = sent(&sim);
     sim.run_for(60 * SECOND);
-    assert_eq!(sent(&sim), before);
+    let pings_and_acks = 20 * 60 * 2;
+    assert!((1..pings_and_acks / 6).contains(&(sent(&sim) - before)));
 }
 
 #[test]

@@ -42,6 +42,7 @@ pub mod kind {
     pub const STABILITY_CHECK: u8 = 0x94;
     pub const STABILITY_ANSWER: u8 = 0x95;
     pub const ASK: u8 = 0x93;
+    pub const HEADS: u8 = 0x96;
 }
 
 /// The phases of a claim.
@@ -301,6 +302,25 @@ pub fn put_have(messages: &mut Vec<u8>, names: &[((u32, u32), u64, u16)]) {
         body.extend([0; 4]);
     }
     put_items(messages, kind::HAVE, &body);
+}
+
+/// Appends a sum, one bucket, the head of a member with its last number, and the end of an answer.
+pub fn put_heads(
+    messages: &mut Vec<u8>,
+    (id, point): (NodeId, Point),
+    origin: (u32, u32),
+    last: u8,
+) {
+    let mut head = [&[2], &id.0[..]].concat();
+    put_varint(&mut head, point.epoch);
+    head.extend(point.nonce.to_le_bytes());
+    head.extend([0, last, 0, 0, 0, 0, 0, 0]);
+    let mut next = vec![3];
+    put_origin(&mut next, origin);
+    next.push(last);
+    for body in [&[0, 1, 2, 3, 4, 5, 6, 7, 8, 0][..], &[1, 0, 0, 100, 2, 0, 0], &head, &next] {
+        put_message(messages, kind::HEADS, body);
+    }
 }
 
 /// Appends requests for messages: the first number, and how many.

@@ -129,7 +129,8 @@ fn stored_lies_do_no_lasting_harm() {
         stats.append(&mut counters);
     }
     // Nobody publishes, or has several addresses.
-    let publishing = ["copy", "received", "have", "ask", "stability_check", "stability_answer"];
+    let publishing =
+        ["copy", "received", "have", "ask", "heads", "stability_check", "stability_answer"];
     let except = [&["unknown", "wide_record"], &publishing[..]].concat();
     check_reached(&sum(stats.iter().map(|stats| counts(&stats.received))), &except);
     let reached = |count: fn(&Stats) -> u64| stats.iter().map(count).sum::<u64>() > 0;
@@ -200,7 +201,7 @@ fn stored_messages_reach_all_or_leave_gaps() {
 fn stored_swarms_keep_their_laws() {
     let _alone = alone();
     let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
-    for kind in kind::PING..=kind::SUMMARY {
+    for kind in kind::PING..=kind::HEADS {
         assert!(runs.iter().any(|run| run.believed.contains(&kind)), "no lie of kind {kind:#x}");
     }
     let mut counters = Counts::new();

@@ -39,7 +39,7 @@ fn next(bench: &mut Bench) -> Vec<Sent> {
         bench.world.now = at;
         bench.broadcast.on_timeout(&mut bench.world);
         let sent = copies(bench.sent());
-        if !sent.is_empty() || bench.broadcast.is_idle() {
+        if !sent.is_empty() || bench.broadcast.journal.window.is_empty() {
             return sent;
         }
     }
@@ -91,20 +91,27 @@ fn silent_member_loses_its_part_to_another() {
 }
 
 #[test]
-fn members_of_a_part_that_was_handed_over_hear_the_name() {
-    let mut bench = Bench::new(30);
-    let sent = publish(&mut bench, b"x");
-    let (silent, part) = sent[2];
-    for &(member, _) in sent.iter().filter(|(member, _)| *member != silent) {
-        acknowledge(&mut bench, member, 1);
+fn small_message_is_passed_on_for_two_spans_and_a_fragment_for_one() {
+    let part = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
+    let first = Fragment { distance: 0, index: 0, count: 2 };
+    for (fragment, sent) in [(None, [PARTS, PARTS, 0]), (Some(first), [PARTS, 0, 0])] {
+        let mut bench = Bench::new(30);
+        let copy = Copy { part, fragment, ..bench.copy(1) };
+        assert_eq!([(); 3].map(|()| copies(bench.after(copy)).len()), sent);
     }
-    let again = next(&mut bench)[0].0;
-    acknowledge(&mut bench, again, 1);
-    // Those that took it may each have relied on another one.
-    bench.pass(bench.world.config.rumors.interval);
-    let named = |(to, draft)| (draft == Draft::Doubted).then_some(to);
-    let named: BTreeSet<_> = bench.sent().into_iter().filter_map(named).collect();
-    assert!(named.is_superset(&members(&bench, part)), "{named:?}");
+}
+
+#[test]
+fn unresponsive_member_gets_retransmissions_of_one_message_at_a_time() {
+    let mut bench = Bench::new(1);
+    publish(&mut bench, b"x");
+    bench.pass(Duration::from_secs(20));
+    publish(&mut bench, b"x");
+    while !next(&mut bench).is_empty() && bench.world.stats.broadcast.handed_over < 6 + 2 {}
+    let before = bench.world.stats.broadcast.handed_over;
+    (0..50).for_each(|_| _ = publish(&mut bench, b"x"));
+    bench.pass(Duration::from_secs(20));
+    assert_eq!(bench.world.stats.broadcast.handed_over - before, 4 + 6);
 }
 
 #[test]
@@ -126,7 +133,7 @@ fn silent_member_is_shunned_for_a_while() {
     let silent = publish(&mut bench, b"x")[0].0;
     let chosen = |bench: &mut Bench| {
         let sent = publish(bench, b"x");
-        let sequence = bench.broadcast.own_last();
+        let sequence = bench.own_last();
         for &(member, _) in sent.iter().filter(|(member, _)| *member != silent) {
             acknowledge(bench, member, sequence);
         }
@@ -150,7 +157,7 @@ fn silent_member_is_shunned_for_a_while() {
     assert!(!chosen(&mut bench), "three silences");
     bench.pass(Duration::from_secs(3));
     assert!(chosen(&mut bench));
-    let sequence = bench.broadcast.own_last();
+    let sequence = bench.own_last();
     acknowledge(&mut bench, silent, sequence);
     assert!(chosen(&mut bench));
 }

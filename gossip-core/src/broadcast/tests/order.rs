@@ -3,7 +3,6 @@
 use alloc::vec;
 
 use super::*;
-use crate::broadcast::message::Have;
 
 /// Returns a fragment of a payload that began `distance` messages before.
 fn fragment<'a>(copy: Copy<'a>, distance: u64, index: u32, count: u32) -> Copy<'a> {
@@ -98,7 +97,7 @@ fn fragment_behind_a_whole_message_is_no_part_of_it() {
     assert_eq!(bench.reports([one, two]), [told(1)]);
     let four = fragment(bench.copy(4), 1, 0, 1);
     assert_eq!(bench.reports([four, three]), [told(3)]);
-    assert_eq!(bench.broadcast.journal.window.get(&id(1)).unwrap().waiting_bytes, 0);
+    assert_eq!(bench.broadcast.journal.window.get(&bench.name(1)).unwrap().waiting_bytes, 0);
 }
 
 #[test]
@@ -195,8 +194,8 @@ fn message_that_ends_a_hole_finds_room() {
     let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
     assert_eq!(bench.take(Copy { recent: 38, ..refused }), Taken::Refused);
     // The origin still has number 50, and nothing before it.
-    let have = Have { origin: bench.name(1), high: 2_146, count: 2_097, age: 0 };
-    bench.broadcast.on_have(&mut bench.world.cx(), have, (id(1), true));
+    let says = Copy { recent: 2_097, ..unordered(&bench, 2_147) };
+    assert_eq!(bench.take(says), Taken::Here);
     assert_eq!(bench.take(last), Taken::Here);
 }
 
@@ -217,7 +216,9 @@ fn complete_payload_between_two_holes_is_reported() {
     // Nobody has anything up to number 4 any more.
     let five = Copy { recent: 0, predecessor: 1, ..bench.copy(5) };
     assert_eq!(bench.reports([first, last]), []);
-    assert_eq!(bench.reports([five]), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), told(5)]);
+    assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
+    bench.take_head(2, (5, 0), (4, 0));
+    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), told(5)]);
 }
 
 #[test]
@@ -234,23 +235,23 @@ fn payload_that_began_before_subscription_is_not_reported() {
 #[test]
 fn payload_without_a_beginning_holds_nothing_up() {
     let mut bench = Bench::new(3);
-    // A newcomer owes nothing before the first number that members still have.
+    // The first fragment is older than this node.
     let last = Copy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
     let three = Copy { recent: 0, predecessor: 1, ..bench.copy(3) };
-    assert_eq!(bench.reports([last, three]), [told(3)]);
+    assert_eq!(bench.reports([last, three]), []);
+    bench.take_head(2, (3, 0), (1, 5_000));
+    assert_eq!(bench.take_reports(), [told(3)]);
 }
 
 #[test]
-fn new_life_ends_the_holes_of_the_last() {
+fn former_life_stays_repairable_until_a_later_one_is_reported() {
     let mut bench = Bench::new(3);
-    let three = bench.copy(3);
-    let four = Copy { predecessor: 0, ..fragment(bench.copy(4), 0, 0, 2) };
-    assert_eq!(bench.reports([three, four]), []);
+    let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([two, four]), []);
     bench.renew(1, 1);
-    let one = bench.copy(1);
-    assert_eq!(bench.reports([one]), [Gap(1, 2), told(3), Gap(4, 4), told(1)]);
-    assert_eq!(bench.take(three), Taken::UnknownOrigin);
-    assert_eq!(bench.world.stats.broadcast.unknown_origin, 1);
+    assert_eq!(bench.reports([one]), [told(1), told(2)]);
+    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    assert_eq!(bench.reports([three]), [Gap(3, 3), Gap(4, 4)]);
 }
 
 #[test]
@@ -270,8 +271,7 @@ fn lost_numbers_are_counted_without_overflow() {
 fn forged_names_mute_no_origin() {
     let mut bench = Bench::new(3);
     let forged = Have { origin: bench.name(1), high: 1 << 61, count: 0, age: 0 };
-    let hear =
-        |bench: &mut Bench| bench.broadcast.on_have(&mut bench.world.cx(), forged, (id(1), true));
+    let hear = |bench: &mut Bench| bench.hear(1, forged);
     // Before the first message, and after it.
     assert_eq!(hear(&mut bench), Taken::Here);
     let [one, two] = [1, 2].map(|number| bench.copy(number));
@@ -294,8 +294,7 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
             let receipt = Receipt { origin: cx.table.local().short, sequence: sequence as u32 };
             bench.broadcast.on_received(cx, id(member), [receipt].into_iter());
         }
-        let kept =
-            bench.broadcast.journal.window.get(&id(0)).and_then(|origin| origin.get(sequence));
+        let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)
     };
     for number in 0..1_030 {

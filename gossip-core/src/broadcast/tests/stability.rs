@@ -1,6 +1,6 @@
 //! Stability checks: questions, answers, and members for which nobody waits.
 
-use super::message::{Have, StabilityAnswer, StabilityCheck};
+use super::message::{StabilityAnswer, StabilityCheck};
 use super::*;
 use crate::broadcast::message::Range;
 use crate::id::ShortId;
@@ -39,10 +39,11 @@ fn publish(bench: &mut Bench) {
     bench.broadcast.publish(&mut bench.world.cx(), NEWS, b"x", Order::Fifo).unwrap();
 }
 
-/// Publishes, and lets time pass until the node asks whether all have it.
+/// Publishes and leaves, so that the node asks whether all have the message.
 fn call(bench: &mut Bench) -> Vec<(NodeId, Range)> {
+    bench.sent();
     publish(bench);
-    bench.pass(bench.world.config.broadcast.window / 2);
+    bench.broadcast.leave(&mut bench.world.cx());
     questions(bench)
 }
 
@@ -65,17 +66,16 @@ fn origin_keeps_messages_until_all_parts_have_answered() {
 }
 
 #[test]
-fn doubt_during_a_stability_check_leads_to_another() {
+fn old_messages_are_checked_only_for_members_without_heads() {
     let mut bench = Bench::new(30);
-    let asked = call(&mut bench);
-    publish(&mut bench);
-    // Nobody acknowledges the second message.
-    let silence = Duration::from_millis(100);
-    bench.pass(silence);
-    asked.into_iter().for_each(|(member, _)| answer(&mut bench, member, 1, false));
-    questions(&mut bench);
-    bench.pass(bench.world.config.broadcast.window / 2 - silence);
-    assert_eq!(questions(&mut bench).len(), 5);
+    let check = |bench: &mut Bench| {
+        publish(bench);
+        bench.pass(bench.world.config.broadcast.window / 2);
+        questions(bench).len()
+    };
+    assert_eq!(check(&mut bench), 0);
+    bench.downgrade(7);
+    assert_eq!(check(&mut bench), 5);
 }
 
 #[test]
@@ -115,18 +115,20 @@ fn late_member_is_waited_for_once() {
     let wait = |bench: &mut Bench| {
         for (member, _) in call(bench) {
             if member == id(1) {
-                answer(bench, member, bench.broadcast.own_last(), false);
+                answer(bench, member, bench.own_last(), false);
             }
         }
         let begin = bench.world.now;
         while !bench.broadcast.is_heard() {
             bench.pass(Duration::from_millis(10));
-            answer(bench, id(2), bench.broadcast.own_last(), true);
+            answer(bench, id(2), bench.own_last(), true);
         }
         bench.world.now.saturating_duration_since(begin)
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!(wait(&mut bench) <= Duration::from_secs(2), "it is excused");
+    bench.pass(bench.world.config.broadcast.window);
+    assert!(wait(&mut bench) >= Duration::from_secs(4), "the excuse ends with the window");
 }
 
 #[test]
@@ -134,7 +136,7 @@ fn silent_member_is_waited_for_again_once_it_responds() {
     let mut bench = Bench::new(2);
     let wait = |bench: &mut Bench| {
         call(bench);
-        answer(bench, id(1), bench.broadcast.own_last(), false);
+        answer(bench, id(1), bench.own_last(), false);
         let begin = bench.world.now;
         while !bench.broadcast.is_heard() {
             bench.pass(Duration::from_millis(10));
@@ -183,7 +185,7 @@ fn answer_for_one_life_is_none_for_the_next() {
     assert_eq!(answered(&mut bench), [id(2)]);
     bench.renew(1, 1);
     let have = Have { origin: bench.name(1), high: 1, count: 1, age: 0 };
-    bench.broadcast.on_have(&mut bench.world.cx(), have, (id(2), true));
+    bench.hear(2, have);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), []);
 }
@@ -192,7 +194,7 @@ fn answer_for_one_life_is_none_for_the_next() {
 fn forged_name_of_this_node_keeps_it_from_nothing() {
     let mut bench = Bench::new(3);
     let have = Have { origin: bench.name(0), high: 60_000, count: 0, age: 0 };
-    bench.broadcast.on_have(&mut bench.world.cx(), have, (id(2), true));
+    bench.hear(2, have);
     assert!(bench.broadcast.is_heard());
     publish(&mut bench);
     for (member, _) in call(&mut bench) {

@@ -1,6 +1,6 @@
 //! The bounds of kept messages.
 
-use super::message::{Ask, Have};
+use super::message::{Ask, Asks};
 use super::*;
 
 /// A window of ten messages with payloads of 288 bytes.
@@ -21,11 +21,14 @@ fn copy(bench: &Bench, origin: u32, sequence: u64) -> Copy<'static> {
 
 /// Returns the numbers of an origin's messages that the node still has for others.
 fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
-    let ask = Ask { origin: bench.name(origin), first: 1, count: 1_000 };
-    let answer = bench.broadcast.on_ask(&mut bench.world.cx(), ask, None, 1_000);
-    let mut kept = answer.map(|(_, numbers)| numbers.to_vec()).unwrap_or_default();
-    kept.reverse();
-    kept
+    let items = Ask { origin: bench.name(origin), first: 1, count: 1_000 }.to_bytes();
+    let asks = Asks { items: crate::wire::Items(&items), max_age: None };
+    match bench.broadcast.on_ask(&mut bench.world.cx(), asks, None, &mut (1 << 20)) {
+        Some(JournalDraft::Answer { spans, .. }) => {
+            spans.iter().rev().flat_map(|span| span.first..=span.last).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 #[test]
@@ -60,6 +63,17 @@ fn busy_origin_pushes_out_only_its_own_messages() {
 }
 
 #[test]
+fn last_message_that_made_room_and_stays_away_is_a_gap() {
+    let mut bench = Bench::with(narrow(), 3);
+    for sequence in 2..=20 {
+        bench.take(Copy { predecessor: 1, ..copy(&bench, 1, sequence) });
+    }
+    bench.pass(Duration::from_secs(70));
+    let reports = bench.take_reports();
+    assert!(matches!(reports[..], [Gap(1, 1), .., Gap(_, 20)]), "{reports:?}");
+}
+
+#[test]
 fn old_messages_leave_nothing_behind() {
     let mut bench = Bench::new(3);
     for sequence in 1..=3 {
@@ -69,7 +83,7 @@ fn old_messages_leave_nothing_behind() {
     bench.pass(Duration::from_millis(29_999));
     assert_eq!(kept(&mut bench, 1), [1, 2, 3]);
     bench.pass(Duration::from_millis(1));
-    assert!(bench.broadcast.is_idle());
+    assert!(bench.broadcast.journal.window.is_empty());
     bench.pass(Duration::from_secs(1));
     assert_eq!(bench.broadcast.next_timeout(&bench.world), None);
 }
@@ -81,12 +95,8 @@ fn message_that_came_late_is_not_passed_on_late() {
     let copy = Copy { age: 20_000, ..bench.copy(1) };
     assert_eq!(bench.reports([copy]), [told(1)]);
     bench.pass(Duration::from_millis(9_999));
-    let named = |bench: &mut Bench| bench.broadcast.summary(&bench.world.cx()).to_vec();
-    let name = Have { origin: bench.name(1), high: 1, count: 1, age: 29_999 };
-    assert_eq!(named(&mut bench), [name]);
     assert_eq!(kept(&mut bench, 1), [1]);
     bench.pass(Duration::from_millis(1));
-    assert_eq!(named(&mut bench), []);
     assert!(kept(&mut bench, 1).is_empty());
 }
 
@@ -98,12 +108,23 @@ fn names_do_not_push_out_origins_with_messages() {
     assert_eq!(bench.reports([one]), [told(1)]);
     for origin in 2..=20 {
         let have = Have { origin: bench.name(origin), high: 9, count: 9, age: 0 };
-        assert_eq!(
-            bench.broadcast.on_have(&mut bench.world.cx(), have, (id(2), true)),
-            Taken::Here
-        );
+        assert_eq!(bench.hear(2, have), Taken::Here);
     }
-    assert_eq!(bench.broadcast.journal.window.len(), 3);
+    assert_eq!(bench.broadcast.journal.window.origins().len(), 1);
     assert_eq!(bench.reports([one]), [], "not twice");
     assert_eq!(bench.world.stats.broadcast.repeated, 1);
+}
+
+#[test]
+fn heads_do_not_push_out_origins_with_messages() {
+    let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
+    let mut bench = Bench::with(config, 3);
+    let one = bench.copy(1);
+    assert_eq!(bench.reports([one]), [told(1)]);
+    for nonce in 0..20 {
+        let author = Author { id: id(99), epoch: 1, nonce, credentials: &[][..] };
+        bench.take_head_of(2, author, (9, 0), (0, 0));
+    }
+    assert_eq!(bench.broadcast.journal.window.origins().len(), 3);
+    assert_eq!(bench.reports([one]), [], "not twice");
 }

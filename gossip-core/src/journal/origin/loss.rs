@@ -10,11 +10,13 @@ use crate::journal::seen::Span;
 /// Number of messages between two fragments behind which a node does not look for the second one.
 const MAX_BETWEEN: usize = 64;
 
-impl<K: Copy> Origin<K> {
+impl Origin {
     /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
     /// number of each that the application is to have and has not.
     pub(crate) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
         self.lost = self.lost.max(lost.last);
+        self.adopt_head();
+        self.shrink();
         let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
         let cut: SmallVec<[u64; 2]> = begun
             .filter(|waiting| waiting.missing > 0 && self.is_cut(**waiting, lost))
@@ -36,7 +38,7 @@ impl<K: Copy> Origin<K> {
     /// message says that the one before it on the topic came earlier.
     pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
         let from = self.below(lost.last.saturating_add(1));
-        let next = self.kept.range(from..).find(|kept| kept.topic == topic);
+        let next = self.kept.tail(from).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
 
@@ -44,8 +46,8 @@ impl<K: Copy> Origin<K> {
     /// around them say.
     pub(crate) fn may_continue(&self, lost: Span) -> bool {
         let from = self.below(lost.first);
-        let before = self.kept.range(..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
-        let behind = self.kept.range(from..).take(MAX_BETWEEN).find_map(Kept::part);
+        let before = self.kept.range(0..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
+        let behind = self.kept.tail(from).take(MAX_BETWEEN).find_map(Kept::part);
         let dropped = self.dropped.iter().copied().rfind(|part| sequence_of(part) < lost.first);
         let before = before.into_iter().chain(dropped).max_by_key(sequence_of);
         let missing = match (before, behind) {
@@ -56,6 +58,8 @@ impl<K: Copy> Origin<K> {
             (Some((_, before)), _) => before.count - 1 - before.index,
             _ => 0,
         };
-        lost.len() <= missing.into()
+        // The payload may have begun in the gap before. Where members sign, a false count must hide nothing.
+        let follows_gap = self.lost > 0 && self.lost + 1 == lost.first;
+        lost.len() <= missing.into() || follows_gap && self.author.credentials.is_empty()
     }
 }

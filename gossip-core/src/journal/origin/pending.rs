@@ -6,8 +6,9 @@ use smallvec::SmallVec;
 
 use super::{Origin, Whole};
 use crate::Instant;
+use crate::journal::kept::Kept;
 
-impl<K: Copy> Origin<K> {
+impl Origin {
     /// Returns the place of a message that waits with all of its fragments.
     fn place_of_whole(&self, base: u64) -> Option<usize> {
         self.place(base).ok().filter(|&place| self.waiting[place].missing == 0)
@@ -45,6 +46,8 @@ impl<K: Copy> Origin<K> {
         let waiting = &mut self.waiting[place];
         (waiting.is_held, waiting.is_told) = (false, !is_accepted);
         self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
+        let last = self.parts(self.waiting[place]).next_back().filter(|_| is_accepted);
+        self.raise_head(last.map(Kept::dated).unwrap_or_default());
         Some(self.parts(self.waiting[place]).map(|kept| kept.sequence).collect())
     }
 }

@@ -8,10 +8,11 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::*;
+use crate::author::Author;
 use crate::broadcast::message::{
-    ASK, Ask, COPY, Copy, Fragment, HAVE, Have, Message as BroadcastMessage, OriginName, Part,
-    RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span, StabilityAnswer,
-    StabilityCheck, Surplus,
+    ASK, Ask, Asks, COPY, Copy, Fragment, HAVE, HEADS, Have, Message as BroadcastMessage,
+    OriginName, Part, RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span,
+    StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::claim::message::{Message as ClaimMessage, STANDING, Standing};
 use crate::detector::message::{
@@ -22,6 +23,8 @@ use crate::direct::message::{Message as DirectMessage, PAYLOAD, Payload};
 use crate::hash::{Key, Stamp};
 use crate::id::ShortId;
 use crate::join::message::{JOIN, Join, Message as JoinMessage, WELCOME, Welcome};
+use crate::journal::heads::hash;
+use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::member::message::{Message as MemberMessage, WANT, WIDE_RECORD, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
 use crate::query::message::{ANSWER, Answer, Message as QueryMessage, QUESTION, Question};
@@ -386,8 +389,32 @@ fn vector_have() {
 fn vector_ask() {
     let vector = include_str!("../../../tests/vectors/ask.hex");
     let items = Ask { origin: copy().origin, first: 298, count: 2 }.to_bytes();
-    let message = BroadcastMessage::Ask(Items(&items));
-    check_put(vector, ASK, &&items[..], Message::Broadcast(message));
+    let ask =
+        |max_age| Message::Broadcast(BroadcastMessage::Ask(Asks { items: Items(&items), max_age }));
+    check_put(vector, ASK, &&items[..], ask(None));
+    let vector = include_str!("../../../tests/vectors/ask_with_age.hex");
+    check_put(vector, ASK, &(&items[..], 30_000_u32), ask(Some(30_000)));
+}
+
+#[test]
+fn vectors_of_heads() {
+    let check = |vector, message: JournalMessage<'_>| {
+        check_put(vector, HEADS, &message, Message::Broadcast(BroadcastMessage::Heads(message)));
+    };
+    let (origin, salt) = (copy().origin, 0x2a);
+    let sum = JournalMessage::Sum { sum: hash(origin, 300, 0).to_le_bytes(), horizon: 0 };
+    check(include_str!("../../../tests/vectors/heads_sum.hex"), sum);
+    let hashes = Items(&(hash(origin, 300, salt) as u16).to_le_bytes());
+    let buckets = JournalMessage::Buckets { salt, horizon: 0, max_age: 30_000, hashes };
+    check(include_str!("../../../tests/vectors/heads_buckets.hex"), buckets);
+    let Incarnation { epoch, nonce, .. } = incarnation(0);
+    let author = Author { id: BOB, epoch: epoch.get(), nonce, credentials: &[][..] };
+    let last = Aged { sequence: 300, surplus: 0, age: 1_500 };
+    let old = Aged { sequence: 259, surplus: 0, age: 31_000 };
+    let head = JournalMessage::Head(Head { author, last, old, proof: &[] });
+    check(include_str!("../../../tests/vectors/heads.hex"), head);
+    let next = JournalMessage::Next { origin, sequence: 300 };
+    check(include_str!("../../../tests/vectors/heads_next.hex"), next);
 }
 
 #[test]
@@ -555,7 +582,11 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Broadcast(BroadcastMessage::Copy(copy)) => writer.put(COPY, &(copy, copy.surplus)),
         Message::Broadcast(BroadcastMessage::Received(body)) => writer.put(RECEIVED, body),
         Message::Broadcast(BroadcastMessage::Have(body)) => writer.put(HAVE, body),
-        Message::Broadcast(BroadcastMessage::Ask(body)) => writer.put(ASK, body),
+        Message::Broadcast(BroadcastMessage::Ask(Asks { items, max_age })) => match max_age {
+            Some(max_age) => writer.put(ASK, &(items, max_age)),
+            None => writer.put(ASK, items),
+        },
+        Message::Broadcast(BroadcastMessage::Heads(body)) => writer.put(HEADS, body),
         Message::Broadcast(BroadcastMessage::StabilityCheck(body)) => {
             writer.put(STABILITY_CHECK, body)
         }
@@ -580,7 +611,7 @@ fn every_message<'a>(
     flag: bool,
     record: &Record<SocketAddr, &'static [u8]>,
     bytes: &'a [u8],
-) -> [Message<'a, SocketAddr>; 34] {
+) -> [Message<'a, SocketAddr>; 35] {
     let (id, record_incarnation) = (record.id, record.claim.incarnation);
     let mut record: Record<SocketAddr, &'a [u8]> = record.clone();
     record.claim.meta = &bytes[..bytes.len().min(MAX_META)];
@@ -700,7 +731,16 @@ fn every_message<'a>(
         Message::Broadcast(BroadcastMessage::Copy(fragment)),
         Message::Broadcast(BroadcastMessage::Received(Items(bytes))),
         Message::Broadcast(BroadcastMessage::Have(Items(bytes))),
-        Message::Broadcast(BroadcastMessage::Ask(Items(bytes))),
+        Message::Broadcast(BroadcastMessage::Ask(Asks {
+            items: Items(bytes),
+            max_age: flag.then_some(digest),
+        })),
+        Message::Broadcast(BroadcastMessage::Heads(JournalMessage::Head(Head {
+            author: Author { id, epoch: sequence, nonce, credentials: &[] },
+            last: Aged { sequence, surplus: digest.into(), age: target_tag.into() },
+            old: Aged::default(),
+            proof: &[],
+        }))),
         Message::Broadcast(BroadcastMessage::StabilityCheck(StabilityCheck {
             origin: whole.origin,
             high: sequence,

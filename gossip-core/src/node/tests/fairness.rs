@@ -117,12 +117,12 @@ fn datagram_full_of_questions_gets_few_answers() {
 }
 
 #[test]
-fn datagram_full_of_requests_gets_few_messages() {
+fn datagram_full_of_requests_gets_64_kb() {
     let mut node = taught(1, datagrams_only());
     assert!(node.state.table.verify(at(1), &id(1), &1));
     let origin = OriginName { short: node.own_id, life: node.state.table.local_tag() };
     for sequence in 1..=300 {
-        node.publish(at(2), Topic::new("news"), b"", Order::Fifo).unwrap();
+        node.publish(at(2), Topic::new("news"), &[7; 488], Order::Fifo).unwrap();
         drain(&mut node, at(2));
         let receipt = Receipt { origin: node.own_id, sequence }.to_bytes();
         let mut datagram =

@@ -22,12 +22,23 @@ pub struct Contact<A> {
     pub(crate) missed_copies: u8,
     /// Whether it is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.
     pub(crate) is_guest: bool,
+    /// Whether it compares heads, once its first summary has shown that.
+    pub(crate) has_heads: Option<bool>,
 }
 
 impl<A: Clone> Contact<A> {
     pub(super) fn new(Peer { name, address }: Peer<A>) -> Self {
         let rtt = PackedRtt::default();
-        Self { name, address, rtt, quiet_rounds: 0, pings: 0, missed_copies: 0, is_guest: false }
+        Self {
+            name,
+            address,
+            rtt,
+            quiet_rounds: 0,
+            pings: 0,
+            missed_copies: 0,
+            is_guest: false,
+            has_heads: None,
+        }
     }
 
     /// Returns where its datagrams come from. That makes a good seed for the next start.

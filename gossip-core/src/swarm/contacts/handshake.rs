@@ -145,8 +145,10 @@ impl<A: Address> Swarm<A> {
         let filled = self.table.filled(if errand == Errand::Probe { 1 } else { WANTED });
         let is_walk = errand == Errand::Walk;
         let fits = writer.put(PING, &Ping { from: self.name, token, interest, is_walk, filled });
-        if to.is_some_and(|to| self.table.get(to.name).is_some_and(|known| known.peer() == to)) {
-            self.write_summary(writer);
+        if let Some(to) =
+            to.filter(|to| self.table.get(to.name).is_some_and(|known| known.peer() == *to))
+        {
+            self.write_summary(to.name, writer);
         } else if is_walk {
             writer.pad(WALK_BYTES);
         }
@@ -167,7 +169,7 @@ impl<A: Address> Swarm<A> {
         let fits = writer.put(ACK, &Ack { from: self.name, echo, interest, is_walk, token });
         // A member with few contacts is heard too often to be pinged, and may have a message that nobody else has.
         if allowance.is_none() && interest != Interest::Refuses {
-            self.write_summary(writer);
+            self.write_summary(to, writer);
         }
         self.write_referrals(writer, to, filled, is_walk);
         fits

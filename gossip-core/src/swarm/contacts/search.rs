@@ -244,7 +244,7 @@ impl<A: Address> Swarm<A> {
             _ => Errand::Search,
         };
         self.send_to(peer.clone(), Draft::Ping(errand));
-        let due = self.state.now + 2 * self.upkeep.patience;
+        let due = self.state.now + 2 * self.state.patience;
         // A walk at rest needs room for one.
         self.search.attempts.reserve_exact(usize::from(self.search.attempts.is_empty()));
         self.search.attempts.push(Attempt { peer, referrer, errand, tries: 1, due });
@@ -270,7 +270,7 @@ impl<A: Address> Swarm<A> {
             }
             attempt.tries += 1;
             if attempt.is_open() {
-                attempt.due = now + 2 * self.upkeep.patience;
+                attempt.due = now + 2 * self.state.patience;
                 let Attempt { peer, referrer, errand, .. } = attempt.clone();
                 self.send_to(referrer, Draft::PunchRequest(peer.name));
                 self.send_to(peer, Draft::Ping(errand));

@@ -63,8 +63,6 @@ impl<A: Address, const MAX: usize> Recent<A, MAX> {
 pub(crate) struct Upkeep<A> {
     pub(crate) next_round: Instant,
     next_reconnect: Instant,
-    /// The median wait for an answer of a contact.
-    pub(crate) patience: Duration,
     lost: Recent<A, MAX_LOST>,
     /// By address, so that a contact does not shed them by parting.
     strikes: Recent<A, MAX_BANNED>,
@@ -76,7 +74,6 @@ impl<A: Address> Upkeep<A> {
         Self {
             next_round: now + rng.within(config.ping_interval),
             next_reconnect: now + rng.within(config.reconnect_interval),
-            patience: config.ping_interval / 4,
             lost: Recent(Vec::new()),
             strikes: Recent(Vec::new()),
             banned: Recent(Vec::new()),
@@ -101,7 +98,7 @@ impl<A: Address> Swarm<A> {
         }
         self.upkeep.next_round = now + self.state.config.ping_interval;
         self.upkeep.banned.expire(now);
-        self.congestion.on_round();
+        self.state.congestion.on_round();
         self.expire_messages();
         if self.journal.window.is_empty() {
             self.free_memory();
@@ -119,7 +116,8 @@ impl<A: Address> Swarm<A> {
         self.state.events.shrink();
         self.journal.window.shrink();
         self.delegations.shrink();
-        self.repair.shrink();
+        self.checks.shrink();
+        self.journal.wants.shrink();
     }
 
     fn drop_silent(&mut self) {
@@ -185,7 +183,7 @@ impl<A: Address> Swarm<A> {
         let mut waits: SmallVec<[Duration; SAMPLE]> = sample.map(Contact::patience).collect();
         waits.sort_unstable();
         if let Some(median) = waits.get(waits.len() / 2) {
-            self.upkeep.patience = *median;
+            self.state.patience = *median;
         }
     }
 

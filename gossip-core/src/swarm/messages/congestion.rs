@@ -13,7 +13,7 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Congestion {
     /// What a member adds to each wait for a copy or its receipt.
-    pub(super) delay: Duration,
+    pub(crate) delay: Duration,
     /// The contact that has last raised it. One alone does so only once.
     witness: Option<Name>,
 }

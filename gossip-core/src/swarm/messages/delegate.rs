@@ -7,13 +7,13 @@ use crate::broadcast::message::Part;
 use crate::deadline::Deadlines;
 use crate::hash::Key;
 use crate::journal::kept::Kept;
-use crate::swarm::Swarm;
 use crate::swarm::contacts::contact::{Contact, MIN_PATIENCE};
 use crate::swarm::contacts::table::WANTED;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::{Name, Subtree};
 use crate::swarm::token::Token;
 use crate::swarm::wire::{COPY, Help, Receipt};
+use crate::swarm::{Swarm, author};
 use crate::wire::Writer;
 use crate::{Address, Instant, queue};
 
@@ -134,13 +134,10 @@ impl<A: Address> Swarm<A> {
         }
         // Each contact has three prompt tries, of whatever messages.
         let backoff = 1 << contact.missed_copies.saturating_sub(2).min(4);
-        let wait = contact.patience() * backoff + self.congestion.delay;
+        let wait = contact.patience() * backoff + self.state.congestion.delay;
         let progress =
             Progress { delegate: Some(contact.name), tries: progress.tries + 1, ..progress };
-        self.send_to(
-            contact.peer(),
-            Draft::Copy { origin, sequence, level: Some(subtree.depth()) },
-        );
+        self.send_to(contact.peer(), Draft::Copy { origin, sequence, level: subtree.depth() });
         self.delegations.sent.set(delegation, self.state.now + wait, progress);
         Some(())
     }
@@ -174,7 +171,7 @@ impl<A: Address> Swarm<A> {
     /// Handles a receipt. That of an earlier delegate counts as well.
     pub(crate) fn on_receipt(&mut self, from: Name, receipt: Receipt, round_trip: Duration) {
         let usual = self.table.get(from).map_or(round_trip, Contact::patience);
-        self.congestion.on_receipt(from, round_trip.saturating_sub(usual));
+        self.state.congestion.on_receipt(from, round_trip.saturating_sub(usual));
         self.measure(from, round_trip);
         let Receipt { level, origin, sequence, .. } = receipt;
         let subtree = if level == 0 { Subtree::ALL } else { self.name.subtree_of(from) };
@@ -245,12 +242,17 @@ impl<A: Address> Swarm<A> {
         (origin, sequence): (Name, u64),
         level: Option<u8>,
     ) -> bool {
-        let Some((kept, author)) = self.kept(origin, sequence).zip(self.state.authors.get(&origin))
+        let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))
         else {
             return true;
         };
         let part = if level.is_some() { Part::Leaf } else { Part::Pulled };
         let copy = kept.signed_copy(origin, self.state.now, part);
-        writer.put(COPY, &(token, level.unwrap_or(0), author.byline(), copy))
+        let fits = writer
+            .put(COPY, &(token, level.unwrap_or(0), author::write(known.author.byline()), copy));
+        if fits {
+            self.journal.write_comeback(self.state.now, known, sequence, writer);
+        }
+        fits
     }
 }

@@ -1,8 +1,8 @@
 //! The verdicts of the application on messages. There are no scores: only the application knows what is bad.
 
-use crate::swarm::Swarm;
 use crate::swarm::event::{Event, Message, Ticket};
 use crate::swarm::subtree::Name;
+use crate::swarm::{Swarm, state};
 use crate::{Address, Instant};
 
 /// What the application says of a pending message.
@@ -73,8 +73,9 @@ impl<A: Address> Swarm<A> {
     }
 
     fn pending(&self, from: Name, origin: Name, base: u64) -> Option<(Ticket, Message)> {
-        let whole = self.journal.window.get(&origin)?.pending(self.state.now, base)?;
+        let known = self.journal.window.get(&origin)?;
+        let whole = known.pending(self.state.now, base)?;
         let digest = self.secret.hash(&whole.payload);
-        Some((Ticket { origin, base, from, digest }, self.state.message(origin, whole)?))
+        Some((Ticket { origin, base, from, digest }, state::message(&known.author, whole)))
     }
 }

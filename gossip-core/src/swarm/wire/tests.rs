@@ -4,12 +4,13 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::*;
-use crate::broadcast::message::{Part, Surplus};
+use crate::author::Author;
+use crate::broadcast::message::{Ask, Part, Surplus};
 use crate::hash::Key;
 use crate::journal::kept::Kept;
-use crate::swarm::author::Author;
+use crate::swarm::author::name;
 use crate::wire::vector::{check_written, hex, parse};
-use crate::wire::{CHECK, ENVELOPE, frames};
+use crate::wire::{CHECK, ENVELOPE, Items, frames};
 use crate::{Instant, NodeId, Order};
 
 const SWARM: &str = "vectors";
@@ -24,17 +25,18 @@ macro_rules! vector {
 }
 
 fn alice() -> Author {
-    Author::own(NodeId(*b"alice's 16 bytes"), LIFE, None)
+    Author::new(NodeId(*b"alice's 16 bytes"), (0, LIFE), None)
 }
 
 fn bob() -> Author {
-    Author::own(NodeId(*b"bob, 16 bytes..."), LIFE, None)
+    Author::new(NodeId(*b"bob, 16 bytes..."), (0, LIFE), None)
 }
 
 /// Asserts that a body is written as the vector, and that the vector reads as `message`.
 fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, SocketAddr>) {
-    let is_signed = matches!(message, Message::Copy(Parcel { signature: Some(_), .. }));
-    let (stamp, sender) = (Key::of_swarm(SWARM, is_signed).stamp(), alice().name().short);
+    let is_signed =
+        matches!(message, Message::Copy(Parcel { signature: Some(_), .. }) | Message::Heads(_));
+    let (stamp, sender) = (Key::of_swarm(SWARM, is_signed).stamp(), name(alice().byline()).short);
     let bytes = check_written(vector, stamp, sender, |writer| assert!(writer.put(kind, body)));
     let read = frames(&bytes).flatten().map(|(kind, body)| Message::read(kind, body).ok());
     assert_eq!(read.collect::<Vec<_>>(), [Some(message)]);
@@ -42,14 +44,14 @@ fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, Soc
 
 #[test]
 fn vector_ping() {
-    let (from, interest) = (alice().name(), Interest::Wants);
+    let (from, interest) = (name(alice().byline()), Interest::Wants);
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
     check(vector!("ping"), PING, &ping, Message::Ping(ping));
 }
 
 #[test]
 fn vector_ack() {
-    let (from, token) = (alice().name(), Some(Token(TOKEN.0.swap_bytes())));
+    let (from, token) = (name(alice().byline()), Some(Token(TOKEN.0.swap_bytes())));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
     check(vector!("ack"), ACK, &ack, Message::Ack(ack));
 }
@@ -61,20 +63,20 @@ fn vector_bye() {
 
 #[test]
 fn vector_referral_and_punch() {
-    let peer = Peer { name: bob().name(), address: "192.0.2.2:7946".parse().unwrap() };
+    let peer = Peer { name: name(bob().byline()), address: "192.0.2.2:7946".parse().unwrap() };
     check(vector!("referral"), REFERRAL, &peer, Message::Referral(peer.clone()));
     check(vector!("punch"), PUNCH, &peer, Message::Punch(peer.clone()));
 }
 
 #[test]
 fn vector_punch_request() {
-    let (from, to) = (alice().name(), bob().name());
+    let (from, to) = (name(alice().byline()), name(bob().byline()));
     check(vector!("punch_request"), PUNCH_REQUEST, &(from, to), Message::PunchRequest { from, to });
 }
 
 fn copy(author: &Author) -> Copy<'static> {
     Copy {
-        origin: author.name(),
+        origin: name(author.byline()),
         sequence: 300,
         predecessor: 1,
         recent: 40,
@@ -94,7 +96,12 @@ fn check_copy(vector: &str, parcel: Parcel<'_>) {
     let Parcel { token, level, byline, copy, signature } = parcel;
     let signature = signature.copied().map(Into::into);
     let kept = Kept { hops: copy.hops - 1, signature, ..Kept::of(&copy, Instant::ORIGIN) };
-    let body = (token, level, byline, kept.signed_copy(copy.origin, Instant::ORIGIN, copy.part));
+    let body = (
+        token,
+        level,
+        author::write(byline),
+        kept.signed_copy(copy.origin, Instant::ORIGIN, copy.part),
+    );
     check(vector, COPY, &body, Message::Copy(parcel));
 }
 
@@ -107,17 +114,18 @@ fn vector_copy() {
 
 #[cfg(feature = "signed")]
 #[test]
-fn vector_signed_copy() {
+fn vectors_of_signed_copy_and_head() {
     use crate::broadcast::message::Fragment;
+    use crate::journal::message::{Aged, Head};
     use crate::proof::Identity;
-    use crate::swarm::{Config, Local, Swarm, author};
+    use crate::swarm::{Config, Local, Swarm};
 
     let [identity, authority] = [[7; 32], [9; 32]].map(Identity::new);
     let id = identity.id();
     let local = Local::new(id).name(SWARM).signed(identity.certified(authority.certify(SWARM, id)));
     let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
     let proofs = member.proofs.unwrap();
-    let origin = Author::own(id, LIFE, Some(&proofs));
+    let origin = Author::new(id, (0, LIFE), Some(&proofs));
     let copy = Copy {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
@@ -128,36 +136,52 @@ fn vector_signed_copy() {
     let signature = author::sign(&proofs, &copy);
     let (byline, signature) = (origin.byline(), Some(&*signature));
     check_copy(vector!("signed_copy"), Parcel { token: TOKEN, level: 0, byline, copy, signature });
+
+    let kept =
+        Kept { signature: signature.copied().map(Into::into), ..Kept::of(&copy, Instant::ORIGIN) };
+    let last = Aged { sequence: 300, surplus: 10, age: 1_500 };
+    let old = Aged { sequence: 259, surplus: 2, age: 31_000 };
+    let head = Head { author: byline, last, old, proof: &kept.proof(copy.origin) };
+    let message = JournalMessage::Head(head);
+    check(vector!("heads"), HEADS, &message, Message::Heads(message));
+    let (copy, digest, signature) = head.signed(copy.origin).unwrap();
+    assert!(author::has_signed(byline, &proofs, &copy, digest, &signature));
 }
 
 #[test]
 fn vector_receipt() {
-    let receipt = Receipt { echo: TOKEN, level: 2, origin: bob().name(), sequence: 300 };
+    let receipt = Receipt { echo: TOKEN, level: 2, origin: name(bob().byline()), sequence: 300 };
     check(vector!("receipt"), RECEIPT, &receipt, Message::Receipt(receipt));
 }
 
 #[test]
 fn vector_have() {
-    let (level, have) = (2, Have { origin: bob().name(), high: 300, count: 41, age: 1_500 });
+    let (level, have) =
+        (2, Have { origin: name(bob().byline()), high: 300, count: 41, age: 1_500 });
     check(vector!("have"), HAVE, &(level, have.to_bytes()), Message::Have { level, have });
 }
 
 #[test]
 fn vector_ask() {
-    let item = Ask { origin: bob().name(), first: 298, count: 2 }.to_bytes();
-    check(vector!("ask"), ASK, &item.as_slice(), Message::Ask(Items(&item)));
+    let item = Ask { origin: name(bob().byline()), first: 298, count: 2 }.to_bytes();
+    check(
+        vector!("ask"),
+        ASK,
+        &item.as_slice(),
+        Message::Ask(Asks { items: Items(&item), max_age: None }),
+    );
 }
 
 #[test]
 fn vector_help() {
-    let help = Help { subtree: 7, origin: bob().name(), sequence: 300 };
+    let help = Help { subtree: 7, origin: name(bob().byline()), sequence: 300 };
     check(vector!("help"), HELP, &help, Message::Help(help));
 }
 
 #[test]
 fn vector_summary() {
     let mut bits = [0; 2];
-    let (byte, bit) = Summary::place(bob().name(), 300, SALT, bits.len()).unwrap();
+    let (byte, bit) = Summary::place(name(bob().byline()), 300, SALT, bits.len()).unwrap();
     bits[byte] = bit;
     let summary = Summary { max_age: 30_000, salt: SALT, bits: &bits };
     check(vector!("summary"), SUMMARY, &summary, Message::Summary(summary));
@@ -166,12 +190,12 @@ fn vector_summary() {
 #[test]
 fn vector_hashes() {
     let keys = [false, true].map(|is_signed| Key::of_swarm(SWARM, is_signed));
-    let names @ [alice, bob] = [alice().name(), bob().name()];
+    let names @ [alice, bob] = [name(alice().byline()), name(bob().byline())];
     let (byte, bit) = Summary::place(bob, 300, SALT, 500).unwrap();
     let computed = (
         keys.map(|key| (key.to_bytes(), key.tag())),
         names,
-        names.map(|name| name.position().to_le_bytes()),
+        names.map(|it| it.position().to_le_bytes()),
         alice.subtree_of(bob).0,
         ((byte as u16).to_le_bytes(), bit),
     );

@@ -188,9 +188,7 @@ fn last_reader_declines_the_rest() {
 
 #[test]
 fn query_learns_that_node_lost_events() {
-    let mut config = Config::lan();
-    config.queues.max_events = 16;
-    let nodes = cluster(1, &config);
+    let nodes = cluster(1, &super::with_short_queue());
     let mut readers = readers(&nodes);
     let _messages = gossip(&nodes, 0).topic("deploy").subscribe();
     let mut over = query(&nodes).ask().unwrap();
@@ -198,7 +196,7 @@ fn query_learns_that_node_lost_events() {
     let open = query(&nodes).ask().unwrap();
     let late = questions(&mut readers).remove(0);
     nodes[0].1.guard.engine().command(|state, now| {
-        for _ in 0..10 {
+        for _ in 0..100 {
             state.node.publish(now, Topic::new("deploy"), b"x", Order::Fifo).unwrap();
         }
     });

@@ -146,18 +146,16 @@ fn slow_subscriber_gets_gap_of_each_publisher() {
 
 #[test]
 fn subscriber_learns_that_node_lost_events() {
-    let mut config = Config::lan();
-    config.queues.max_events = 16;
-    let nodes = cluster(1, &config);
+    let nodes = cluster(1, &super::with_short_queue());
     let [mut deploy, mut cache] =
         ["deploy", "cache"].map(|name| gossip(&nodes, 0).topic(name).subscribe());
     nodes[0].1.guard.engine().command(|state, now| {
-        for _ in 0..10 {
+        for _ in 0..100 {
             state.node.publish(now, Topic::new("deploy"), b"x", Order::Fifo).unwrap();
         }
     });
     let received = drain(&nodes, &mut deploy);
-    assert_eq!(received.len(), 9, "half of the queue, and a word");
+    assert_eq!(received.len(), 8_192 / 112 + 1, "a full queue, and a word");
     let lagged = (usize::MAX, "lagged".to_owned());
     assert_eq!(received.last(), Some(&lagged));
     assert_eq!(drain(&nodes, &mut cache), [lagged]);
@@ -223,6 +221,18 @@ fn last_subscription_ends_reports_of_node() {
     assert!(is_reported());
     drop(other);
     assert!(!is_reported());
+}
+
+#[test]
+fn subscriber_lags_when_the_cluster_forgets_publishers() {
+    let nodes = cluster(3, &Config::lan().with(|config| config.broadcast.max_origins = 2));
+    let mut subscription = gossip(&nodes, 0).topic("deploy").subscribe();
+    for index in 0..3 {
+        gossip(&nodes, index).topic("deploy").try_publish("v1").unwrap();
+        run(&nodes, Duration::from_secs(40));
+    }
+    let heard = drain(&nodes, &mut subscription).into_iter().map(|(_, text)| text);
+    assert_eq!(heard.collect::<Vec<_>>(), ["v1", "v1", "lagged", "v1"]);
 }
 
 #[cfg(feature = "typed")]

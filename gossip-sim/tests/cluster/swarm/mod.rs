@@ -1,5 +1,6 @@
 //! Swarms. The simulator checks at each event that messages come once and in order, or as a gap.
 
+mod catch_up;
 mod verdicts;
 
 use std::sync::mpsc::{Receiver, channel};

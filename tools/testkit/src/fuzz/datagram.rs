@@ -9,7 +9,7 @@ use super::bounds;
 use super::life::{CHOICES, HOSTS, Life, NEWCOMER, STRANGER};
 use crate::driven::{Driven, Input, Outputs};
 use crate::forge::{
-    Copy, Forge, Point, contents, put_ask, put_have, put_received, put_stability_check,
+    Copy, Forge, Point, contents, put_ask, put_have, put_heads, put_received, put_stability_check,
 };
 use crate::net::{CLUSTER, id};
 
@@ -226,6 +226,7 @@ fn published(choice: u8) -> Vec<u8> {
     put_have(&mut messages, &[(origin, 9, 9)]);
     put_ask(&mut messages, &[(origin, 1, 9)]);
     put_stability_check(&mut messages, origin, 4);
+    put_heads(&mut messages, (member, point), origin, 12);
     let copies = encode(DATAGRAM, MEMBER, 0, &messages);
     // The node passed the copies on to some of the others.
     let receipts = [(origin.0, 1), (origin.0, 4)];

@@ -20,6 +20,7 @@ pub mod kind {
     pub const ASK: u8 = 0xd9;
     pub const HELP: u8 = 0xda;
     pub const SUMMARY: u8 = 0xdb;
+    pub const HEADS: u8 = 0xdc;
 }
 
 /// The highest interest.
@@ -164,22 +165,33 @@ impl<'a> Copy<'a> {
     }
 
     pub fn message(&self) -> Vec<u8> {
+        let body = Body::default().raw(Token::default()).raw([self.level.unwrap_or(0)]);
+        let body = body.raw(self.author.id.0).raw(self.author.life.to_le_bytes());
+        body.bytes(&self.author.credentials).raw(self.with(self.payload)).message(kind::COPY)
+    }
+
+    /// Returns the head whose last message this is, with an old number, its surplus and its age.
+    pub fn head(&self, old: [u64; 3]) -> Vec<u8> {
+        let Author { id, life, credentials, key } = self.author;
+        let proof = key.as_ref().map(|_| self.with(&Sha256::digest(self.payload)));
+        let surplus = self.surplus.map_or(0, |[total, _]| total);
+        let body = Body::default().raw([2]).raw(id.0).raw([0]).raw(life.to_le_bytes());
+        let body = body.bytes(credentials).varints([self.sequence, surplus, self.age.into()]);
+        body.varints(old).bytes(&proof.unwrap_or_default()).message(kind::HEADS)
+    }
+
+    /// Returns the fields of the copy and its signature, with some bytes as its payload.
+    fn with(&self, payload: &[u8]) -> Vec<u8> {
         let flags = [self.is_ordered, self.fragment.is_some(), self.level.is_some()];
         let body = Body::default()
-            .raw(Token::default())
-            .raw([self.level.unwrap_or(0)])
-            .raw(self.author.id.0)
-            .raw(self.author.life.to_le_bytes())
-            .bytes(&self.author.credentials)
             .raw([(0..).zip(flags).map(|(bit, set)| u8::from(set) << bit).sum()])
             .name(self.origin)
             .varints([self.sequence, self.predecessor, self.recent, self.age.into()])
             .raw([self.hops])
             .raw(TOPIC)
             .varints(self.fragment.into_iter().flatten())
-            .bytes(self.payload);
-        let body = body.raw(self.signature());
-        body.varints(self.surplus.into_iter().flatten()).message(kind::COPY)
+            .bytes(payload);
+        body.raw(self.signature()).varints(self.surplus.into_iter().flatten()).0
     }
 
     fn signature(&self) -> Vec<u8> {

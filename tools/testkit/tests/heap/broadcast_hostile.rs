@@ -312,6 +312,33 @@ fn unverified_address_gets_three_times_its_bytes() {
 }
 
 #[test]
+fn ack_from_behind_a_nat_validates_its_source_alone() {
+    let _alone = alone();
+    let mut net = net(&config());
+    for number in 0..40u8 {
+        let payload = vec![number; 100];
+        net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
+    }
+    net.pass(Duration::from_secs(1), true);
+    let mut request = Vec::new();
+    put_ask(&mut request, &[(life(&net, 1), 1, 40)]);
+    let ask_from = |net: &mut Net, address| {
+        net.tapped = Some(Vec::new());
+        tell_from(net, 0, address, &request);
+        net.tapped.take().unwrap()
+    };
+    let limited = ask_from(&mut net, STRANGER);
+    let mut messages = limited.iter().flat_map(|packet| messages_in(&packet.bytes));
+    let (_, ping) = messages.find(|(kind, _)| *kind == kind::PING).unwrap();
+    // The nonce, a digest, "acquainted", and no appointment.
+    let ack = [&[kind::ACK, 11], &ping[..4], &[0, 0, 0, 0, 1, 0, 0]].concat();
+    for (address, is_validated) in [(STRANGER + 1, false), (STRANGER, true)] {
+        tell_from(&mut net, 0, address, &ack);
+        assert_eq!(count(&ask_from(&mut net, address), kind::COPY) == 40, is_validated);
+    }
+}
+
+#[test]
 fn named_address_gets_few_copies() {
     let _alone = alone();
     let mut net = net(&config());

@@ -135,6 +135,14 @@ fn names_of_unknown_origins_are_bounded() {
 }
 
 #[test]
+fn heads_are_bounded() {
+    let _alone = alone();
+    let mut net = net();
+    flood(&mut net, 8_000, |number| Copy::new(&author(number), 1 << 62).head([0; 3]));
+    check(net, FULL);
+}
+
+#[test]
 fn origins_displace_each_other() {
     let _alone = alone();
     let mut net = net();
@@ -150,6 +158,24 @@ fn holes_are_bounded() {
         Copy { predecessor: 0, ..Copy::new(&author(0), 2 * number) }.message()
     });
     assert_eq!(check(net, FULL).broadcast.refused, 4_000 - 1_024);
+}
+
+#[test]
+fn holes_give_back_their_room() {
+    let _alone = alone();
+    let mut net = net();
+    for author in (0..32).map(author) {
+        flood(&mut net, 1_000, |number| {
+            Copy { predecessor: 0, ..Copy::new(&author, 2 * number) }.message()
+        });
+    }
+    // Somebody goes on publishing, so the window is never empty.
+    for _ in 0..6 {
+        net.call(1, |swarm, now| swarm.publish(now, b"tick", Order::Fifo)).unwrap();
+        net.pass(Duration::from_secs(20));
+    }
+    // The queues of a busy member keep their room. The holes of one origin took 40 kB.
+    check(net, FULL);
 }
 
 /// Returns a fragment of an endless payload that begins with number 1.

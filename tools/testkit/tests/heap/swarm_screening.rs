@@ -60,6 +60,48 @@ fn forged_and_unadmitted_copies_end_at_the_first_member() {
     }
 }
 
+#[test]
+fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
+    let _alone = alone();
+    let trust = Trust { is_sealed: false, is_signed: true };
+    let [author, other] = [100, 101].map(|number| trust.author(number, 0));
+    let cases = [
+        ("no signature", Author { key: None, ..author.clone() }, 0),
+        ("another's signature", Author { key: other.key.clone(), ..author.clone() }, 0),
+        ("another's id", Author { id: author.id, ..other.clone() }, 0),
+        (
+            "no certificate",
+            Author { credentials: author.credentials[..32].into(), ..author.clone() },
+            0,
+        ),
+        ("its signature", author.clone(), 3),
+    ];
+    for (case, author, gaps) in cases {
+        let mut net = net_of(trust, &config());
+        net.tell(LIAR, 0, &Copy::new(&author, 9).head([0; 3])).unwrap();
+        net.pass(Duration::from_secs(70));
+        let is_gap = |(_, event): &&(usize, Event<u32>)| {
+            matches!(event, Event::Gap { first: 1, last: 9, .. })
+        };
+        assert_eq!(net.events.iter().filter(is_gap).count(), gaps, "{case}");
+    }
+}
+
+#[test]
+fn false_surplus_in_a_head_voids_no_signed_message() {
+    let _alone = alone();
+    let trust = Trust { is_sealed: false, is_signed: true };
+    let (mut net, author) = (net_of(trust, &config()), trust.author(100, 0));
+    let accomplice = Mask { name: 8, address: 101 };
+    assert!(net.befriend(accomplice, 0));
+    for liar in [LIAR, accomplice] {
+        net.tell(liar, 0, &Copy::new(&author, 51).head([50, 50, 3_600_000])).unwrap();
+    }
+    net.events.clear();
+    net.tell(LIAR, 0, &Copy::new(&author, 51).message()).unwrap();
+    assert!(matches!(&net.events[..], [(0, Event::Message(message))] if message.sequence == 51));
+}
+
 /// Hands a copy to the first member, and returns its ticket.
 fn submit(net: &mut Net, copy: &[u8]) -> Ticket {
     net.tell(LIAR, 0, copy).unwrap();
@@ -81,6 +123,17 @@ fn only_accepted_messages_travel_on() {
         assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, verdict)));
         assert_eq!(spread(&mut net), if verdict == Verdict::Accept { (1, 2) } else { (0, 0) });
     }
+}
+
+#[test]
+fn message_that_is_not_accepted_makes_no_head() {
+    let _alone = alone();
+    let (mut net, author) = (net_of(Trust::default(), &judged()), Author::open(100));
+    let ticket = submit(&mut net, &copy(&author, b"spam"));
+    assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Ignore)));
+    net.tell(LIAR, 0, &Copy::new(&author, 1).head([0; 3])).unwrap();
+    net.pass(Duration::from_secs(70));
+    assert!(!net.events.iter().any(|(_, event)| matches!(event, Event::Gap { .. })));
 }
 
 #[test]

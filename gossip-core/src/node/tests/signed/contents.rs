@@ -1,7 +1,8 @@
 //! Keys and messages of a liar in the name of another member.
 
 use super::*;
-use crate::broadcast::message::{COPY, Copy, OriginName};
+use crate::broadcast::message::{COPY, Copy, HEADS, OriginName};
+use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::store::message::{KEY, KeyRecord, More, Value as KeyValue};
 use crate::store::sequence::KeyWriter;
 use crate::wire;
@@ -80,4 +81,33 @@ fn messages_of_another_member_are_refused() {
     assert_eq!(told, [b"true".to_vec(), large.to_vec()]);
     assert_eq!(cluster.nodes[VICTIM].stats().broadcast.forged, 0, "it does not skip numbers");
     assert_eq!(cluster.nodes[WITNESS].stats().proofs.forged, 1);
+}
+
+#[test]
+fn head_takes_the_signature_of_its_origin() {
+    let topic = Topic::new("news");
+    let mut cluster = Cluster::new();
+    cluster.nodes[WITNESS].subscribe(topic);
+    for index in [VICTIM, LIAR] {
+        cluster.nodes[index].publish(cluster.now, topic, b"first", Order::Fifo).unwrap();
+    }
+    cluster.run_for(1_000);
+    let own = |index: usize| cluster.nodes[index].broadcast.journal.window.own().unwrap().clone();
+    let (victim, mut forged) = (own(VICTIM), own(LIAR).get(1).unwrap().clone());
+    forged.sequence = 100;
+    let last = Aged { sequence: 100, surplus: 0, age: 0 };
+    for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {
+        let head = Head { author: victim.author.byline(), last, old: Aged::default(), proof };
+        for to in [VICTIM, WITNESS] {
+            cluster.lie(to, HEADS, &JournalMessage::Head(head));
+        }
+    }
+    cluster.run_for(40_000);
+    cluster.events();
+    assert_eq!(cluster.nodes[VICTIM].publish(cluster.now, topic, b"next", Order::Fifo), Ok(2));
+    cluster.run_for(1_000);
+    let events = cluster.events();
+    assert!(matches!(&events[..], [Event::Topic(TopicEvent::Published { sequence: 2, .. })]));
+    let stats = cluster.nodes[WITNESS].stats();
+    assert_eq!((stats.proofs.missing, stats.proofs.forged, stats.broadcast.lost), (2, 1, 0));
 }

@@ -5,8 +5,9 @@ use std::{env, format};
 
 use super::certificates::certified;
 use super::*;
-use crate::broadcast::message::{COPY, Copy, Part, Range, Span};
+use crate::broadcast::message::{COPY, Copy, HEADS, Part, Range, Span};
 use crate::hash::Stamp;
+use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::rng::Rng;
 use crate::wire::{self, Reader};
 use crate::{Order, Topic, TopicEvent};
@@ -61,6 +62,13 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
                 [copy.part, copy.part, Part::Leaf, Part::Span(Span::All(range))][rng.below(4)];
             let copy = Copy { age: age(rng), hops: rng.next_u32() as u8, part, ..copy };
             postcard::to_extend(&(copy, Rest(rest.0)), Vec::new()).ok()
+        }
+        HEADS => {
+            let Ok(JournalMessage::Head(head)) = JournalMessage::read(body) else { return None };
+            let last = Aged { age: age(rng).into(), ..head.last };
+            let sequence = rng.next_u64() % (last.sequence + 1);
+            let old = Aged { sequence, surplus: 0, age: age(rng).into() };
+            postcard::to_extend(&JournalMessage::Head(Head { last, old, ..head }), Vec::new()).ok()
         }
         _ => None,
     }

@@ -48,10 +48,11 @@ pub enum Case {
     /// beyond the idle traffic before. Idle bytes are per member and second, before the messages and from 90 s after
     /// them. No figure includes UDP headers.
     Cost,
-    /// Two halves are apart for 100 s, and publish in the first 50 at most. `gaps_s` runs from their first contact until
-    /// each member has reported each message or a gap.
+    /// Two halves are apart for 100 s, and publish in the first 50 at most. `gaps_s` runs from their first contact
+    /// until each member has reported each message or a gap.
     Split,
-    /// One member is cut off while another publishes. `fetch_s` runs from the first message that it reports to the last.
+    /// One member is cut off while another publishes. `fetch_s` runs from the first message that it reports to the
+    /// last.
     Fetch,
     /// Each member publishes twice, 40 s apart. The second time all do so within a second, for which one member in
     /// twenty is cut off.

@@ -327,12 +327,15 @@ impl Run {
         self.check_silence();
     }
 
-    /// Checks that broadcasts cost nothing once the last message is old.
+    /// Checks that broadcasts cost nothing but the comparison of heads once the last message is old.
     fn check_silence(&mut self) {
         // A message that a node learns late stays for another window.
         self.net.pass(2 * self.setup.config().broadcast.window, true);
-        let sent =
-            |net: &Net| net.nodes().map(|node| node.stats().sent.broadcast).collect::<Vec<_>>();
+        let sent = |net: &Net| {
+            let mut sent: Vec<_> = net.nodes().map(|node| node.stats().sent.broadcast).collect();
+            sent.iter_mut().for_each(|sent| sent.heads = 0);
+            sent
+        };
         let before = sent(&self.net);
         self.net.pass(SILENT, true);
         assert_eq!(sent(&self.net), before, "broadcasts of old messages");

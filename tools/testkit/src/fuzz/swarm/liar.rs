@@ -87,7 +87,7 @@ impl Liar {
                 return;
             }
             5 => noise(choices),
-            6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(13) as u8),
+            6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(14) as u8),
             7 | 8 => self.repeat(choices),
             _ => lie.messages(),
         };

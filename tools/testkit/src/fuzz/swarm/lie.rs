@@ -58,8 +58,31 @@ impl Lie<'_, '_> {
                     .bytes(&bits)
                     .message(kind)
             }
+            kind::HEADS => self.heads(),
             _ => self.copies(),
         }
+    }
+
+    /// Returns a sum, buckets, the end of an answer, or a head.
+    fn heads(&mut self) -> Vec<u8> {
+        let form = self.choices.below(6) as u8;
+        let body = Body::default().raw([form]);
+        let body = match form {
+            0 => body.raw(self.number().to_le_bytes()).varints([self.age().into()]),
+            1 => {
+                let hashes = vec![self.choices.byte(); self.choices.pick(&[0, 2, 7, 512, 514])];
+                let body = body.raw([self.choices.byte()]);
+                body.varints([self.age().into(), self.age().into()]).bytes(&hashes)
+            }
+            3 => body.name(self.origin()).varints([self.number()]),
+            _ => {
+                let author = self.author();
+                let mut copy = Copy { age: self.age(), ..Copy::new(&author, self.number()) };
+                self.bend(&mut copy);
+                return copy.head([self.number(), self.number(), self.age().into()]);
+            }
+        };
+        body.message(kind::HEADS)
     }
 
     /// Returns one referral or punch, or one for each of many subtrees.

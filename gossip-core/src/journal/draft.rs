@@ -1,0 +1,99 @@
+//! The messages of a journal that wait to be sent.
+
+use alloc::vec::Vec;
+
+use super::Journal;
+use super::message::Message;
+use super::seen::Span;
+use crate::Instant;
+use crate::broadcast::message::{Ask, OriginName as Name};
+use crate::wire::{Bytes, Writer};
+
+/// Bytes that answer one request or comparison.
+pub(crate) const ANSWER_BYTES: usize = 64 << 10;
+
+/// A message of a journal, not yet written. `max_age` is the age in milliseconds from which on the member that asks
+/// needs no message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Draft {
+    Buckets {
+        salt: u8,
+        max_age: u32,
+    },
+    /// The answer to buckets, the last head first.
+    Heads {
+        origins: Vec<Name>,
+        max_age: u32,
+    },
+    Request {
+        origin: Name,
+        spans: Vec<Span>,
+        max_age: u32,
+    },
+    /// The answer to a request: copies, the last first; perhaps the head; and where to go on, unless that is zero.
+    Answer {
+        origin: Name,
+        spans: Vec<Span>,
+        head: Option<u32>,
+        next: u64,
+    },
+}
+
+impl Draft {
+    /// Returns whether this answers another member, and may fill many datagrams.
+    pub(crate) fn is_answer(&self) -> bool {
+        matches!(self, Self::Heads { .. } | Self::Answer { .. })
+    }
+
+    /// Returns about the most datagrams that this can take.
+    pub(crate) fn datagrams(&self) -> usize {
+        let items = match self {
+            Self::Heads { origins, .. } => origins.len() / 4,
+            Self::Answer { spans, .. } => spans.iter().map(|span| span.len() as usize).sum(),
+            _ => 1,
+        };
+        items.clamp(1, ANSWER_BYTES >> 10)
+    }
+}
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
+    ///
+    /// `write_copy` returns `false` if the copy does not fit. What fits into no datagram is left out.
+    pub(crate) fn write(
+        &self,
+        now: Instant,
+        draft: &mut Draft,
+        writer: &mut Writer<'_>,
+        write_copy: impl Fn(&mut Writer<'_>, Name, u64) -> bool,
+    ) -> bool {
+        match *draft {
+            Draft::Buckets { salt, max_age } => self.write_buckets(now, salt, max_age, writer),
+            Draft::Heads { ref mut origins, max_age } => {
+                while origins.pop_if(|name| self.write_head(now, *name, max_age, writer)).is_some()
+                {
+                }
+                return !origins.is_empty() && !writer.is_empty();
+            }
+            Draft::Request { origin, ref spans, max_age } => {
+                let asks = spans.iter().flat_map(|span| Ask::of(origin, *span).to_bytes());
+                writer.put(self.format.ask, &(Bytes(&asks.collect::<Vec<_>>()), max_age));
+            }
+            Draft::Answer { origin, ref mut spans, ref mut head, next: sequence } => {
+                while let Some(span) = spans.last_mut() {
+                    if !write_copy(writer, origin, span.first) && !writer.is_empty() {
+                        return true;
+                    }
+                    span.first += 1;
+                    spans.pop_if(|span| span.first > span.last);
+                }
+                head.take_if(|max_age| self.write_head(now, origin, *max_age, writer));
+                let is_written = head.is_none()
+                    && (sequence == 0
+                        || writer.put(self.format.heads, &Message::Next { origin, sequence }));
+                return !is_written && !writer.is_empty();
+            }
+        }
+        false
+    }
+}

@@ -1,0 +1,248 @@
+//! The anti-entropy of heads.
+//!
+//! Pings and acks carry a hash of all heads. A member that has another one sends a hash for each bucket, and gets the
+//! heads in the buckets that differ. So all members come to hold all heads, and each loss is a known hole. A member
+//! pulls all of this, so it need not be reachable.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::draft::{ANSWER_BYTES, Draft};
+use super::kept::{age_of, published_at};
+use super::message::{Head, MAX_BUCKETS, Message};
+use super::origin::Origin;
+use super::origin::head::Dated;
+use super::verdict::Verdict;
+use super::{Host, Journal, Sender};
+use crate::Instant;
+use crate::broadcast::message::OriginName as Name;
+use crate::hash::Key;
+use crate::wire::{Items, Writer};
+
+/// A sum on which all have agreed for a window travels with one in so many pings and acks.
+const QUIET: u64 = 8;
+
+/// A difference that has outlasted so many comparisons is compared only once in as many times. Such differences arise
+/// where members accept different messages.
+const FUTILE: u8 = 16;
+
+/// Bytes of a head, about, besides the credentials and the proof; and of a proof.
+const HEAD_BYTES: usize = 48;
+const PROOF_BYTES: usize = 128;
+
+/// When a member announces its sum, and when it compares.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Schedule {
+    draws: u64,
+    /// The sum as of the last ping or ack.
+    announced: u64,
+    /// Until then each ping and ack carries the sum.
+    eager_until: Instant,
+    next_comparison: Instant,
+    /// The last differences of sums, the latest first, each with the number of times that it was seen.
+    differences: Vec<(u32, u8)>,
+}
+
+impl Schedule {
+    /// Counts a difference. Returns whether it is worth a comparison.
+    fn count(&mut self, difference: u32) -> bool {
+        let known = self.differences.iter().position(|(known, _)| *known == difference);
+        let count = known.map_or(0, |place| self.differences.remove(place).1);
+        self.differences.truncate(usize::from(FUTILE) - 1);
+        self.differences.insert(0, (difference, count.checked_add(1).unwrap_or(FUTILE)));
+        count < FUTILE || count.is_multiple_of(FUTILE)
+    }
+}
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Returns a number that seems random, and differs between members.
+    pub(super) fn draw(&mut self) -> u64 {
+        self.schedule.draws += 1;
+        hash(self.window.own, self.schedule.draws, 0)
+    }
+
+    /// Lets all pings and acks carry the sum for a window, because a member may have other heads.
+    pub(crate) fn expect_differences(&mut self, now: Instant) {
+        self.schedule.eager_until = now + self.window.time;
+    }
+
+    /// Adds the sum to a ping or ack, if it is `needed` or its turn has come.
+    pub(crate) fn write_sum(&mut self, now: Instant, is_needed: bool, writer: &mut Writer<'_>) {
+        let sum = self.window.sum;
+        if core::mem::replace(&mut self.schedule.announced, sum) != sum {
+            self.expect_differences(now);
+        }
+        if is_needed || now < self.schedule.eager_until || self.draw().is_multiple_of(QUIET) {
+            let (sum, horizon) = (sum.to_le_bytes(), self.horizon.age(now));
+            writer.put(self.format.heads, &Message::Sum { sum, horizon });
+        }
+    }
+
+    /// Handles a message other than a head, which its host has to check first. Returns what to send to its sender.
+    ///
+    /// Only one message of a datagram may bring more than buckets. `may_answer` takes that right.
+    pub(crate) fn on_message(
+        &mut self,
+        host: &mut impl Host,
+        message: Message<'_>,
+        may_answer: impl FnOnce() -> bool,
+    ) -> Option<Draft> {
+        if let Message::Sum { horizon, .. } | Message::Buckets { horizon, .. } = message {
+            self.adopt_horizon(host, horizon);
+        }
+        match message {
+            Message::Sum { sum, .. } => self.on_sum(host, sum),
+            _ if !may_answer() => None,
+            Message::Buckets { salt, max_age, hashes, .. } => {
+                self.on_buckets(salt, max_age, hashes)
+            }
+            Message::Next { origin, sequence } => self.on_next(host, origin, sequence),
+            Message::Head(_) => None,
+        }
+    }
+
+    fn on_sum(&mut self, host: &impl Host, sum: [u8; 8]) -> Option<Draft> {
+        let (now, difference) = (host.now(), u64::from_le_bytes(sum) ^ self.window.sum);
+        if difference == 0 {
+            return None;
+        }
+        self.expect_differences(now);
+        if now < self.schedule.next_comparison || !self.schedule.count(difference as u32) {
+            return None;
+        }
+        self.schedule.next_comparison = now + 4 * host.timeout();
+        Some(Draft::Buckets { salt: self.draw() as u8, max_age: self.max_age(host) })
+    }
+
+    fn shared(&self) -> impl Iterator<Item = &Origin> {
+        self.window.origins().iter().filter(|origin| origin.shared() > 0)
+    }
+
+    /// Adds the hashes of all heads to those of their buckets.
+    fn fill(&self, salt: u8, buckets: &mut [[u8; 2]]) {
+        for origin in self.shared() {
+            let bucket = &mut buckets[bucket_of(origin.name, buckets.len())];
+            let hash = hash(origin.name, origin.shared(), salt) as u16;
+            *bucket = (u16::from_le_bytes(*bucket) ^ hash).to_le_bytes();
+        }
+    }
+
+    pub(super) fn write_buckets(
+        &self,
+        now: Instant,
+        salt: u8,
+        max_age: u32,
+        writer: &mut Writer<'_>,
+    ) {
+        const REST: usize = 24;
+        let count = self.shared().count().min(writer.room().saturating_sub(REST) / 2);
+        let buckets = &mut [[0; 2]; MAX_BUCKETS][..count.clamp(1, MAX_BUCKETS)];
+        self.fill(salt, buckets);
+        let (horizon, hashes) = (self.horizon.age(now), Items(buckets.as_flattened()));
+        writer.put(self.format.heads, &Message::Buckets { salt, horizon, max_age, hashes });
+    }
+
+    /// Returns the heads in the buckets that differ, as far as an answer has room: first those with messages to fetch.
+    fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<Draft> {
+        let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
+        buckets.iter_mut().zip(hashes.iter()).for_each(|(bucket, theirs)| *bucket = theirs);
+        self.fill(salt, buckets);
+        let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
+        // Each answer completes a run of buckets, from another place on.
+        let place = |origin: &Origin| origin.name.life.wrapping_sub(u32::from(salt) << 24);
+        let mut differing: Vec<_> = self.shared().filter(differs).collect();
+        let credentials = differing.first()?.author.credentials.len();
+        let size = HEAD_BYTES + credentials + if credentials > 0 { PROOF_BYTES } else { 0 };
+        differing
+            .sort_unstable_by_key(|origin| (origin.kept.is_empty(), place(origin), origin.name));
+        let origins = differing.iter().take(ANSWER_BYTES / size).rev().map(|origin| origin.name);
+        Some(Draft::Heads { origins: origins.collect(), max_age })
+    }
+
+    /// Writes the head of an origin, if it has one. Returns `false` if it does not fit.
+    pub(super) fn write_head(
+        &self,
+        now: Instant,
+        name: Name,
+        max_age: u32,
+        writer: &mut Writer<'_>,
+    ) -> bool {
+        self.window.get(&name).filter(|origin| origin.head.sequence > 0).is_none_or(|origin| {
+            // Peers would take what a restarted member lacks for what the origin has dropped.
+            let is_former = name.short == self.window.own.short && name != self.window.own;
+            let old = if is_former { Dated::default() } else { origin.old(now, max_age) };
+            let (last, old) = (origin.head.aged(now), old.aged(now));
+            let head =
+                Head { author: origin.author.byline(), last, old, proof: &origin.head_proof() };
+            writer.put(self.format.heads, &Message::Head(head))
+        })
+    }
+
+    /// Returns whether a head needs a proof before [`on_head`](Self::on_head): it would tell of a new number.
+    pub(crate) fn is_news(&self, name: Name, head: &Head<'_>) -> bool {
+        self.window.get(&name).is_none_or(|origin| origin.is_news(head.last.sequence))
+    }
+
+    /// Handles the head of a peer. Returns the request to send there.
+    pub(crate) fn on_head(
+        &mut self,
+        host: &mut impl Host,
+        name: Name,
+        head: &Head<'_>,
+        from: Sender<P>,
+    ) -> Option<Draft> {
+        let now = host.now();
+        let [last, old] = [head.last, head.old].map(|aged| Dated::read(now, aged));
+        let is_remembered = !self.horizon.excludes(last.published);
+        if self.window.get(&name).is_none() && is_remembered && self.make_room(host, false) {
+            self.window.insert(Origin::new(now, name, head.author.into_owned()));
+        }
+        let (floor, top) = self.window.change(&name, |origin| {
+            origin.is_shared |= is_remembered && origin.head.sequence == last.sequence;
+            origin.note_head(now, last, head.proof);
+            origin.gone = origin.gone.max(if from.is_origin { old.sequence } else { 0 });
+            (origin.seen.floor(), origin.seen.top())
+        })?;
+        let verdict = [last, old].into_iter().find_map(|dated| self.verdict(now, dated, floor));
+        let is_believed = verdict.is_none_or(|verdict| self.hear(host, name, verdict, from));
+        if !is_remembered {
+            self.window
+                .change(&name, |origin| origin.is_shared &= origin.head.sequence != last.sequence);
+        }
+        if is_believed && old.sequence > 0 {
+            // The numbers that are still missing are not from before this member's start.
+            self.give_up_dropped(host, name);
+        }
+        // The next comparison brings a second witness, and a young message may still be on its way.
+        let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.settling();
+        let wait = match (is_believed, is_overdue) {
+            (false, _) => 3 * self.longest_wait(host),
+            (true, true) => Duration::ZERO,
+            (true, false) => host.settling(),
+        };
+        let has_more = last.sequence > top.max(old.sequence);
+        if let Some(want) = self.wants.get_mut(&name).filter(|_| !has_more) {
+            want.source.take_if(|source| Some(*source) == from.peer);
+        }
+        self.pursue(host, name, from.peer.filter(|_| has_more), wait)
+    }
+
+    /// Returns what the age of a number above the floor means for those up to it, if anything.
+    fn verdict(&self, now: Instant, upto: Dated, floor: u64) -> Option<Verdict> {
+        let age = age_of(now, upto.published);
+        // Clocks drift apart, which must not make a message seem older than this member.
+        let is_waived = published_at(now, age - age / 1_024) < self.horizon.owed_since;
+        let is_expired = Duration::from_millis(age) >= self.window.time;
+        (upto.sequence > floor && (is_waived || is_expired)).then_some(Verdict { upto, is_waived })
+    }
+}
+
+/// Returns the hash of a head. The sum has the salt zero.
+pub(crate) fn hash(name: Name, sequence: u64, salt: u8) -> u64 {
+    Key::new(name.position(), sequence).hash(&[salt])
+}
+
+/// Returns the bucket of an origin. Its place among the others is the same for each number of buckets.
+fn bucket_of(name: Name, count: usize) -> usize {
+    ((u64::from(name.life) * count as u64) >> 32) as usize
+}

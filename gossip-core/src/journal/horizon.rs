@@ -1,0 +1,104 @@
+//! Forgetting origins.
+//!
+//! A member that forgot a head on its own would be taught it again. So the member that runs out of room retires all
+//! heads that are older than the window, and this horizon travels with the sum. Each member that adopts it tells its
+//! application that it cannot exclude a loss. Retired heads stay until their room is needed.
+
+use core::time::Duration;
+
+use super::kept::{age_of, published_at};
+use super::origin::Origin;
+use super::{Host, Journal};
+use crate::Instant;
+use crate::author::Author;
+use crate::broadcast::message::OriginName as Name;
+use crate::wire::Writer;
+
+/// The times before which a member answers for nothing, in microseconds on its own clock.
+#[derive(Clone, Debug)]
+pub(super) struct Horizon {
+    /// Heads from before this time are retired.
+    retired_before: Option<i64>,
+    /// The application is owed nothing from before this time: the start of the member, or the horizon.
+    pub(super) owed_since: i64,
+    /// When the application last heard that anything earlier may be lost, or started.
+    warned: i64,
+    /// By how much members may disagree about a time.
+    margin: i64,
+}
+
+impl Horizon {
+    pub(super) fn new(now: Instant, window: Duration) -> Self {
+        let (now, margin) = (now.as_signed_micros(), window.as_micros() as i64 / 16);
+        Self { retired_before: None, owed_since: now, warned: now, margin }
+    }
+
+    /// Returns the age of the horizon in milliseconds, or zero.
+    pub(super) fn age(&self, now: Instant) -> u64 {
+        self.retired_before.map_or(0, |at| age_of(now, at))
+    }
+
+    /// Returns whether all members retire a head from this time. Those near the horizon stay if one member keeps them.
+    pub(super) fn excludes(&self, published: i64) -> bool {
+        Some(published + self.margin) < self.retired_before
+    }
+}
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Notes that this member may have slept for some milliseconds that its clock has not counted.
+    pub(crate) fn on_sleep(&mut self, millis: u64) {
+        let Horizon { retired_before, owed_since, warned, .. } = &mut self.horizon;
+        for time in retired_before.iter_mut().chain([owed_since, warned]) {
+            *time = time.saturating_add(published_at(Instant::ORIGIN, millis)).max(i64::MIN / 2);
+        }
+    }
+
+    /// Enters the origin of a copy.
+    pub(crate) fn meet(&mut self, host: &mut impl Host, name: Name, author: Author) {
+        self.make_room(host, true);
+        self.window.insert(Origin::new(host.now(), name, author));
+    }
+
+    /// Makes room for another origin, and returns whether there is some. Only a copy displaces one that is in use.
+    pub(super) fn make_room(&mut self, host: &mut impl Host, is_for_copy: bool) -> bool {
+        if self.window.origins().len() < host.limits().max_origins as usize {
+            return true;
+        }
+        if !self.window.least_active().is_some_and(Origin::is_spare) {
+            self.adopt_horizon(host, self.window.time.as_millis() as u64);
+        }
+        let least = self.window.least_active().filter(|origin| is_for_copy || origin.is_spare());
+        least.map(|origin| origin.name).inspect(|name| self.end(host, *name)).is_some()
+    }
+
+    /// Adopts a horizon of some milliseconds, unless it is known, or so young that messages behind it are still kept.
+    pub(crate) fn adopt_horizon(&mut self, host: &mut impl Host, age: u64) {
+        let (now, horizon) = (host.now(), &mut self.horizon);
+        let at = published_at(now, age);
+        if !self.window.has_expired(now, at) || Some(at - horizon.margin) < horizon.retired_before {
+            return;
+        }
+        horizon.retired_before = Some(at);
+        horizon.owed_since = horizon.owed_since.max(at + horizon.margin);
+        if horizon.warned < horizon.owed_since {
+            horizon.warned = now.as_signed_micros();
+            self.topics.iter().for_each(|topic| self.report_gap(host, None, *topic, (0, 0)));
+        }
+        self.window.retire_before(at);
+    }
+
+    /// Adds the head to the first copy after a silence that began before the horizon. Members that have forgotten the
+    /// origin would otherwise have to ask whether they missed what came before.
+    pub(crate) fn write_comeback(
+        &self,
+        now: Instant,
+        origin: &Origin,
+        sequence: u64,
+        writer: &mut Writer<'_>,
+    ) {
+        let is_first = sequence > 1 && sequence == origin.left.sequence + 1;
+        if is_first && Some(origin.left.published) < self.horizon.retired_before {
+            self.write_head(now, origin.name, u32::MAX, writer);
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! All that only members without heads need: nodes of the minor versions 0 and 1, and the swarms of these releases.
+//!
+//! They learn of missing messages from summaries on pings and acks, and cannot tell a newcomer which numbers are older
+//! than it is. This file goes when their support ends.
+
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+use super::draft::Draft;
+use super::heads::hash;
+use super::origin::Origin;
+use super::{Host, Journal};
+use crate::broadcast::message::{HAVE, Have, OriginName as Name, write_items};
+use crate::member::Table;
+use crate::wire::Writer;
+use crate::{Address, Instant};
+
+/// Number of origins in the summary of a node, and of the last messages that it begins with.
+const MAX_NAMED: usize = 16;
+const MAX_RECENT: usize = 64;
+
+/// Number of held messages and fragments behind which a member looks for none to name.
+const MAX_HELD: usize = 1_024;
+
+/// Bytes of a filter for each origin, which hide one of sixteen missing messages, and at most.
+const BYTES_PER_ORIGIN: usize = 2;
+const MAX_FILTER: usize = 512;
+
+/// Number of messages that a newcomer asks for at once, of those before the first that it got.
+const BACKLOG: u64 = 32;
+
+/// The summary of a swarm member: the newest message of each recent origin, as a Bloom filter with one hash. What one
+/// summary hides by chance the next one shows, because it has another salt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Summary<'a> {
+    /// Age in milliseconds beyond which the sender wants no message.
+    pub(crate) max_age: u32,
+    pub(crate) salt: u8,
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
+    pub(crate) bits: &'a [u8],
+}
+
+impl Summary<'_> {
+    /// Returns the byte and the bit for a message in a filter of `len` bytes, unless it has none.
+    pub(crate) fn place(origin: Name, sequence: u64, salt: u8, len: usize) -> Option<(usize, u8)> {
+        let hash = hash(origin, sequence, salt);
+        Some(((hash >> 3).checked_rem(len as u64)? as usize, 1 << (hash & 7)))
+    }
+}
+
+/// Returns whether a live member knows no heads.
+pub(crate) fn has_old_member<A: Address>(table: &Table<A>) -> bool {
+    table.live().any(|slot| !slot.member.claim.has_heads())
+}
+
+/// Returns whether a live member has the minor version 0. It gives up what comes faster than it keeps it, and passes
+/// no surplus on.
+pub(crate) fn has_member_without_checks<A: Address>(table: &Table<A>) -> bool {
+    table.live().any(|slot| !slot.member.claim.hears_stability_checks())
+}
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Returns a random place among the origins, unless no message is kept.
+    fn draw_place(&mut self) -> Option<usize> {
+        (!self.window.is_empty())
+            .then(|| (self.draw() % self.window.origins().len() as u64) as usize)
+    }
+
+    /// Returns the name of an origin's newest message that is not on its way any more, and has not expired.
+    fn newest(&self, host: &impl Host, origin: &Origin) -> Option<Have> {
+        let old = origin.kept.partition_point(|kept| kept.received + host.settling() <= host.now());
+        let kept = origin.kept.range(0..old).rev().take(MAX_HELD).find(|kept| !kept.is_held())?;
+        let have = kept.have(origin.name, host.now());
+        (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
+    }
+
+    /// Writes the summary of a node: the origins of what arrived last, then others from a random place on.
+    pub(crate) fn write_names(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
+        let Some(place) = self.draw_place() else { return };
+        let mut named = SmallVec::<[Have; MAX_NAMED]>::new();
+        let mut name = |origin: &Origin, most: usize| {
+            if named.iter().all(|have| have.origin != origin.name) {
+                named.extend(self.newest(host, origin));
+            }
+            named.len() >= most
+        };
+        let settled = self.window.arrived_before(host.now().saturating_sub(host.settling()));
+        let mut recent = self.window.own().into_iter().chain(settled).take(MAX_RECENT);
+        recent.any(|origin| name(origin, MAX_NAMED / 2));
+        let (before, behind) = self.window.origins().split_at(place);
+        behind.iter().chain(before).any(|origin| name(origin, MAX_NAMED));
+        let items: SmallVec<[_; MAX_NAMED]> = named.into_iter().map(Have::to_bytes).collect();
+        write_items(writer, HAVE, &items);
+    }
+
+    /// Writes the summary of a swarm member.
+    pub(crate) fn write_filter(&mut self, host: &impl Host, kind: u8, writer: &mut Writer<'_>) {
+        let (salt, window) = (self.draw() as u8, &self.window);
+        let origins = if window.is_empty() { &[] } else { window.origins() };
+        let recent = origins.iter().filter(|origin| origin.active + window.time > host.now());
+        let room = MAX_FILTER.min(writer.room() / 2);
+        let bits = &mut [0; MAX_FILTER][..room.min(BYTES_PER_ORIGIN * recent.clone().count())];
+        let len = bits.len();
+        for (byte, bit) in recent.filter_map(|origin| place_of(origin, salt, len)) {
+            bits[byte] |= bit;
+        }
+        writer.put(kind, &Summary { max_age: self.max_age(host), salt, bits });
+    }
+
+    /// Notes that the sender of a filter has no heads, unless it is known to have some. Returns the names of at most
+    /// `max` messages that it lacks.
+    pub(crate) fn on_filter(
+        &mut self,
+        host: &impl Host,
+        has_heads: &mut Option<bool>,
+        Summary { max_age, salt, bits }: Summary<'_>,
+        max: usize,
+    ) -> SmallVec<[Have; MAX_NAMED]> {
+        if *has_heads.get_or_insert(false) {
+            // It has yet to see a sum of this member.
+            self.expect_differences(host.now());
+            return SmallVec::new();
+        }
+        let Some(place) = self.draw_place() else { return SmallVec::new() };
+        let (before, behind) = self.window.origins().split_at(place);
+        let lacked = behind.iter().chain(before).filter(move |origin| {
+            !origin.kept.is_empty()
+                && place_of(origin, salt, bits.len())
+                    .is_none_or(|(byte, bit)| bits[byte] & bit == 0)
+        });
+        lacked
+            .filter_map(|origin| self.newest(host, origin))
+            .filter(move |have| have.age <= max_age)
+            .take(max)
+            .collect()
+    }
+
+    /// Waives what an origin had dropped before the first copy that arrived, if `no_head_comes` to tell its age.
+    pub(crate) fn waive_dropped(
+        &mut self,
+        host: &mut impl Host,
+        name: Name,
+        no_head_comes: impl FnOnce() -> bool,
+    ) {
+        let origin = self.window.get(&name).filter(|origin| origin.seen.floor() == 0);
+        let Some(first) = origin.and_then(|origin| origin.kept.front()) else { return };
+        let dropped = first.sequence - first.recent - 1;
+        if dropped > 0 && no_head_comes() {
+            self.waive(
+                host,
+                name,
+                dropped,
+                first.surplus.total.saturating_sub(first.surplus.recent),
+            );
+            self.on_arrival(host, name, 0, None);
+        }
+    }
+
+    /// Lets a newcomer ask an old swarm member for the end of its first hole. The first message that is older than the
+    /// newcomer settles all before it, and such a member would begin with the oldest.
+    pub(crate) fn narrow(&self, now: Instant, request: &mut Draft) {
+        let Draft::Request { origin, spans, .. } = request else { return };
+        let is_newcomer = now < self.started + self.window.time;
+        let origin = self.window.get(origin).filter(|_| is_newcomer);
+        let is_backlog = |first| origin.is_some_and(|origin| first < origin.owed_from);
+        if let Some(span) = spans.first_mut().filter(|span| is_backlog(span.first)) {
+            span.first = span.first.max(span.last.saturating_sub(BACKLOG - 1));
+        }
+    }
+}
+
+/// Returns the byte and the bit for the newest message of an origin, unless the filter has no bytes.
+fn place_of(origin: &Origin, salt: u8, len: usize) -> Option<(usize, u8)> {
+    Summary::place(origin.name, origin.seen.top(), salt, len)
+}

@@ -1,0 +1,104 @@
+//! The head of an origin: its last sequence number, which outlasts the messages.
+
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+
+use super::Origin;
+use crate::Instant;
+use crate::journal::kept::{Kept, age_of, published_at};
+use crate::journal::message::Aged;
+
+/// A sequence number with the surplus up to it, and the latest time at which it can have been published.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Dated {
+    pub(crate) sequence: u64,
+    pub(crate) surplus: u64,
+    pub(crate) published: i64,
+}
+
+impl Dated {
+    pub(crate) fn read(now: Instant, Aged { sequence, surplus, age }: Aged) -> Self {
+        Self { sequence, surplus, published: published_at(now, age) }
+    }
+
+    pub(crate) fn aged(self, now: Instant) -> Aged {
+        let Self { sequence, surplus, published } = self;
+        Aged { sequence, surplus, age: if sequence == 0 { 0 } else { age_of(now, published) } }
+    }
+
+    /// Moves on to another number if that is higher.
+    pub(crate) fn raise(&mut self, other: Self) {
+        if other.sequence > self.sequence {
+            *self = other;
+        }
+    }
+}
+
+/// The head of another member, while this one lacks its message.
+#[derive(Clone, Debug)]
+pub(crate) struct Ahead {
+    pub(crate) head: Dated,
+    proof: Box<[u8]>,
+    pub(crate) noticed: Instant,
+}
+
+impl Origin {
+    /// Returns the number that counts in the sum of all heads, or zero.
+    pub(crate) fn shared(&self) -> u64 {
+        if self.is_shared { self.head.sequence } else { 0 }
+    }
+
+    /// Takes a kept message as the head if it is the last one.
+    pub(crate) fn raise_head(&mut self, dated: Dated) {
+        if dated.sequence > self.head.sequence {
+            (self.head, self.proof, self.is_shared) = (dated, Box::default(), true);
+        }
+    }
+
+    /// Notes the head of another member. It becomes this member's own once the message has arrived or is given up: a
+    /// member announces no number for which it cannot answer.
+    pub(crate) fn note_head(&mut self, now: Instant, head: Dated, proof: &[u8]) {
+        if self.is_news(head.sequence) {
+            self.ahead = Some(Box::new(Ahead { head, proof: proof.into(), noticed: now }));
+            self.seen.tell(now, head.sequence);
+        } else if let Some(ahead) = &mut self.ahead
+            && ahead.head.sequence <= head.sequence
+        {
+            ahead.head.published = ahead.head.published.max(head.published);
+        }
+    }
+
+    /// Returns whether a head is above all that this member knows.
+    pub(crate) fn is_news(&self, sequence: u64) -> bool {
+        let ahead = self.ahead.as_ref().map_or(0, |ahead| ahead.head.sequence);
+        sequence > ahead.max(self.head.sequence) && !self.seen.contains(sequence)
+    }
+
+    /// Adopts the head of another member if its number was given up.
+    pub(super) fn adopt_head(&mut self) {
+        if let Some(ahead) = self.ahead.take_if(|ahead| ahead.head.sequence <= self.seen.floor())
+            && ahead.head.sequence > self.head.sequence
+        {
+            (self.head, self.proof, self.is_shared) = (ahead.head, ahead.proof, true);
+        }
+    }
+
+    /// Returns the proof of the head, which is empty unless members sign.
+    pub(crate) fn head_proof(&self) -> Cow<'_, [u8]> {
+        let kept = self.get(self.head.sequence);
+        kept.map_or(Cow::Borrowed(&self.proof), |kept| Cow::Owned(kept.proof(self.name)))
+    }
+
+    /// Returns the number of kept messages that have an age of `max_age` milliseconds or more.
+    pub(crate) fn too_old(&self, now: Instant, max_age: u32) -> usize {
+        self.kept.partition_point(|kept| kept.age(now) >= max_age)
+    }
+
+    /// Returns the last number up to the head that this member has dropped, or that has reached an age.
+    pub(crate) fn old(&self, now: Instant, max_age: u32) -> Dated {
+        let mut old = self.left;
+        let kept = self.kept.range(0..self.too_old(now, max_age)).next_back();
+        old.raise(kept.map(Kept::dated).unwrap_or_default());
+        if old.sequence > self.head.sequence { self.head } else { old }
+    }
+}
