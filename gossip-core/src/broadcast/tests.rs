@@ -13,8 +13,8 @@ use super::draft::Draft;
 use super::message::{Fragment, Have, Span, Surplus};
 use super::topic::Order;
 use super::*;
+use crate::broadcast::message::heads::{Aged, Head};
 use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::{Aged, Head};
 use crate::node::outbox;
 use crate::testing::{World, claim, id};
 

@@ -4,12 +4,12 @@ use alloc::format;
 
 use super::fields::{Fields, SIGNATURE};
 use crate::author::Byline;
+use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::broadcast::message::{
     Ask, Asks, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span,
     StabilityAnswer, StabilityCheck,
 };
 use crate::id::ShortId;
-use crate::journal::message::{Aged, Head, Message as JournalMessage};
 
 /// Takes the name of an origin, which is two fields in a cluster and one in a swarm.
 type TakeOrigin = fn(&mut Fields<'_>, OriginName);

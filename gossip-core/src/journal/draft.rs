@@ -3,9 +3,9 @@
 use alloc::vec::Vec;
 
 use super::Journal;
-use super::message::Message;
 use super::seen::Span;
 use crate::Instant;
+use crate::broadcast::message::heads::Message;
 use crate::broadcast::message::{Ask, OriginName as Name};
 use crate::wire::{Bytes, Writer};
 

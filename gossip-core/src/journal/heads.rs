@@ -8,14 +8,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::draft::{ANSWER_BYTES, Draft};
-use super::kept::{age_of, published_at};
-use super::message::{Head, MAX_BUCKETS, Message};
+use super::kept::{Dated, age_of, published_at};
 use super::origin::Origin;
-use super::origin::head::Dated;
 use super::verdict::Verdict;
 use super::{Host, Journal, Sender};
 use crate::Instant;
 use crate::broadcast::message::OriginName as Name;
+use crate::broadcast::message::heads::{Head, MAX_BUCKETS, Message};
 use crate::hash::Key;
 use crate::wire::{Items, Writer};
 

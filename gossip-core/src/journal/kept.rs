@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
-use super::origin::head::Dated;
 use super::payload::Shared;
 use super::seen::Mark;
 use crate::Instant;
+use crate::broadcast::message::heads::Aged;
 use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
 use crate::broadcast::topic::{Order, Topic};
 use crate::proof::{Signature, digest};
@@ -167,6 +167,32 @@ impl Kept {
     /// Returns the sequence number of the whole payload: that of its first fragment.
     pub(crate) fn base(&self) -> u64 {
         self.fragment.map_or(self.sequence, |fragment| self.sequence - fragment.distance)
+    }
+}
+
+/// A sequence number with the surplus up to it, and the latest time at which it can have been published.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Dated {
+    pub(crate) sequence: u64,
+    pub(crate) surplus: u64,
+    pub(crate) published: i64,
+}
+
+impl Dated {
+    pub(crate) fn read(now: Instant, Aged { sequence, surplus, age }: Aged) -> Self {
+        Self { sequence, surplus, published: published_at(now, age) }
+    }
+
+    pub(crate) fn aged(self, now: Instant) -> Aged {
+        let Self { sequence, surplus, published } = self;
+        Aged { sequence, surplus, age: if sequence == 0 { 0 } else { age_of(now, published) } }
+    }
+
+    /// Moves on to another number if that is higher.
+    pub(crate) fn raise(&mut self, other: Self) {
+        if other.sequence > self.sequence {
+            *self = other;
+        }
     }
 }
 

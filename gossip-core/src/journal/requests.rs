@@ -21,8 +21,7 @@ pub(super) const MAX_SPANS: usize = 48;
 /// Number of requests in vain after which news of an origin no longer bring the timer forward.
 const EAGER_TRIES: u8 = 8;
 
-/// Number of requests within `hold` at least, so that a member that is back gets through while others keep what it
-/// lacks.
+/// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
 const TRIES_PER_HOLD: u32 = 48;
 
 /// Number of requests for an origin of which only a name has come.

@@ -2,8 +2,7 @@
 
 use core::time::Duration;
 
-use super::kept::published_at;
-use super::origin::head::Dated;
+use super::kept::{Dated, published_at};
 use super::{Host, Journal};
 use crate::broadcast::message::{Copy as MessageCopy, OriginName as Name};
 

@@ -4,7 +4,7 @@ use alloc::vec;
 
 use super::message::{Ask, Asks};
 use super::*;
-use crate::journal::message::Message as JournalMessage;
+use crate::broadcast::message::heads::Message as JournalMessage;
 use crate::wire::Items;
 
 const WINDOW: u64 = 30_000;

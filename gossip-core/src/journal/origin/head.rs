@@ -5,34 +5,7 @@ use alloc::boxed::Box;
 
 use super::Origin;
 use crate::Instant;
-use crate::journal::kept::{Kept, age_of, published_at};
-use crate::journal::message::Aged;
-
-/// A sequence number with the surplus up to it, and the latest time at which it can have been published.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dated {
-    pub(crate) sequence: u64,
-    pub(crate) surplus: u64,
-    pub(crate) published: i64,
-}
-
-impl Dated {
-    pub(crate) fn read(now: Instant, Aged { sequence, surplus, age }: Aged) -> Self {
-        Self { sequence, surplus, published: published_at(now, age) }
-    }
-
-    pub(crate) fn aged(self, now: Instant) -> Aged {
-        let Self { sequence, surplus, published } = self;
-        Aged { sequence, surplus, age: if sequence == 0 { 0 } else { age_of(now, published) } }
-    }
-
-    /// Moves on to another number if that is higher.
-    pub(crate) fn raise(&mut self, other: Self) {
-        if other.sequence > self.sequence {
-            *self = other;
-        }
-    }
-}
+use crate::journal::kept::{Dated, Kept};
 
 /// The head of another member, while this one lacks its message.
 #[derive(Clone, Debug)]

@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use super::*;
 use crate::author::Author;
+use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::broadcast::message::{
     ASK, Ask, Asks, COPY, Copy, Fragment, HAVE, HEADS, Have, Message as BroadcastMessage,
     OriginName, Part, RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span,
@@ -24,7 +25,6 @@ use crate::hash::{Key, Stamp};
 use crate::id::ShortId;
 use crate::join::message::{JOIN, Join, Message as JoinMessage, WELCOME, Welcome};
 use crate::journal::heads::hash;
-use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::member::message::{Message as MemberMessage, WANT, WIDE_RECORD, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
 use crate::query::message::{ANSWER, Answer, Message as QueryMessage, QUESTION, Question};

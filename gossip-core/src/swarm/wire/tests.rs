@@ -116,7 +116,7 @@ fn vector_copy() {
 #[test]
 fn vectors_of_signed_copy_and_head() {
     use crate::broadcast::message::Fragment;
-    use crate::journal::message::{Aged, Head};
+    use crate::broadcast::message::heads::{Aged, Head};
     use crate::proof::Identity;
     use crate::swarm::{Config, Local, Swarm};
 

@@ -1,8 +1,8 @@
 //! Keys and messages of a liar in the name of another member.
 
 use super::*;
+use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::broadcast::message::{COPY, Copy, HEADS, OriginName};
-use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::store::message::{KEY, KeyRecord, More, Value as KeyValue};
 use crate::store::sequence::KeyWriter;
 use crate::wire;

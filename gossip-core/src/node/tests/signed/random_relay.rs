@@ -5,9 +5,9 @@ use std::{env, format};
 
 use super::certificates::certified;
 use super::*;
+use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::broadcast::message::{COPY, Copy, HEADS, Part, Range, Span};
 use crate::hash::Stamp;
-use crate::journal::message::{Aged, Head, Message as JournalMessage};
 use crate::rng::Rng;
 use crate::wire::{self, Reader};
 use crate::{Order, Topic, TopicEvent};

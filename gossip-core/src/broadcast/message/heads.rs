@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::{Copy, MAX_SEQUENCE, OriginName};
 use crate::author::Byline;
-use crate::broadcast::message::{Copy, MAX_SEQUENCE, OriginName};
 use crate::proof::Signature;
 use crate::wire::{Items, Reader, Unread, serialize_bytes, take};
 
 /// Number of buckets in a comparison.
-pub(super) const MAX_BUCKETS: usize = 256;
+pub(crate) const MAX_BUCKETS: usize = 256;
 
 /// Bytes of the longest proof of a head.
 const MAX_PROOF: usize = Copy::OVERHEAD + 32 + size_of::<Signature>();
