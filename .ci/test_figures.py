@@ -56,7 +56,8 @@ LAB = """#!/bin/sh
 echo "$*" >>calls
 case $1 in
     join) echo '{"all_s": 0.834, "bytes": 54900, "never": null}' ;;
-    liar) echo '{"failures": 0.125, "messages": [{"share": 0.5}, {"share": 1}, {"share": 0.9999}]}'; exit 1 ;;
+    liar) echo '{"failures": 0.125, "messages": [{"share": 0.5}, {"share": 1}, {"share": 0.9999}]}'
+        echo 'error: seed 7' >&2; exit 1 ;;
     hang) exec sleep 60 ;;
     *) echo 'error: no such scenario' >&2; exit 2 ;;
 esac
@@ -99,6 +100,9 @@ class Figures(unittest.TestCase):
         ]:
             self.figures(*arguments)
             self.assertEqual(sorted(self.read("calls").splitlines()), calls)
+
+    def test_a_failed_run_names_its_seed_although_the_figures_agree(self) -> None:
+        self.assertIn("gossip-lab liar: error: seed 7", self.figures())
 
     def test_a_word_that_matches_nothing_fails(self) -> None:
         self.assertIn("no quick command", self.figures("jion", status=1))
