@@ -106,7 +106,7 @@ impl Bench {
     fn take_head_of(&mut self, member: u32, author: Byline<'_>, last: (u64, u64), old: (u64, u64)) {
         let [last, old] = [last, old].map(|(sequence, age)| Aged { sequence, surplus: 0, age });
         let name = name_of(&self.world.table, author).unwrap();
-        let head = Head { author, last, old, proof: &[] };
+        let head = Head { author, last, old, is_dropped: true, proof: &[] };
         self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));
     }
 

@@ -79,7 +79,7 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin
             fields.varint("maximum age in ms", max_age);
             fields.long("hashes", hashes.0, format!("{} buckets", hashes.0.len() / 2));
         }
-        JournalMessage::Head(Head { author, last, old, proof }) => {
+        JournalMessage::Head(Head { author, last, old, is_dropped, proof }) => {
             fields.id("id of the origin", &author.id);
             fields.varint("epoch", author.epoch);
             credentials(fields, author);
@@ -90,6 +90,7 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin
                 fields.varint("surplus", surplus);
                 fields.varint("age in ms", age);
             }
+            fields.flag("old number is dropped", is_dropped);
             fields.long("proof", proof, format!("{} bytes", proof.len()));
         }
         JournalMessage::Next { origin: name, sequence } => {

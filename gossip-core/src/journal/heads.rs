@@ -171,8 +171,9 @@ impl<P: Copy + Eq> Journal<P> {
             let is_former = name.short == self.window.own.short && name != self.window.own;
             let old = if is_former { Dated::default() } else { origin.old(now, max_age) };
             let (last, old) = (origin.head.aged(now), old.aged(now));
-            let head =
-                Head { author: origin.author.byline(), last, old, proof: &origin.head_proof() };
+            let (author, is_dropped) =
+                (origin.author.byline(), old.sequence <= origin.left.sequence);
+            let head = Head { author, last, old, is_dropped, proof: &origin.head_proof() };
             writer.put(self.format.heads, &Message::Head(head))
         })
     }
@@ -199,7 +200,9 @@ impl<P: Copy + Eq> Journal<P> {
         let (floor, top) = self.window.change(&name, |origin| {
             origin.is_shared |= is_remembered && origin.head.sequence == last.sequence;
             origin.note_head(now, last, head.proof);
-            origin.gone = origin.gone.max(if from.is_origin { old.sequence } else { 0 });
+            if from.is_origin && head.is_dropped {
+                origin.gone = origin.gone.max(old.sequence);
+            }
             (origin.seen.floor(), origin.seen.top())
         })?;
         let verdict = [last, old].into_iter().find_map(|dated| self.verdict(now, dated, floor));

@@ -97,6 +97,28 @@ fn short_sleep_after_the_start_hides_no_message() {
 }
 
 #[test]
+fn late_answer_to_a_newcomer_gives_up_no_message_that_is_kept() {
+    let mut sim = cluster(2);
+    assert!(publish(&mut sim, 0, b"before the newcomer"));
+    sim.run_for(SECOND);
+    sim.restart(1);
+    sim.subscribe(1, topic());
+    sim.join(1, [0]);
+    sim.run_for(2 * SECOND);
+    let (earlier, _) = heard(&sim, 1);
+    sim.apply(&Fault::CutLarger(900));
+    assert!(publish(&mut sim, 0, &[0; 1_000]));
+    assert!(publish(&mut sim, 0, b"this shows the hole"));
+    // The requests wait in the socket, until the message is older than the age that they name.
+    sim.pause(0);
+    sim.heal();
+    sim.run_for(5 * SECOND);
+    sim.resume(0);
+    sim.run_for(5 * SECOND);
+    assert_eq!(heard(&sim, 1), (earlier + 2, 0));
+}
+
+#[test]
 fn false_death_of_a_publisher_loses_no_large_message() {
     let mut sim = cluster(8);
     assert!(publish(&mut sim, 0, &vec![7; 200_000]));

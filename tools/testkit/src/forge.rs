@@ -314,7 +314,7 @@ pub fn put_heads(
     let mut head = [&[2], &id.0[..]].concat();
     put_varint(&mut head, point.epoch);
     head.extend(point.nonce.to_le_bytes());
-    head.extend([0, last, 0, 0, 0, 0, 0, 0]);
+    head.extend([0, last, 0, 0, 0, 0, 0, 0, 0]);
     let mut next = vec![3];
     put_origin(&mut next, origin);
     next.push(last);

@@ -50,7 +50,7 @@ impl<'a> Message<'a> {
     fn is_sound(&self) -> bool {
         match self {
             Self::Buckets { hashes, .. } => (1..=MAX_BUCKETS).contains(&(hashes.0.len() / 2)),
-            Self::Head(Head { author, last, old, proof }) => {
+            Self::Head(Head { author, last, old, proof, .. }) => {
                 (old.sequence.max(1)..=MAX_SEQUENCE).contains(&last.sequence)
                     && Byline::CREDENTIALS.contains(&author.credentials.len())
                     && proof.len() <= MAX_PROOF
@@ -68,6 +68,8 @@ pub(crate) struct Head<'a> {
     pub(crate) last: Aged,
     /// The last number that the sender has dropped, or that is too old for the receiver. Zeros if there is none.
     pub(crate) old: Aged,
+    /// Whether the sender has dropped it. A request that was delayed names an age that its sender has outgrown.
+    pub(crate) is_dropped: bool,
     /// Where members sign: the copy of the last message, with the digest of its payload in place of the payload.
     #[serde(serialize_with = "serialize_bytes")]
     pub(crate) proof: &'a [u8],

@@ -411,7 +411,7 @@ fn vectors_of_heads() {
     let author = Author { id: BOB, epoch: epoch.get(), nonce, credentials: &[][..] };
     let last = Aged { sequence: 300, surplus: 0, age: 1_500 };
     let old = Aged { sequence: 259, surplus: 0, age: 31_000 };
-    let head = JournalMessage::Head(Head { author, last, old, proof: &[] });
+    let head = JournalMessage::Head(Head { author, last, old, is_dropped: true, proof: &[] });
     check(include_str!("../../../tests/vectors/heads.hex"), head);
     let next = JournalMessage::Next { origin, sequence: 300 };
     check(include_str!("../../../tests/vectors/heads_next.hex"), next);
@@ -739,6 +739,7 @@ fn every_message<'a>(
             author: Author { id, epoch: sequence, nonce, credentials: &[] },
             last: Aged { sequence, surplus: digest.into(), age: target_tag.into() },
             old: Aged::default(),
+            is_dropped: flag,
             proof: &[],
         }))),
         Message::Broadcast(BroadcastMessage::StabilityCheck(StabilityCheck {

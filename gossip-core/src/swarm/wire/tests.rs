@@ -141,7 +141,8 @@ fn vectors_of_signed_copy_and_head() {
         Kept { signature: signature.copied().map(Into::into), ..Kept::of(&copy, Instant::ORIGIN) };
     let last = Aged { sequence: 300, surplus: 10, age: 1_500 };
     let old = Aged { sequence: 259, surplus: 2, age: 31_000 };
-    let head = Head { author: byline, last, old, proof: &kept.proof(copy.origin) };
+    let head =
+        Head { author: byline, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = JournalMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));
     let (copy, digest, signature) = head.signed(copy.origin).unwrap();

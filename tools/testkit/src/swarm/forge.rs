@@ -170,14 +170,14 @@ impl<'a> Copy<'a> {
         body.bytes(&self.author.credentials).raw(self.with(self.payload)).message(kind::COPY)
     }
 
-    /// Returns the head whose last message this is, with an old number, its surplus and its age.
+    /// Returns the head whose last message this is, with an old number that is dropped, its surplus and its age.
     pub fn head(&self, old: [u64; 3]) -> Vec<u8> {
         let Author { id, life, credentials, key } = self.author;
         let proof = key.as_ref().map(|_| self.with(&Sha256::digest(self.payload)));
         let surplus = self.surplus.map_or(0, |[total, _]| total);
         let body = Body::default().raw([2]).raw(id.0).raw([0]).raw(life.to_le_bytes());
         let body = body.bytes(credentials).varints([self.sequence, surplus, self.age.into()]);
-        body.varints(old).bytes(&proof.unwrap_or_default()).message(kind::HEADS)
+        body.varints(old).raw([1]).bytes(&proof.unwrap_or_default()).message(kind::HEADS)
     }
 
     /// Returns the fields of the copy and its signature, with some bytes as its payload.

@@ -97,7 +97,13 @@ fn head_takes_the_signature_of_its_origin() {
     forged.sequence = 100;
     let last = Aged { sequence: 100, surplus: 0, age: 0 };
     for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {
-        let head = Head { author: victim.author.byline(), last, old: Aged::default(), proof };
+        let head = Head {
+            author: victim.author.byline(),
+            last,
+            old: Aged::default(),
+            is_dropped: true,
+            proof,
+        };
         for to in [VICTIM, WITNESS] {
             cluster.lie(to, HEADS, &JournalMessage::Head(head));
         }

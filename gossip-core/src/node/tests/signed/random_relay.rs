@@ -68,7 +68,8 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             let last = Aged { age: age(rng).into(), ..head.last };
             let sequence = rng.next_u64() % (last.sequence + 1);
             let old = Aged { sequence, surplus: 0, age: age(rng).into() };
-            postcard::to_extend(&JournalMessage::Head(Head { last, old, ..head }), Vec::new()).ok()
+            let head = Head { last, old, is_dropped: true, ..head };
+            postcard::to_extend(&JournalMessage::Head(head), Vec::new()).ok()
         }
         _ => None,
     }
