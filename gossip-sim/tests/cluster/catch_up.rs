@@ -105,17 +105,16 @@ fn late_answer_to_a_newcomer_gives_up_no_message_that_is_kept() {
     sim.subscribe(1, topic());
     sim.join(1, [0]);
     sim.run_for(2 * SECOND);
-    let (earlier, _) = heard(&sim, 1);
     sim.apply(&Fault::CutLarger(900));
     assert!(publish(&mut sim, 0, &[0; 1_000]));
     assert!(publish(&mut sim, 0, b"this shows the hole"));
-    // The requests wait in the socket, until the message is older than the age that they name.
+    // The requests wait in the socket, until the message is older than their maximum age.
     sim.pause(0);
     sim.heal();
     sim.run_for(5 * SECOND);
     sim.resume(0);
     sim.run_for(5 * SECOND);
-    assert_eq!(heard(&sim, 1), (earlier + 2, 0));
+    assert_eq!(heard(&sim, 1), (3, 0), "one before its restart, and two after");
 }
 
 #[test]

@@ -68,7 +68,7 @@ pub(crate) struct Head<'a> {
     pub(crate) last: Aged,
     /// The last number that the sender has dropped, or that is too old for the receiver. Zeros if there is none.
     pub(crate) old: Aged,
-    /// Whether the sender has dropped it. A request that was delayed names an age that its sender has outgrown.
+    /// Whether the sender has dropped `old`. If not, it only exceeds a request's maximum age, which may be stale.
     pub(crate) is_dropped: bool,
     /// Where members sign: the copy of the last message, with the digest of its payload in place of the payload.
     #[serde(serialize_with = "serialize_bytes")]

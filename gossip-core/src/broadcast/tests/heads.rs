@@ -5,9 +5,12 @@ use alloc::vec;
 use super::message::{Ask, Asks};
 use super::*;
 use crate::broadcast::message::heads::Message as JournalMessage;
-use crate::wire::Items;
+use crate::hash::Stamp;
+use crate::id::ShortId;
+use crate::wire::{Items, Writer, frames, open};
 
 const WINDOW: u64 = 30_000;
+const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
 
 /// Returns a node that has run for ten minutes.
 fn veteran(config: Config) -> Bench {
@@ -57,6 +60,35 @@ fn head_brings_a_request_for_all_that_has_not_expired() {
     let next = receive(&mut bench, JournalMessage::Next { origin, sequence: 500 });
     repair::send(&mut bench.world.cx(), Some(id(2)), next);
     assert_eq!(bench.requests(), [(id(2), vec![(500, 9_000)])]);
+}
+
+#[test]
+fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
+    for (sender, reports) in [(1, vec![Gap(2, 3)]), (2, vec![])] {
+        let mut bench = veteran(Config::lan());
+        assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [told(1)]);
+        bench.take_head(sender, (4, 0), (3, 0));
+        let gaps = bench.take_reports().into_iter().filter(|report| matches!(report, Gap(..)));
+        assert_eq!(gaps.collect::<Vec<_>>(), reports);
+    }
+}
+
+#[test]
+fn head_says_whether_its_old_number_is_dropped() {
+    let mut bench = veteran(Config::lan());
+    bench.take(bench.copy(1));
+    let mut old_after = |millis| {
+        bench.pass(Duration::from_millis(millis));
+        let mut draft = JournalDraft::Heads { origins: vec![bench.name(1)], max_age: 1_000 };
+        let mut buf = [0; 1_200];
+        let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
+        bench.broadcast.journal.write(bench.world.now, &mut draft, &mut writer, |_, _, _| true);
+        let (len, _) = writer.finish();
+        let (_, body) = frames(open(&buf[..len], STAMP).unwrap().1).next().unwrap().unwrap();
+        let Ok(JournalMessage::Head(head)) = JournalMessage::read(body) else { panic!("{body:?}") };
+        (head.old.sequence, head.is_dropped)
+    };
+    assert_eq!([old_after(2_000), old_after(WINDOW)], [(1, false), (1, true)]);
 }
 
 #[test]
