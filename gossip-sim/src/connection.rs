@@ -5,6 +5,9 @@
 //! again after 200 ms, then 400, and so on. There is no fast retransmission, and acknowledgements
 //! are never lost. A host that is down or cut off does not answer until the deadline. A host
 //! without the process refuses after one round trip.
+//!
+//! Segments share limited links with datagrams. A flight that overflows a queue loses one segment,
+//! and continues when its earlier segments have left. Acknowledgements take no bandwidth.
 
 use std::ops::{Index, IndexMut};
 
@@ -35,6 +38,8 @@ pub(crate) struct Leg {
     unsent: usize,
     window: usize,
     retransmit: u64,
+    /// The mean payload of the segments, in bytes.
+    segment_len: usize,
 }
 
 /// The outcome of a flight, and its microseconds.
@@ -49,26 +54,42 @@ pub(crate) enum Sent {
 impl Leg {
     /// A SYN, an answer to one, or a reset.
     pub(crate) fn control() -> Self {
-        Self { outstanding: 1, unsent: 0, window: WINDOW, retransmit: RETRANSMIT }
+        Self { outstanding: 1, unsent: 0, window: WINDOW, retransmit: RETRANSMIT, segment_len: 0 }
     }
 
     /// Returns the segments of a frame of `len` bytes.
     pub(crate) fn frame(len: usize) -> Self {
         let segments = (LENGTH_PREFIX + len).div_ceil(SEGMENT);
         let outstanding = segments.min(WINDOW);
-        Self { outstanding, unsent: segments - outstanding, ..Self::control() }
+        let segment_len = (LENGTH_PREFIX + len).div_ceil(segments);
+        Self { outstanding, unsent: segments - outstanding, segment_len, ..Self::control() }
     }
 
     /// Sends the outstanding segments, of which none arrives if the other host is not `up`.
-    pub(crate) fn send(&mut self, links: &mut Links, from: usize, to: usize, up: bool) -> Sent {
-        let lose = |_: &usize| !up || links.lose(Parcel::Segment, from, to);
-        self.outstanding = (0..self.outstanding).filter(lose).count();
+    pub(crate) fn send(
+        &mut self,
+        links: &mut Links,
+        now: u64,
+        (from, to): (usize, usize),
+        up: bool,
+    ) -> Sent {
+        let carry = |_| links.accesses.carry_segment(now, (from, to), self.segment_len);
+        let waits = (0..self.outstanding).map_while(carry);
+        let (accepted, queued) = waits.fold((0, 0), |(count, _), wait| (count + 1, wait));
+        let has_overflowed = accepted < self.outstanding;
+        let arrived =
+            (0..accepted).filter(|_| up && !links.lose(Parcel::Segment, from, to)).count();
+        self.outstanding -= arrived;
+        if has_overflowed && arrived > 0 {
+            self.retransmit = RETRANSMIT;
+            return Sent::Partly(queued);
+        }
         if self.outstanding > 0 {
             let pause = self.retransmit;
             self.retransmit *= 2;
-            return Sent::Partly(pause);
+            return Sent::Partly(queued + pause);
         }
-        let delay = links.delay(Parcel::Segment, from, to);
+        let delay = queued + links.delay(Parcel::Segment, from, to);
         if self.unsent == 0 {
             return Sent::Wholly(delay);
         }
@@ -216,7 +237,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::{Latency, Network};
+    use crate::{Access, Latency, Link, Network};
 
     const ONE_WAY: u64 = 1_000;
 
@@ -230,7 +251,7 @@ mod tests {
     fn carry(mut leg: Leg, links: &mut Links) -> (u64, usize) {
         let mut time = 0;
         for sent in 1.. {
-            match leg.send(links, 0, 1, true) {
+            match leg.send(links, time, (0, 1), true) {
                 Sent::Partly(pause) => time += pause,
                 Sent::Wholly(delay) => return (time + delay, sent),
             }
@@ -252,13 +273,27 @@ mod tests {
     }
 
     #[test]
+    fn a_frame_takes_the_time_of_the_slower_link_whatever_its_queue() {
+        for queue in [0, 30, 2_000].map(Duration::from_millis) {
+            for (up, down) in [(1.0, 5.0), (5.0, 1.0)] {
+                let mut links = links(0.0);
+                links.accesses.set(0, 0, Access::default().uplink(Link::mbit(up).queue(queue)));
+                links.accesses.set(0, 1, Access::default().downlink(Link::mbit(down).queue(queue)));
+                // 100 segments of 1,440 bytes take 1.152 s at 1 Mbit/s.
+                let (time, _) = carry(Leg::frame(100 * SEGMENT - LENGTH_PREFIX), &mut links);
+                assert!((1_152_000..1_170_000).contains(&time), "{time} us with {queue:?}");
+            }
+        }
+    }
+
+    #[test]
     fn what_is_lost_comes_again_after_doubling_pauses() {
         let mut links = links(0.0);
         let mut leg = Leg::control();
         for doubled in 0..5 {
-            assert_eq!(leg.send(&mut links, 0, 1, false), Sent::Partly(200_000 << doubled));
+            assert_eq!(leg.send(&mut links, 0, (0, 1), false), Sent::Partly(200_000 << doubled));
         }
-        assert_eq!(leg.send(&mut links, 0, 1, true), Sent::Wholly(ONE_WAY));
+        assert_eq!(leg.send(&mut links, 0, (0, 1), true), Sent::Wholly(ONE_WAY));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::Sim;
 use crate::clock::Clock;
-use crate::network::{Cut, Parcel};
+use crate::network::{Access, Cut, Parcel};
 use crate::sim::Entry;
 
 /// A fault of a node or of the network, as plain data: a test can draw it, print it, and leave out
@@ -98,6 +98,13 @@ pub enum Fault {
         /// The delay, besides the network's latency. Zero ends it.
         by: Duration,
     },
+    /// The links, the path MTU or the send buffer of a host change: [`Sim::set_access`].
+    Access {
+        /// The node.
+        node: usize,
+        /// Its new access. The default lifts all limits.
+        access: Access,
+    },
 }
 
 impl Fault {
@@ -116,6 +123,7 @@ impl Fault {
             | Self::Translate { node, .. }
             | Self::ClockRate { node, .. }
             | Self::ClockJump { node, .. }
+            | Self::Access { node, .. }
             | Self::WallClock { node, .. } => (slice::from_ref(node), &[]),
             Self::Partition(nodes) | Self::CutRequests(nodes) => (nodes, &[]),
             Self::OneWay { from, to } => (from, to),
@@ -167,6 +175,7 @@ impl Sim {
             Fault::WallClock { node, ahead } => self.set_wall_clock(node, ahead),
             Fault::Loss(loss) => self.set_network(self.network().loss(loss)),
             Fault::Slow { from, to, by } => self.links.set_slow(from, to, by),
+            Fault::Access { node, access } => self.set_access(node, access),
             Fault::Heal => self.heal(),
             Fault::Partition(_)
             | Fault::OneWay { .. }
@@ -179,10 +188,12 @@ impl Sim {
     }
 
     /// Ends all faults. The network is that of [`SimConfig`](crate::SimConfig) again, without
-    /// exceptions, clocks run at the right rate, and wall clocks are right. Paused nodes resume. Nodes
-    /// that crashed or left restart. Nodes that moved stay where they are.
+    /// exceptions or [limits](Self::set_access), clocks run at the right rate, and wall clocks are
+    /// right. Paused nodes resume. Nodes that crashed or left restart. Nodes that moved stay where
+    /// they are.
     pub fn end_faults(&mut self) {
         self.links.reset(self.config.network);
+        self.links.accesses.reset(self.now.as_micros());
         for index in 0..self.len() {
             self.set_clock_rate(index, Clock::RIGHT);
             self.hosts[index].wall_clock.ahead = 0;

@@ -6,7 +6,7 @@ use gossip_core::{Epoch, Instant};
 
 use crate::host::{NEVER, State};
 use crate::network::{Parcel, micros};
-use crate::{Network, Sim};
+use crate::{Access, AccessStats, Network, Sim};
 
 impl Sim {
     /// Moves a node to another address, as when a lease ends. Packets reach it only there, and come
@@ -173,6 +173,25 @@ impl Sim {
     /// the network. That is no fault, so [`end_faults`](Self::end_faults) leaves it.
     pub fn set_distances(&mut self, one_way: impl Fn(usize, usize) -> Duration + Send + 'static) {
         self.links.distances = Some(Box::new(one_way));
+    }
+
+    /// Sets the links, the path MTU and the send buffer of a node's host. They outlast restarts, until
+    /// [`end_faults`](Self::end_faults). Packets that are queued keep their departure times.
+    ///
+    /// No limit excuses a message in [`check_deliveries`](Self::check_deliveries).
+    ///
+    /// # Panics
+    ///
+    /// Panics if the node was not added.
+    pub fn set_access(&mut self, index: usize, access: Access) {
+        assert!(index < self.len(), "node {index} was not added");
+        self.links.accesses.set(self.now.as_micros(), index, access);
+    }
+
+    /// Returns the counters of a host since its first [`set_access`](Self::set_access).
+    #[must_use]
+    pub fn access_stats(&self, index: usize) -> AccessStats {
+        self.links.accesses.stats(self.now.as_micros(), index)
     }
 
     /// Sets the loss of one node in each direction, besides the network's loss.

@@ -40,7 +40,7 @@ pub use cluster::{DetectionTimes, local};
 pub use fault::Fault;
 pub use keys_file::KeysFile;
 pub use log::{LoggedEvent, PacketTap, Place};
-pub use network::{Latency, Network};
+pub use network::{Access, AccessStats, Latency, Link, LinkStats, Network};
 pub use random_absences::random_absences;
 pub use random_churn::random_churn;
 pub use random_deliveries::{DeliveryCounts, random_deliveries};

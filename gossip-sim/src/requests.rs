@@ -58,10 +58,11 @@ impl Sim {
         if !self.hosts[client].lives(connection.client_life) || !is_on(from) {
             return;
         }
-        let sent = connection.leg.send(&mut self.links, from, to, is_on(to));
+        let now = self.now.as_micros();
+        let sent = connection.leg.send(&mut self.links, now, (from, to), is_on(to));
         let (Sent::Partly(pause) | Sent::Wholly(pause)) = sent;
         connection.arriving = matches!(sent, Sent::Wholly(_));
-        let at = self.now.as_micros().saturating_add(pause);
+        let at = now.saturating_add(pause);
         if at < connection.deadline.as_micros() {
             self.connections.retain(id);
             self.timeline.push(at, Entry::Segments(id));

@@ -18,7 +18,8 @@ impl Sim {
         self.now = Instant::from_micros(at);
         match entry {
             Entry::Wake(index) => self.wake(index as usize),
-            Entry::Packet(slot) => {
+            Entry::Packet(slot) => self.enter_downlink(slot),
+            Entry::Received(slot) => {
                 let to = self.packets.get(slot).to as usize;
                 self.deliver(to, Input::Datagram(slot));
             }
@@ -85,6 +86,16 @@ impl Sim {
                 host.wake = at;
                 self.timeline.push(at, Entry::Wake(index as u32));
             }
+        }
+    }
+
+    fn enter_downlink(&mut self, slot: Slot) {
+        let (now, packet) = (self.now.as_micros(), self.packets.get(slot));
+        let to = packet.to as usize;
+        match self.links.accesses.receive(now, to, packet.bytes().len()) {
+            Some(at) if at == now => self.deliver(to, Input::Datagram(slot)),
+            Some(at) => self.timeline.push(at, Entry::Received(slot)),
+            None => self.lose(slot),
         }
     }
 
@@ -194,13 +205,15 @@ impl Sim {
 
     /// Sends a datagram to an address, as soon as its host has the time.
     fn route(&mut self, from: usize, to: u32, slot: Slot) {
-        let departure = self.now.as_micros() + self.hosts[from].work(self.now);
-        let Some(to) = self.resolve(to) else { return self.lose(slot) };
+        let ready = self.now.as_micros() + self.hosts[from].work(self.now);
+        let to = self.resolve(to);
         let packet = self.packets.get(slot);
+        let len = packet.bytes().len();
+        let is_absent = || to.is_none_or(|to| !self.hosts[to].state.is_on());
+        let departure = self.links.accesses.send(ready, from, len, is_absent);
+        let Some((to, departure)) = to.zip(departure) else { return self.lose(slot) };
         packet.to = to as u32;
-        let Some(passage) = self.links.send(from, to, packet.bytes().len()) else {
-            return self.lose(slot);
-        };
+        let Some(passage) = self.links.send(from, to, len) else { return self.lose(slot) };
         if let Some(delay) = passage.double {
             let copy = self.packets.copy(slot);
             self.timeline.push(departure + delay, Entry::Packet(copy));

@@ -74,8 +74,10 @@ pub(crate) struct Bearers {
 pub(crate) enum Entry {
     /// The node's timer.
     Wake(u32),
-    /// A datagram arrives.
+    /// A datagram reaches the downlink of its host.
     Packet(Slot),
+    /// A datagram has crossed a limited downlink.
+    Received(Slot),
     /// A step of a connection.
     Segments(ConnectionId),
     /// The deadline of a connection.

@@ -1,7 +1,17 @@
-//! The network between the nodes: loss, duplication, delay and cuts.
+//! The network between the nodes: loss, duplication, delay, cuts and limited bandwidth.
+
+mod access;
+mod link;
+mod queue;
+mod send_buffer;
+mod tcp_flow;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+use access::Accesses;
+pub use access::{Access, AccessStats};
+pub use link::{Link, LinkStats};
 
 use crate::random::{Chance, Random};
 
@@ -143,6 +153,7 @@ pub struct Links {
     slow: BTreeMap<(usize, usize), u64>,
     pub(crate) distances: Option<Distances>,
     cuts: Vec<Cut>,
+    pub(crate) accesses: Accesses,
 }
 
 impl Links {
@@ -165,6 +176,7 @@ impl Links {
             slow: BTreeMap::new(),
             distances: None,
             cuts: Vec::new(),
+            accesses: Accesses::default(),
         };
         links.set_network(network);
         links

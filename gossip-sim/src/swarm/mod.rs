@@ -36,7 +36,7 @@ use machine::Running;
 pub use random_deliveries::random_deliveries;
 use run::Entry;
 
-use crate::network::{Links, Network, micros};
+use crate::network::{Access, AccessStats, Links, Network, micros};
 use crate::random::Random;
 use crate::timeline::Timeline;
 
@@ -157,6 +157,23 @@ impl SwarmSim {
     /// Changes the quality of the network.
     pub fn set_network(&mut self, network: Network) {
         self.links.set_network(network);
+    }
+
+    /// Sets the links, the path MTU and the send buffer of a member's host. They outlast restarts.
+    /// Datagrams that are queued keep their departure times.
+    ///
+    /// # Panics
+    ///
+    /// Panics if no member with this number has started.
+    pub fn set_access(&mut self, member: usize, access: Access) {
+        assert!(member < self.members.len(), "member {member} has not started");
+        self.links.accesses.set(self.now, member, access);
+    }
+
+    /// Returns the counters of a host since its first [`set_access`](Self::set_access).
+    #[must_use]
+    pub fn access_stats(&self, member: usize) -> AccessStats {
+        self.links.accesses.stats(self.now, member)
     }
 
     /// Calls `listener` with each event from now on, and the number of its member.

@@ -7,13 +7,16 @@ use crate::network::micros;
 
 pub(super) enum Entry {
     Timer(usize),
-    /// A datagram, which may have waited for a slow machine already.
-    Datagram {
-        from: u32,
-        to: u32,
-        bytes: Box<[u8]>,
-        has_lagged: bool,
-    },
+    Datagram { from: u32, to: u32, bytes: Box<[u8]>, passed: Stage },
+}
+
+/// The places where a datagram can wait, in their order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    Network,
+    Downlink,
+    /// The lag of a slow machine.
+    Lag,
 }
 
 impl SwarmSim {
@@ -44,14 +47,22 @@ impl SwarmSim {
                 );
                 Some(member)
             }
-            Entry::Datagram { from, to, mut bytes, has_lagged } => {
+            Entry::Datagram { from, to, mut bytes, passed } => {
+                if passed == Stage::Network {
+                    let at = self.links.accesses.receive(self.now, to as usize, bytes.len())?;
+                    if at > self.now {
+                        let queued = Entry::Datagram { from, to, bytes, passed: Stage::Downlink };
+                        self.timeline.push(at, queued);
+                        return None;
+                    }
+                }
                 let running = self
                     .members
                     .get_mut(to as usize)?
                     .as_mut()
                     .filter(|running| running.hears(self.now, from))?;
-                if !has_lagged && !running.machine.lag.is_zero() {
-                    let late = Entry::Datagram { from, to, bytes, has_lagged: true };
+                if passed != Stage::Lag && !running.machine.lag.is_zero() {
+                    let late = Entry::Datagram { from, to, bytes, passed: Stage::Lag };
                     self.timeline.push(self.now + micros(running.machine.lag), late);
                     return None;
                 }
@@ -64,16 +75,23 @@ impl SwarmSim {
     pub(super) fn drain(&mut self, member: usize) {
         self.take_events(member);
         let now = self.now();
-        let Some(running) = &mut self.members[member] else { return };
-        while let Some(transmit) = running.swarm.poll_transmit(now, &mut self.buffer) {
+        while let Some(running) = &mut self.members[member]
+            && let Some(transmit) = running.swarm.poll_transmit(now, &mut self.buffer)
+        {
             let (from, to, bytes) = (member as u32, transmit.to, transmit.bytes);
             running.on_sent(self.now, to);
+            let receiver = self.members.get(to as usize);
+            let is_absent = || receiver.and_then(Option::as_ref).is_none_or(|it| it.is_paused);
+            let departure = self.links.accesses.send(self.now, member, bytes.len(), is_absent);
+            let Some(departure) = departure else { continue };
             let Some(passage) = self.links.send(member, to as usize, bytes.len()) else { continue };
             for delay in [passage.delay].into_iter().chain(passage.double) {
-                let datagram = Entry::Datagram { from, to, bytes: bytes.into(), has_lagged: false };
-                self.timeline.push(self.now + delay, datagram);
+                let datagram =
+                    Entry::Datagram { from, to, bytes: bytes.into(), passed: Stage::Network };
+                self.timeline.push(departure + delay, datagram);
             }
         }
+        let Some(running) = &mut self.members[member] else { return };
         let deadline =
             running.swarm.poll_timeout().map_or(u64::MAX, |at| at.as_micros().max(self.now));
         if deadline < running.timer {

@@ -1,6 +1,7 @@
 //! Clusters in virtual time, a file per subject. They are one program, because each program of its own takes
 //! seconds to build.
 
+mod access;
 mod always;
 mod apps;
 mod broadcast;

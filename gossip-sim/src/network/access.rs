@@ -1,0 +1,243 @@
+//! How hosts are connected to the network: their links, path MTU and send buffer.
+
+use super::link::{Link, LinkState, LinkStats};
+use super::send_buffer::SendBuffer;
+
+/// Bytes of the IPv4 header together with that of UDP, and of TCP.
+const UDP_HEADERS: usize = 28;
+const TCP_HEADERS: usize = 40;
+
+/// The connection of a host to the network. The default has no limits.
+///
+/// A datagram passes the sender's send buffer and uplink, then the [`Network`](crate::Network) with
+/// its latency and loss, and then the receiver's downlink. Requests and replies share both links.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use gossip_core::Config;
+/// use gossip_sim::{Access, Link, Sim, SimConfig};
+///
+/// let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &Config::lan());
+/// let uplink = Link::mbit(1.0).queue(Duration::from_millis(300));
+/// sim.set_access(0, Access::default().uplink(uplink).downlink(Link::mbit(16.0)));
+/// sim.run_for(Duration::from_secs(10));
+///
+/// let sent = sim.access_stats(0).uplink;
+/// assert!(sent.packets > 0 && sent.dropped == 0);
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Access {
+    uplink: Option<Link>,
+    downlink: Option<Link>,
+    mtu: Option<usize>,
+    send_buffer: Option<usize>,
+}
+
+impl Access {
+    /// Limits what the host sends.
+    #[must_use]
+    pub const fn uplink(self, link: Link) -> Self {
+        Self { uplink: Some(link), ..self }
+    }
+
+    /// Limits what the host receives.
+    #[must_use]
+    pub const fn downlink(self, link: Link) -> Self {
+        Self { downlink: Some(link), ..self }
+    }
+
+    /// Sets the MTU of all paths from and to the host. A larger datagram, counted with 28 bytes of
+    /// headers, is dropped silently. Requests pass, as with MSS clamping.
+    #[must_use]
+    pub const fn mtu(self, bytes: usize) -> Self {
+        Self { mtu: Some(bytes), ..self }
+    }
+
+    /// Gives the host's socket a send buffer, and makes all other hosts its neighbours.
+    ///
+    /// A datagram to a host that has crashed or sleeps then occupies the buffer for 3 s, as it does
+    /// on Linux while ARP gets no answer. While the buffer is full, all datagrams of the host are
+    /// dropped. Datagrams count with their headers. Linux charges about twice that against its
+    /// default of 212,992 bytes.
+    #[must_use]
+    pub const fn send_buffer(self, bytes: usize) -> Self {
+        Self { send_buffer: Some(bytes), ..self }
+    }
+}
+
+/// The counters of a host, from the first time that it was given an [`Access`]. Directions without
+/// a limit count too.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccessStats {
+    /// What the host sent.
+    pub uplink: LinkStats,
+    /// What was sent to the host, even while it was down.
+    pub downlink: LinkStats,
+    /// Datagrams from or to the host that exceeded its MTU.
+    pub too_large: u64,
+    /// Datagrams that its send buffer held for an absent neighbour.
+    pub held: u64,
+    /// Datagrams that found its send buffer full.
+    pub blocked: u64,
+}
+
+/// The access of all hosts. Times are microseconds.
+#[derive(Default)]
+pub(crate) struct Accesses {
+    /// By host. Empty until a host is given an access.
+    hosts: Vec<Option<Box<AccessState>>>,
+}
+
+impl Accesses {
+    pub(crate) fn set(&mut self, now: u64, host: usize, access: Access) {
+        if self.hosts.len() <= host {
+            self.hosts.resize_with(host + 1, || None);
+        }
+        self.hosts[host].get_or_insert_default().set(now, access);
+    }
+
+    /// Lifts all limits. The counters stay.
+    pub(crate) fn reset(&mut self, now: u64) {
+        self.hosts.iter_mut().flatten().for_each(|state| state.set(now, Access::default()));
+    }
+
+    pub(crate) fn stats(&self, now: u64, host: usize) -> AccessStats {
+        let state = self.hosts.get(host).and_then(Option::as_ref);
+        state.map(|state| state.stats(now)).unwrap_or_default()
+    }
+
+    /// Lets a host send a datagram. Returns when it enters the network, unless it is dropped.
+    #[inline]
+    pub(crate) fn send(
+        &mut self,
+        now: u64,
+        host: usize,
+        len: usize,
+        is_to_absent: impl FnOnce() -> bool,
+    ) -> Option<u64> {
+        self.get(host).map_or(Some(now), |state| state.send(now, len + UDP_HEADERS, is_to_absent()))
+    }
+
+    /// Takes a datagram from the network. Returns when it reaches the host, unless it is dropped.
+    #[inline]
+    pub(crate) fn receive(&mut self, now: u64, host: usize, len: usize) -> Option<u64> {
+        self.get(host).map_or(Some(now), |state| state.receive(now, len + UDP_HEADERS))
+    }
+
+    /// Passes a TCP segment through the sender's uplink and the receiver's downlink. Returns the
+    /// delay that they add, unless a queue is full.
+    ///
+    /// The segment enters both queues now, so that a connection needs no timeline entry for each.
+    pub(crate) fn carry_segment(
+        &mut self,
+        now: u64,
+        (from, to): (usize, usize),
+        len: usize,
+    ) -> Option<u64> {
+        let size = len + TCP_HEADERS;
+        let sent = self.get(from).map_or(Some(now), |state| state.uplink.pass(now, size))?;
+        let received = self.get(to).map_or(Some(now), |state| state.downlink.pass(now, size))?;
+        Some(sent.max(received) - now)
+    }
+
+    #[inline]
+    fn get(&mut self, host: usize) -> Option<&mut AccessState> {
+        self.hosts.get_mut(host)?.as_deref_mut()
+    }
+}
+
+/// The running access of one host. Sizes include headers.
+#[derive(Default)]
+struct AccessState {
+    access: Access,
+    uplink: LinkState,
+    downlink: LinkState,
+    buffer: SendBuffer,
+    too_large: u64,
+    held: u64,
+    blocked: u64,
+}
+
+impl AccessState {
+    fn set(&mut self, now: u64, access: Access) {
+        self.access = access;
+        self.uplink.set(now, access.uplink);
+        self.downlink.set(now, access.downlink);
+    }
+
+    fn send(&mut self, now: u64, size: usize, is_to_absent: bool) -> Option<u64> {
+        if let Some(capacity) = self.access.send_buffer {
+            if self.buffer.occupied(now) >= capacity {
+                self.blocked += 1;
+                return None;
+            }
+            if is_to_absent {
+                self.buffer.hold(now, size);
+                self.held += 1;
+                return None;
+            }
+        }
+        if self.drops_as_too_large(size) { None } else { self.uplink.pass(now, size) }
+    }
+
+    fn receive(&mut self, now: u64, size: usize) -> Option<u64> {
+        if self.drops_as_too_large(size) { None } else { self.downlink.pass(now, size) }
+    }
+
+    fn drops_as_too_large(&mut self, size: usize) -> bool {
+        let is_too_large = self.access.mtu.is_some_and(|mtu| size > mtu);
+        self.too_large += u64::from(is_too_large);
+        is_too_large
+    }
+
+    fn stats(&self, now: u64) -> AccessStats {
+        let Self { too_large, held, blocked, .. } = *self;
+        let (uplink, downlink) = (self.uplink.stats(now), self.downlink.stats(now));
+        AccessStats { uplink, downlink, too_large, held, blocked }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with(access: Access) -> Accesses {
+        let mut accesses = Accesses::default();
+        accesses.set(0, 1, access);
+        accesses
+    }
+
+    #[test]
+    fn datagrams_and_segments_share_a_link_and_count_with_headers() {
+        let mut accesses = with(Access::default().uplink(Link::mbit(1.0)));
+        assert_eq!(accesses.send(0, 1, 1_222, || false), Some(10_000));
+        assert_eq!(accesses.carry_segment(0, (1, 0), 1_210), Some(20_000));
+        assert_eq!(accesses.receive(0, 1, 1_222), Some(0), "the downlink has no limit");
+        assert_eq!(accesses.send(0, 0, 1_222, || false), Some(0), "nor has another host");
+    }
+
+    #[test]
+    fn mtu_drops_larger_datagrams_in_both_directions() {
+        let mut accesses = with(Access::default().mtu(1_028));
+        for (len, outcome) in [(1_000, Some(0)), (1_001, None)] {
+            assert_eq!(accesses.send(0, 1, len, || false), outcome);
+            assert_eq!(accesses.receive(0, 1, len), outcome);
+        }
+        assert_eq!(accesses.carry_segment(0, (1, 0), 1_400), Some(0));
+        assert_eq!(accesses.stats(0, 1).too_large, 2);
+    }
+
+    #[test]
+    fn absent_neighbour_blocks_the_send_buffer_for_three_seconds() {
+        let mut accesses = with(Access::default().send_buffer(2_000));
+        assert_eq!(accesses.send(0, 1, 972, || true), None);
+        assert_eq!(accesses.send(0, 1, 972, || false), Some(0));
+        assert_eq!(accesses.send(1_000_000, 1, 972, || true), None);
+        assert_eq!(accesses.send(2_999_999, 1, 10, || false), None);
+        assert_eq!(accesses.send(3_000_000, 1, 10, || false), Some(3_000_000));
+        let stats = accesses.stats(3_000_000, 1);
+        assert_eq!((stats.held, stats.blocked, stats.uplink.packets), (2, 1, 2));
+    }
+}

@@ -1,0 +1,31 @@
+//! The send buffer of a socket, as far as datagrams to absent neighbours occupy it.
+
+use std::collections::VecDeque;
+
+/// Microseconds for which a datagram waits for address resolution: Linux sends three ARP requests,
+/// a second apart.
+const RESOLUTION: u64 = 3_000_000;
+
+/// The datagrams that wait for an absent neighbour.
+#[derive(Default)]
+pub(super) struct SendBuffer {
+    /// The expiry and the size of each, oldest first.
+    held: VecDeque<(u64, usize)>,
+    bytes: usize,
+}
+
+impl SendBuffer {
+    /// Returns the bytes that are still held.
+    pub(super) fn occupied(&mut self, now: u64) -> usize {
+        while let Some(&(_, size)) = self.held.front().filter(|(expiry, _)| *expiry <= now) {
+            self.held.pop_front();
+            self.bytes -= size;
+        }
+        self.bytes
+    }
+
+    pub(super) fn hold(&mut self, now: u64, size: usize) {
+        self.held.push_back((now + RESOLUTION, size));
+        self.bytes += size;
+    }
+}
