@@ -79,6 +79,14 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "swarm --nodes 20 --messages 2 --loss 0.1 --split 9 --churn 0.1 --nat 0.3 --hostile 0.1",
             "copies datagrams last_hop all_s p99_s reached healed_s bytes_idle heap_per_member",
         ),
+        (
+            "flow --nodes 4 --payload 20000 --messages 4 --uplink 2 --limit publishers --crash-last",
+            "owed heard copies goodput_share transfer_s others_p99_s queue_drops bytes_to_crashed",
+        ),
+        (
+            "swarm --nodes 4 --bytes 20000 --messages 4 --downlink 2 --limit last --tcp --judge",
+            "owed heard copies goodput_share transfer_s others_p99_s limited_heard reached",
+        ),
         ("liar --runs 4 --seed 2", "runs disagreements silent panics failures agreed_s_max"),
     ];
     for (arguments, fields) in cases {
@@ -89,6 +97,22 @@ fn each_scenario_gives_one_object_with_its_fields() {
             assert!(!object[field].is_null(), "{arguments} has no {field}: {object}");
         }
         assert!(output.status.success(), "{arguments}");
+    }
+}
+
+#[test]
+fn goodput_is_the_share_of_the_link_that_a_paced_publisher_uses() {
+    // 1 Mbit/s of payload, for 10 s.
+    for command in ["flow --payload", "swarm --bytes"] {
+        for link in ["--uplink 10", "--downlink 10"] {
+            let arguments =
+                format!("{command} 12500 --nodes 3 --messages 100 --rate 10 {link} --json");
+            let object: Value = serde_json::from_slice(&run(&arguments).stdout).unwrap();
+            let figure = |name: &str| object[name].as_f64().unwrap();
+            assert_eq!((figure("owed"), figure("heard")), (200.0, 200.0), "{arguments}");
+            assert!((0.099..0.102).contains(&figure("goodput_share")), "{arguments}: {object}");
+            assert!((1.0..2.0).contains(&figure("copies")), "{arguments}: {object}");
+        }
     }
 }
 
@@ -126,6 +150,12 @@ fn nonsense_is_answered_with_one_line() {
         "delivery cost --rate 0",
         "flow --payload 0",
         "flow --nodes 4 --publishers 5",
+        "flow --uplink 0",
+        "flow --tcp",
+        "flow --nodes 2 --crash-last",
+        "swarm --rate 0",
+        "swarm --limit last",
+        "swarm --uplink 1 --churn 0.1",
         "state --updates 0",
         "store --keys 0",
         "zombie --replicas 5",

@@ -132,6 +132,14 @@ pub(super) fn probability(text: &str) -> Result<f64, String> {
     }
 }
 
+/// Parses messages per second. A slower publisher would look like a stalled one.
+pub(super) fn rate(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(rate) if rate >= 0.02 && rate.is_finite() => Ok(rate),
+        _ => Err("it must be at least 0.02".into()),
+    }
+}
+
 pub(super) fn latency(text: &str) -> Result<Latency, String> {
     let milliseconds = |text: &str| match text.parse::<f64>() {
         Ok(number) if (0.0..=60_000.0).contains(&number) => {

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use clap::Args;
-use gossip_core::{CommandError, Event, Instant, Order, Topic, TopicEvent};
+use gossip_core::{CommandError, Event, Order, Topic, TopicEvent};
 use serde::Serialize;
 
 use super::statistics::quantile;
-use super::{Conditions, Curve, Error, Outcome, nodes};
+use super::transfer::{self, Arrivals, Limits, Plan, STEP, Transfer, age_ms, stamp};
+use super::{Conditions, Curve, Error, OnOff, Outcome, nodes, rate};
 use gossip_sim::{App, Cx, Sim, SimConfig};
 
 /// Publishes messages as fast as nodes take them, and beside them a small one each 10 ms.
@@ -28,6 +29,18 @@ pub struct Flow {
     /// Megabytes of all payloads together. Each publisher has at least one message.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub total: u32,
+    /// Number of all payloads together, instead of --total.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub messages: Option<u32>,
+    /// Payloads per second of all publishers together, instead of as many as they accept.
+    #[arg(long, value_parser = rate)]
+    pub rate: Option<f64>,
+    /// Whether to publish the small messages. Default: only without limited links, which they would fill.
+    #[arg(long, value_enum)]
+    pub small: Option<OnOff>,
+    /// The links during the messages.
+    #[command(flatten)]
+    pub limits: Limits,
     /// The network during the messages.
     #[command(flatten)]
     pub conditions: Conditions,
@@ -38,15 +51,10 @@ pub struct Flow {
 const DATAGRAM_TIME: Duration = Duration::from_micros(3);
 const SOCKET: usize = 277;
 
-const MILLI: Duration = Duration::from_millis(1);
-
 /// Time between two small messages, their size, and the least time for which they are published.
 const SMALL_PERIOD: Duration = Duration::from_millis(10);
 const SMALL: usize = 50;
 const LEAST: Duration = Duration::from_millis(300);
-
-/// Time without progress after which a run ends.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Serialize)]
 struct Figures {
@@ -73,8 +81,12 @@ struct Figures {
     longest_stop_ms: f64,
     /// Datagrams sent for each with a part of a message that reaches a node.
     datagrams_per_delivery: f64,
-    /// Datagrams lost in the network or at a full socket.
+    /// Datagrams lost in the network, in the queue of a link or at a full socket.
     lost: u64,
+    /// Copies received of each message or fragment that reached a node.
+    copies: f64,
+    #[serde(flatten)]
+    transfer: transfer::Figures,
 }
 
 fn large() -> Topic {
@@ -88,9 +100,7 @@ fn small() -> Topic {
 /// A node that counts the messages of others.
 #[derive(Default)]
 struct Counter {
-    large: u64,
-    /// The time of the last one.
-    last: Instant,
+    large: Arrivals,
     /// The delays of small messages in milliseconds.
     delays: Vec<f64>,
     gaps: u64,
@@ -108,16 +118,11 @@ impl App for Counter {
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>) {
         match event {
             Event::Topic(TopicEvent::Published { origin, .. }) if *origin == cx.id() => {}
-            Event::Topic(TopicEvent::Published { topic, .. }) if *topic == large() => {
-                self.large += 1;
-                self.last = cx.now();
+            Event::Topic(TopicEvent::Published { topic, payload, .. }) if *topic == large() => {
+                self.large.add(cx.now(), payload);
             }
             Event::Topic(TopicEvent::Published { payload, .. }) => {
-                let Some(sent) = payload.first_chunk().copied().map(u64::from_le_bytes) else {
-                    return;
-                };
-                let delay = cx.now().saturating_duration_since(Instant::from_micros(sent));
-                self.delays.push(delay.as_secs_f64() * 1e3);
+                self.delays.extend(age_ms(payload, cx.now()));
             }
             Event::Topic(TopicEvent::Gap { .. }) => self.gaps += 1,
             _ => {}
@@ -128,105 +133,113 @@ impl App for Counter {
 /// A flow that runs.
 struct Running {
     sim: Sim,
-    begin: Instant,
-    payload: Vec<u8>,
-    /// The number of messages that each publisher still has.
-    left: Vec<u64>,
-    /// The messages that were taken.
-    taken: u64,
+    transfer: Transfer,
+    has_small: bool,
     small_taken: u64,
     small_refused: u64,
-    busy: u64,
     longest_stop: Duration,
+}
+
+/// Counters of all live nodes together.
+#[derive(Clone, Copy)]
+struct Totals {
+    datagrams: u64,
+    lost: u64,
+    /// Messages and fragments that reached a node for the first time, and again.
+    learned: u64,
+    repeated: u64,
+}
+
+impl Totals {
+    fn of(sim: &Sim) -> Self {
+        let stats = || sim.present().map(|node| sim.node(node).stats());
+        Self {
+            datagrams: sim.total_traffic().datagrams,
+            lost: sim.lost(),
+            learned: stats().map(|stats| stats.broadcast.learned).sum(),
+            repeated: stats().map(|stats| stats.broadcast.repeated).sum(),
+        }
+    }
 }
 
 impl Flow {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
-        let Self { nodes, payload, publishers, total, conditions } = *self;
-        if publishers as usize > nodes {
-            return Err("there are more publishers than nodes".into());
-        }
+        let Self { nodes, conditions, .. } = *self;
+        let plan = self.plan();
+        plan.check()?;
         let lossless = Conditions { loss: 0.0, ..conditions };
         let set_up = SimConfig { backlog: SOCKET, ..lossless.sim(seed, nodes) };
         let sim = Sim::with_apps(nodes, set_up, &conditions.config(), Counter::new);
         let mut sim = conditions.settle(sim)?;
         (0..nodes).for_each(|node| sim.set_datagram_time(node, DATAGRAM_TIME));
-        let each = u64::from(total) * 1_000_000 / (u64::from(payload) * u64::from(publishers));
+        plan.accesses().for_each(|(node, access)| sim.set_access(node, access));
+        if let Some(node) = plan.crashed() {
+            sim.crash(node);
+        }
         let running = Running {
-            begin: sim.now(),
+            transfer: Transfer::new(plan, sim.now()),
             sim,
-            payload: vec![0; payload as usize],
-            left: vec![each.max(1); publishers as usize],
-            taken: 0,
+            has_small: self.small.map_or(!self.limits.has_rate(), |small| small == OnOff::On),
             small_taken: 0,
             small_refused: 0,
-            busy: 0,
             longest_stop: Duration::ZERO,
         };
         running.run()
+    }
+
+    fn plan(&self) -> Plan {
+        let in_total = u64::from(self.total) * 1_000_000 / u64::from(self.payload);
+        Plan {
+            nodes: self.nodes,
+            publishers: self.publishers as usize,
+            messages: self.messages.map_or(in_total, u64::from),
+            bytes: self.payload as usize,
+            rate: self.rate,
+            network: self.conditions.network(),
+            limits: self.limits,
+        }
     }
 }
 
 impl Running {
     fn run(mut self) -> Result<Outcome, Error> {
-        let (datagrams, parts, lost) = (self.datagrams(), self.parts(), self.sim.lost());
-        let (mut last_taken, mut progress) = (self.begin, (self.begin, 0));
+        let (before, begin) = (Totals::of(&self.sim), self.transfer.begin);
+        let mut last_taken = begin;
         loop {
-            let now = self.sim.now();
-            if self.publish()? {
+            let Self { sim, transfer, .. } = &mut self;
+            let now = sim.now();
+            if transfer.publish(now, |node, payload| publish(sim, node, large(), payload))? {
                 last_taken = now;
             }
-            let is_done = self.left.iter().all(|left| *left == 0);
+            let is_done = transfer.is_published();
             if !is_done {
                 let stop = now.saturating_duration_since(last_taken);
                 self.longest_stop = self.longest_stop.max(stop);
             }
-            if !is_done || now < self.begin + LEAST {
+            if !is_done || now < begin + LEAST {
                 self.publish_small()?;
             } else if self.heard() == self.owed() {
                 break;
             }
-            let state = self.taken + self.count(|counter| counter.large);
-            if state > progress.1 {
-                progress = (now, state);
-            } else if now >= progress.0 + PATIENCE {
+            if self.transfer.has_stalled(now, self.count(|counter| counter.large.count)) {
                 break;
             }
-            self.sim.run_for(MILLI);
+            self.sim.run_for(STEP);
         }
-        let parts = self.parts() - parts;
-        let per_delivery = (self.datagrams() - datagrams) as f64 / parts as f64;
-        Outcome::new(self.figures(per_delivery, self.sim.lost() - lost), Curve::default())
-    }
-
-    /// Lets all publish until they are busy. Returns whether a message was taken.
-    fn publish(&mut self) -> Result<bool, Error> {
-        let before = self.taken;
-        for (node, left) in self.left.iter_mut().enumerate() {
-            while *left > 0 {
-                let Self { sim, payload, .. } = self;
-                if !publish(sim, node, large(), payload)? {
-                    self.busy += 1;
-                    break;
-                }
-                *left -= 1;
-                self.taken += 1;
-            }
-        }
-        Ok(self.taken > before)
+        Outcome::new(self.figures(before), Curve::default())
     }
 
     /// Publishes a small message if it is time, each from the next publisher.
     fn publish_small(&mut self) -> Result<(), Error> {
         let now = self.sim.now();
-        let millis = now.saturating_duration_since(self.begin).as_millis();
-        if !millis.is_multiple_of(SMALL_PERIOD.as_millis()) {
+        let millis = now.saturating_duration_since(self.transfer.begin).as_millis();
+        if !self.has_small || !millis.is_multiple_of(SMALL_PERIOD.as_millis()) {
             return Ok(());
         }
         let number = (self.small_taken + self.small_refused) as usize;
         let mut payload = [0; SMALL];
-        payload[..8].copy_from_slice(&now.as_micros().to_le_bytes());
-        match publish(&mut self.sim, number % self.left.len(), small(), &payload)? {
+        stamp(&mut payload, now);
+        match publish(&mut self.sim, number % self.transfer.plan.publishers, small(), &payload)? {
             true => self.small_taken += 1,
             false => self.small_refused += 1,
         }
@@ -238,44 +251,39 @@ impl Running {
     }
 
     fn heard(&self) -> u64 {
-        self.count(|counter| counter.large + counter.delays.len() as u64)
+        self.count(|counter| counter.large.count + counter.delays.len() as u64)
     }
 
     fn owed(&self) -> u64 {
-        (self.taken + self.small_taken) * (self.sim.len() as u64 - 1)
+        (self.transfer.accepted() + self.small_taken) * self.transfer.plan.receivers()
     }
 
-    fn datagrams(&self) -> u64 {
-        self.sim.total_traffic().datagrams
-    }
-
-    /// Returns the number of messages and fragments that reached a node.
-    fn parts(&self) -> u64 {
-        self.sim.present().map(|node| self.sim.node(node).stats().broadcast.learned).sum()
-    }
-
-    fn figures(&self, datagrams_per_delivery: f64, lost: u64) -> Figures {
+    fn figures(&self, before: Totals) -> Figures {
         let counters = || self.sim.apps::<Counter>().map(|(_, counter)| counter);
-        let last = counters().map(|counter| counter.last).max().unwrap_or_default();
-        let took = last.max(self.begin + MILLI).saturating_duration_since(self.begin);
-        let nodes = self.sim.len();
-        let each = self.count(|counter| counter.large) as f64 / (nodes - 1) as f64;
+        let arrivals = counters().map(|counter| &counter.large);
+        let transfer = self.transfer.figures(arrivals, |node| self.sim.access_stats(node));
+        let (plan, took) = (&self.transfer.plan, transfer.transfer_s);
+        let each = self.count(|counter| counter.large.count) as f64 / plan.receivers() as f64;
+        let after = Totals::of(&self.sim);
+        let parts = (after.learned - before.learned) as f64;
         let delays: Vec<f64> = counters().flat_map(|counter| &counter.delays).copied().collect();
         Figures {
-            nodes,
+            nodes: plan.nodes,
             owed: self.owed(),
             heard: self.heard(),
             gaps: self.count(|counter| counter.gaps),
-            all_s: took.as_secs_f64(),
-            messages_per_s: each / took.as_secs_f64(),
-            mb_per_s: each * self.payload.len() as f64 / 1e6 / took.as_secs_f64(),
+            all_s: took,
+            messages_per_s: each / took,
+            mb_per_s: each * plan.bytes as f64 / 1e6 / took,
             small_p99_ms: quantile(&delays, 0.99),
             small_max_ms: quantile(&delays, 1.0),
             small_refused: self.small_refused,
-            busy: self.busy,
+            busy: self.transfer.busy,
             longest_stop_ms: self.longest_stop.as_secs_f64() * 1e3,
-            datagrams_per_delivery,
-            lost,
+            datagrams_per_delivery: (after.datagrams - before.datagrams) as f64 / parts,
+            lost: after.lost - before.lost,
+            copies: 1.0 + (after.repeated - before.repeated) as f64 / parts,
+            transfer,
         }
     }
 }

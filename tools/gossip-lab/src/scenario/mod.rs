@@ -37,12 +37,14 @@ pub mod stream;
 pub mod swarm;
 mod tally;
 pub mod trace;
+mod transfer;
 pub mod zombie;
 pub mod zones;
 
 pub use conditions::{Conditions, OnOff, Preset};
-use conditions::{nodes, percent, probability};
+use conditions::{nodes, percent, probability, rate};
 pub use parallel::in_parallel;
+pub use transfer::{Limited, Limits};
 
 /// All scenarios.
 #[derive(Clone, Debug, Subcommand)]
@@ -63,6 +65,7 @@ pub enum Scenario {
     /// Many messages each second reach all nodes, in order.
     Stream(stream::Stream),
     /// Messages as fast as nodes take them: their speed, and that none is missing.
+    #[command(after_long_help = transfer::HELP)]
     Flow(flow::Flow),
     /// The cost of reliable messages in a cluster or a swarm, and the recovery of missed ones.
     ///
@@ -104,6 +107,10 @@ pub enum Scenario {
     /// The three seeds are healthy, and stay. `reached` is the share of the deliveries to live, honest members that were
     /// made. `copies` and `datagrams` are per message and member, and each fragment is a copy. `formed_s` and `healed_s`
     /// run until each member has a contact in each subtree, and `heap_per_member` is taken before the first message.
+    ///
+    /// `--publishers`, a limited link or `--crash-last` turn the messages into a bulk transfer as in `flow`, which has the
+    /// figures below. `copies` is then per fragment.
+    #[command(after_long_help = transfer::HELP)]
     Swarm(swarm::Swarm),
 }
 

@@ -1,5 +1,7 @@
 //! Messages in a swarm, whose members do not know each other.
 
+mod bulk;
+
 use std::time::Duration;
 
 use clap::{Args, value_parser};
@@ -11,7 +13,8 @@ use serde::Serialize;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region};
 
 use super::conditions::latency;
-use super::{Curve, Error, Outcome, nodes, probability};
+use super::transfer::{self, Limits, Plan};
+use super::{Curve, Error, Outcome, nodes, probability, rate};
 
 /// Lets a swarm form and rest. Then the faults begin, and random members publish.
 #[derive(Clone, Copy, Debug, Args)]
@@ -25,9 +28,12 @@ pub struct Swarm {
     /// Number of messages.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
     pub messages: u32,
-    /// Messages per second.
-    #[arg(long, default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
-    pub rate: u32,
+    /// Messages per second. Default: 10, and in a bulk transfer as many as the publishers accept.
+    #[arg(long, value_parser = rate)]
+    pub rate: Option<f64>,
+    /// Let this many members publish at once, each at least one message. Default: 1 in a bulk transfer.
+    #[arg(long, value_parser = value_parser!(u32).range(1..))]
+    pub publishers: Option<u32>,
     /// Bytes of a message.
     #[arg(long, default_value_t = 64, value_parser = value_parser!(u32).range(..=1 << 20))]
     pub bytes: u32,
@@ -55,7 +61,16 @@ pub struct Swarm {
     /// Share of the members that acknowledge messages and drop them.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub hostile: f64,
+    /// Let members validate each message before they relay it (`Config::judge`). All are accepted at once.
+    #[arg(long)]
+    pub judge: bool,
+    /// The links during the messages.
+    #[command(flatten)]
+    pub limits: Limits,
 }
+
+/// Messages per second of random publishers, unless an option says otherwise.
+const RATE: f64 = 10.0;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -81,6 +96,11 @@ struct Figures {
     reached: f64,
     gaps: usize,
     missing: usize,
+    /// The number of all those deliveries, and of the ones made.
+    owed: usize,
+    heard: usize,
+    #[serde(flatten)]
+    transfer: Option<transfer::Figures>,
 }
 
 /// Figures of a member at rest. Traffic is per second, and the heap includes the member itself, with addresses of four bytes.
@@ -95,7 +115,7 @@ struct Idle {
 /// What the messages took, per message and receiver.
 #[derive(Serialize)]
 struct Cost {
-    /// Copies received. Each fragment is one.
+    /// Copies received. Each fragment is one. In a bulk transfer they are per fragment.
     copies: f64,
     /// Datagrams sent beyond those of an idle member.
     datagrams: f64,
@@ -105,24 +125,25 @@ struct Cost {
 }
 
 /// Counters of the live members.
-struct Totals(Vec<Option<[u64; 3]>>);
+struct Totals(Vec<Option<[u64; 4]>>);
 
 impl Totals {
     fn of(sim: &SwarmSim) -> Self {
         let mut totals = Vec::new();
         for (member, stats) in sim.members().map(|(member, swarm)| (member, swarm.stats())) {
-            let copies = stats.broadcast.learned + stats.broadcast.repeated;
+            let parts = stats.broadcast.learned;
+            let copies = parts + stats.broadcast.repeated;
             totals.resize(member, None);
-            totals.push(Some([stats.datagrams.sent, stats.datagrams.bytes_sent, copies]));
+            totals.push(Some([stats.datagrams.sent, stats.datagrams.bytes_sent, copies, parts]));
         }
         Self(totals)
     }
 
-    /// Returns the datagrams, bytes and copies since then, per member that has stayed.
-    fn since(&self, sim: &SwarmSim) -> [f64; 3] {
+    /// Returns the datagrams, bytes, copies and distinct fragments since then, per member that has stayed.
+    fn since(&self, sim: &SwarmSim) -> [f64; 4] {
         let pairs: Vec<_> =
             Self::of(sim).0.iter().zip(&self.0).filter_map(|(now, then)| now.zip(*then)).collect();
-        [0, 1, 2].map(|n| {
+        [0, 1, 2, 3].map(|n| {
             pairs.iter().map(|(now, then)| now[n] - then[n]).sum::<u64>() as f64
                 / pairs.len() as f64
         })
@@ -142,7 +163,9 @@ struct Run {
 impl Swarm {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
         let network = Network { latency: self.latency, ..Network::lan() };
-        let sim = SwarmSim::new(seed, network, Config::default());
+        let plan = self.plan(network.loss(self.loss))?;
+        let config = Config::default().with(|config| config.judge = self.judge);
+        let sim = SwarmSim::new(seed, network, config);
         let mut run = Run {
             options: *self,
             sim,
@@ -159,7 +182,10 @@ impl Swarm {
         }
         (0..(self.crash * run.mortals.len() as f64) as usize).for_each(|_| run.crash());
 
-        let cost = run.stream(&idle)?;
+        let (cost, transfer) = match plan {
+            Some(plan) => run.transfer(plan, &idle).map(|(cost, figures)| (cost, Some(figures)))?,
+            None => (run.stream(&idle)?, None),
+        };
         let (all, timed) = (run.sim.reach(), run.sim.reach_among(|machine| machine.lag.is_zero()));
         let owed = timed.delays.len() + timed.gaps + timed.missing;
         let time = |percent: usize| {
@@ -181,10 +207,27 @@ impl Swarm {
             reached: all.delays.len() as f64 / (all.delays.len() + all.gaps + all.missing) as f64,
             gaps: all.gaps,
             missing: all.missing,
+            owed: all.delays.len() + all.gaps + all.missing,
+            heard: all.delays.len(),
+            transfer,
         };
         let points =
             (1..=100).filter_map(|percent| Some((time(percent)?, percent as f64))).collect();
         Outcome::new(figures, Curve { label: "deliveries in percent", points })
+    }
+
+    /// Returns the bulk transfer that the options ask for, if any.
+    fn plan(&self, network: Network) -> Result<Option<Plan>, Error> {
+        let Self { nodes, rate, limits, .. } = *self;
+        let publishers = self.publishers.unwrap_or(1) as usize;
+        let (messages, bytes) = (self.messages.into(), self.bytes as usize);
+        let plan = Plan { nodes, publishers, messages, bytes, rate, network, limits };
+        plan.check()?;
+        let is_bulk = self.publishers.is_some() || limits.has_rate() || limits.crash_last;
+        if is_bulk && self.crash + self.churn + self.hostile > 0.0 {
+            return Err("a bulk transfer has no --crash, --churn or --hostile".into());
+        }
+        Ok(is_bulk.then_some(plan))
     }
 }
 
@@ -228,7 +271,7 @@ impl Run {
         self.sim.run_for(30 * SECOND);
         let totals = Totals::of(&self.sim);
         self.sim.run_for(SPAN * SECOND);
-        let [datagrams_idle, bytes_idle, _] =
+        let [datagrams_idle, bytes_idle, ..] =
             totals.since(&self.sim).map(|total| total / f64::from(SPAN));
         let contacts: usize = self.sim.members().map(|(_, swarm)| swarm.contacts().len()).sum();
         // What a member frees when it is dropped. A clone goes on in its place.
@@ -266,15 +309,26 @@ impl Run {
         };
         for _ in 0..messages {
             self.publish()?;
-            self.pass(SECOND / rate);
+            self.pass(SECOND.div_f64(rate.unwrap_or(RATE)));
             is_repaired(&self.sim);
         }
         self.sim.run_until(60 * SECOND, |sim| sim.reach().missing == 0);
-        let [datagrams, _, copies] = totals.since(&self.sim);
+        let [datagrams, _, copies, _] = totals.since(&self.sim);
         let datagrams = datagrams - idle.datagrams_idle * elapsed(&self.sim);
         self.sim.run_until(120 * SECOND, is_repaired);
         let received = f64::from(messages) * (1.0 - 1.0 / self.sim.members().count() as f64);
         Ok(Cost { copies: copies / received, datagrams: datagrams / received, repaired_s })
+    }
+
+    /// Runs a bulk transfer in place of the messages of random members.
+    fn transfer(&mut self, plan: Plan, idle: &Idle) -> Result<(Cost, transfer::Figures), Error> {
+        let (totals, begin) = (Totals::of(&self.sim), self.sim.now());
+        let (messages, figures) = bulk::run(&mut self.sim, plan)?;
+        let elapsed = self.sim.now().saturating_duration_since(begin).as_secs_f64();
+        let [datagrams, _, copies, parts] = totals.since(&self.sim);
+        let received = (messages * plan.receivers()) as f64 / self.sim.members().count() as f64;
+        let datagrams = (datagrams - idle.datagrams_idle * elapsed) / received;
+        Ok((Cost { copies: copies / parts, datagrams, repaired_s: None }, figures))
     }
 
     /// Lets time pass, with churn.

@@ -1,0 +1,146 @@
+//! A bulk transfer from fixed publishers over limited links, as `flow` and `swarm` share it.
+
+mod arrivals;
+mod limits;
+mod plan;
+
+use std::time::Duration;
+
+use gossip_core::Instant;
+use gossip_sim::AccessStats;
+use serde::Serialize;
+
+pub(super) use arrivals::{Arrivals, age_ms, stamp};
+pub use limits::{Limited, Limits};
+pub(super) use plan::Plan;
+
+use super::Error;
+
+/// Time between two attempts to publish.
+pub(super) const STEP: Duration = Duration::from_millis(1);
+
+/// Time without progress after which a run ends.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The help on [`Figures`].
+pub(super) const HELP: &str = "\
+Figures of a transfer:
+  owed, heard       Deliveries that the accepted messages call for, and deliveries made.
+  copies            Copies received of each fragment that reached a member. 1 is ideal.
+  transfer_s        Seconds from the first message to the last delivery.
+  goodput_share     Payload delivered, as a share of the physical limit: the time that the
+                    limited links need for the delivered payloads alone, divided by transfer_s.
+                    That time is the longest of three: the publishers' uplinks send each payload
+                    once; all uplinks together send a copy for each delivery; a downlink receives
+                    the payloads of its member. Random loss lowers the rate of uplinks by its
+                    probability, and strikes before downlinks. Absent if no limit is unavoidable.
+  limited_heard     Deliveries to members with limited links.
+  others_p99_s      Seconds from acceptance to delivery, for 99 % of the deliveries to the others.
+  queue_drops       Packets that found the queue of a link full.
+  bytes_to_crashed  Bytes sent to the member of --crash-last, with headers.";
+
+/// The figures that [`HELP`] explains, apart from those that each scenario counts itself.
+#[derive(Serialize)]
+pub(super) struct Figures {
+    pub(super) transfer_s: f64,
+    goodput_share: Option<f64>,
+    limited_heard: u64,
+    others_p99_s: Option<f64>,
+    queue_drops: u64,
+    bytes_to_crashed: Option<u64>,
+}
+
+/// A transfer that runs.
+pub(super) struct Transfer {
+    pub(super) plan: Plan,
+    pub(super) begin: Instant,
+    /// How often a publisher was too busy to accept a message.
+    pub(super) busy: u64,
+    payload: Vec<u8>,
+    /// The number of accepted messages, by publisher.
+    accepted: Vec<u64>,
+    /// The sum of accepted and delivered messages, and when it last grew.
+    progress: (u64, Instant),
+}
+
+impl Transfer {
+    pub(super) fn new(plan: Plan, begin: Instant) -> Self {
+        let (payload, accepted) = (vec![0; plan.bytes], vec![0; plan.publishers]);
+        Self { plan, begin, busy: 0, payload, accepted, progress: (0, begin) }
+    }
+
+    /// Offers each publisher its due messages until it is busy. `publish` returns whether the member
+    /// accepted the payload. Returns whether any did.
+    pub(super) fn publish(
+        &mut self,
+        now: Instant,
+        mut publish: impl FnMut(usize, &[u8]) -> Result<bool, Error>,
+    ) -> Result<bool, Error> {
+        let before = self.accepted();
+        stamp(&mut self.payload, now);
+        for member in 0..self.plan.publishers {
+            while self.is_due(member, now) {
+                if !publish(member, &self.payload)? {
+                    self.busy += 1;
+                    break;
+                }
+                self.accepted[member] += 1;
+            }
+        }
+        Ok(self.accepted() > before)
+    }
+
+    /// Returns whether a publisher's next message is due. At a fixed rate the publishers take turns.
+    fn is_due(&self, member: usize, now: Instant) -> bool {
+        let turn = self.accepted[member] * self.plan.publishers as u64 + member as u64;
+        let elapsed = now.saturating_duration_since(self.begin).as_secs_f64();
+        self.accepted[member] < self.plan.messages_each()
+            && self.plan.rate.is_none_or(|rate| turn as f64 <= elapsed * rate)
+    }
+
+    pub(super) fn accepted(&self) -> u64 {
+        self.accepted.iter().sum()
+    }
+
+    pub(super) fn is_published(&self) -> bool {
+        self.accepted.iter().all(|&accepted| accepted == self.plan.messages_each())
+    }
+
+    /// Notes the number of deliveries so far. Returns whether nothing has moved for a minute.
+    pub(super) fn has_stalled(&mut self, now: Instant, delivered: u64) -> bool {
+        let state = self.accepted() + delivered;
+        if state > self.progress.0 {
+            self.progress = (state, now);
+        }
+        now >= self.progress.1 + TIMEOUT
+    }
+
+    /// Returns the figures, given the arrivals of the live members in their order.
+    pub(super) fn figures<'a>(
+        &self,
+        arrivals: impl Iterator<Item = &'a Arrivals>,
+        stats: impl Fn(usize) -> AccessStats,
+    ) -> Figures {
+        let (mut limited_heard, mut others, mut received) = (0, Vec::new(), Vec::new());
+        let mut last = self.begin + STEP;
+        for (member, arrivals) in arrivals.enumerate() {
+            last = last.max(arrivals.last);
+            received.push(arrivals.count);
+            if self.plan.is_limited(member) {
+                limited_heard += arrivals.count;
+            } else {
+                others.push(arrivals);
+            }
+        }
+        let transfer_s = last.saturating_duration_since(self.begin).as_secs_f64();
+        let links = self.plan.accesses().map(|(member, _)| stats(member));
+        Figures {
+            transfer_s,
+            goodput_share: self.plan.least_seconds(&received).map(|least| least / transfer_s),
+            limited_heard,
+            others_p99_s: arrivals::p99_seconds(&others),
+            queue_drops: links.map(|links| links.uplink.dropped + links.downlink.dropped).sum(),
+            bytes_to_crashed: self.plan.crashed().map(|member| stats(member).downlink.bytes),
+        }
+    }
+}
