@@ -87,6 +87,10 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "swarm --nodes 4 --bytes 20000 --messages 4 --downlink 2 --limit last --tcp --judge",
             "owed heard copies goodput_share transfer_s others_p99_s limited_heard reached",
         ),
+        (
+            "links --runs 2",
+            "runs errors owed lost goodput_share_median goodput_share_min worst_seed",
+        ),
         ("liar --runs 4 --seed 2", "runs disagreements silent panics failures agreed_s_max"),
     ];
     for (arguments, fields) in cases {
@@ -114,6 +118,19 @@ fn goodput_is_the_share_of_the_link_that_a_paced_publisher_uses() {
             assert!((1.0..2.0).contains(&figure("copies")), "{arguments}: {object}");
         }
     }
+}
+
+#[test]
+fn line_of_a_random_link_names_the_arguments_that_repeat_it() {
+    let text = |arguments: &str| String::from_utf8(run(arguments).stdout).unwrap();
+    let lines = text("links --runs 2");
+    let line = lines.lines().nth(1).unwrap();
+    assert!(text("links --runs 1 --seed 2").starts_with(line), "{lines}");
+
+    let (_, arguments) = line.rsplit_once("  ").unwrap();
+    let object: Value = serde_json::from_str(&text(&format!("{arguments} --json"))).unwrap();
+    let share = object["goodput_share"].as_f64().unwrap();
+    assert!(line.starts_with(&format!("goodput {share:.2}")), "{line}: {object}");
 }
 
 #[test]
@@ -161,6 +178,7 @@ fn nonsense_is_answered_with_one_line() {
         "zombie --replicas 5",
         "liar --runs 0",
         "liar --runs 1 --trials 2",
+        "links --runs 0",
         "soak --seeds 0",
         "soak --seeds 1 --trials 2",
     ] {

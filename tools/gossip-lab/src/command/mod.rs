@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Parser, value_parser};
-use gossip_lab::scenario::{Error, Outcome, Scenario, in_parallel, soak::Failure};
+use gossip_lab::scenario::{Error, Outcome, Scenario, in_parallel, links, soak::Failure};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use serde_json::Map;
@@ -45,6 +45,16 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
         Scenario::Liar(liar) => {
             let run = |done: Done<'_>| liar.run(options.seed, cores(), done);
             return run_seeds(options, liar.runs, "liar --runs 1", run);
+        }
+        Scenario::Links(scenario) => {
+            let run = |done: Done<'_>| {
+                let runs = scenario.run(options.seed, cores(), done);
+                if !options.json {
+                    runs.iter().for_each(|run| println!("{run}"));
+                }
+                links::summarize(&runs)
+            };
+            return run_seeds(options, scenario.runs, "links --runs 1", run);
         }
         _ => {}
     }
@@ -145,6 +155,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Zombie(_) => "zombie",
         Scenario::Seal(_) => "seal",
         Scenario::Liar(_) => "liar",
+        Scenario::Links(_) => "links",
         Scenario::Swarm(_) => "swarm",
         Scenario::Zones(_) => "zones",
     }

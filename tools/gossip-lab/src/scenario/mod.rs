@@ -18,6 +18,7 @@ pub mod detect;
 pub mod flow;
 pub mod join;
 pub mod liar;
+pub mod links;
 mod listener;
 pub mod loss;
 pub mod mass_crash;
@@ -94,6 +95,13 @@ pub enum Scenario {
     Soak(soak::Soak),
     /// A liar among honest nodes, which must agree when it falls silent.
     Liar(liar::Liar),
+    /// Bulk transfers over random limited links, in clusters and swarms.
+    ///
+    /// Each seed draws 2 to 12 members, one or several publishers, uplinks or downlinks or both of 0.5 to 5 Mbit/s, a
+    /// queue of 30 ms to 2 s, an RTT of 2 to 250 ms, and in half of the runs up to 20 % loss. The payloads have 128 KiB,
+    /// and fill the links for about 20 s. Without --json, each run prints a line with the arguments that repeat it.
+    /// `flow --help` explains the figures.
+    Links(links::Links),
     /// The price of a seal.
     Seal(seal::Seal),
     /// Keys change, and others read them.
@@ -187,7 +195,9 @@ impl Scenario {
             Self::Store(scenario) => scenario.run(seed),
             Self::Zombie(scenario) => scenario.run(seed),
             Self::Swarm(scenario) => scenario.run(seed),
-            Self::Soak(_) | Self::Liar(_) => Err("it consists of many runs".into()),
+            Self::Soak(_) | Self::Liar(_) | Self::Links(_) => {
+                Err("it consists of many runs".into())
+            }
         }
     }
 
