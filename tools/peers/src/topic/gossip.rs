@@ -11,7 +11,7 @@ const TOPIC: &str = "measured";
 
 pub(super) struct Cluster {
     topic: TopicHandle,
-    _nodes: Vec<Gossip>,
+    nodes: Vec<Gossip>,
 }
 
 /// Starts the nodes, and waits until all know all.
@@ -27,7 +27,7 @@ pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<C
     for node in &nodes {
         node.until(move |node| node.live_peer_count() == task.subscribers).await;
     }
-    Ok(Cluster { topic: nodes[0].topic(TOPIC), _nodes: nodes })
+    Ok(Cluster { topic: nodes[0].topic(TOPIC), nodes })
 }
 
 async fn subscribe(task: Task, mut messages: Subscription) -> io::Result<()> {
@@ -44,5 +44,9 @@ async fn subscribe(task: Task, mut messages: Subscription) -> io::Result<()> {
 impl Publisher for Cluster {
     async fn publish(&mut self, payload: &[u8]) -> io::Result<()> {
         self.topic.publish(payload).await.map(drop).map_err(io::Error::other)
+    }
+
+    fn datagrams_sent(&self) -> Option<u64> {
+        Some(self.nodes.iter().map(|node| node.stats().traffic.datagrams_sent).sum())
     }
 }

@@ -19,13 +19,13 @@ pub struct Topic {
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = value_parser!(u8).range(1..=100))]
     subscribers: u8,
-    /// Number of messages in a round, 1000 to 1000000.
-    #[arg(long, value_name = "N", default_value_t = 20_000)]
-    #[arg(value_parser = value_parser!(u32).range(1_000..=1_000_000))]
-    messages: u32,
-    /// Bytes of a message, 4 to 1024. Repeat it for several sizes.
+    /// Number of messages in a round, 100 to 1000000. By default 20000, and proportionally fewer above 1 KiB.
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = value_parser!(u32).range(100..=1_000_000))]
+    messages: Option<u32>,
+    /// Bytes of a message, 4 to 32768. Repeat it for several sizes.
     #[arg(long = "payload", value_name = "BYTES", default_values_t = [64, 1_024])]
-    #[arg(value_parser = value_parser!(u16).range(4..=1_024))]
+    #[arg(value_parser = value_parser!(u16).range(4..=32_768))]
     payloads: Vec<u16>,
     /// Number of rounds of each system and size, 1 to 1000.
     #[arg(long, value_name = "N", default_value_t = 5)]
@@ -49,9 +49,14 @@ const SYSTEMS: [System; 3] = [
 const OURS: usize = 0;
 const PLAIN: usize = 1;
 
+/// Returns the default number of messages in a round. Nodes keep recent messages, so its bytes are bounded.
+fn default_messages(payload: u16) -> u32 {
+    20_000 * 1_024 / u32::from(payload).max(1_024)
+}
+
 /// The rounds of all systems with one size of messages.
 struct Rounds {
-    payload: usize,
+    task: Task,
     runs: [Vec<Run>; SYSTEMS.len()],
 }
 
@@ -65,7 +70,7 @@ impl Rounds {
                 runs[index].push(run(task).map_err(|error| format!("{name}: {error}"))?);
             }
         }
-        Ok(Self { payload: task.payload, runs })
+        Ok(Self { task, runs })
     }
 
     fn messages_per_second(&self, system: usize) -> Spread {
@@ -82,28 +87,42 @@ impl Rounds {
         Spread::new(pairs.map(|(run, plain)| run.cpu_us / plain.cpu_us).collect())
     }
 
+    /// Returns the datagrams per delivery of a system that counts them.
+    fn datagrams(&self, system: usize) -> Option<Spread> {
+        self.runs[system].iter().map(|run| run.datagrams).collect::<Option<_>>().map(Spread::new)
+    }
+
     fn object(&self) -> Value {
         let of_system = |(index, System(name, _)): (usize, &System)| {
             let figures = json!({
                 "messages_per_second": self.messages_per_second(index).median,
                 "cpu_us": self.cpu_us(index).median,
                 "cpu_ratio": self.cpu_ratio(index).median,
+                "datagrams_per_delivery": self.datagrams(index).map(|spread| spread.median),
             });
             ((*name).to_owned(), figures)
         };
         let systems: Map<_, _> = SYSTEMS.iter().enumerate().map(of_system).collect();
-        json!({ "payload": self.payload, "systems": systems })
+        json!({ "payload": self.task.payload, "messages": self.task.messages, "systems": systems })
     }
 
-    fn rows(&self) -> [Vec<String>; 3] {
+    fn rows(&self) -> [Vec<String>; 4] {
         let row = |title: String, figure: fn(&Self, usize) -> Spread, decimals| {
             let cells = (0..SYSTEMS.len()).map(|system| figure(self, system).show(decimals));
             [title].into_iter().chain(cells).collect()
         };
+        let datagrams = (0..SYSTEMS.len())
+            .map(|system| self.datagrams(system).map_or("-".to_owned(), |spread| spread.show(2)));
+        let Task { messages, payload, .. } = self.task;
         [
-            row(format!("{} bytes: messages / s", self.payload), Self::messages_per_second, 0),
+            row(
+                format!("{messages} x {payload} bytes: messages / s"),
+                Self::messages_per_second,
+                0,
+            ),
             row("  CPU per delivery, us".to_owned(), Self::cpu_us, 2),
             row("  to that of plain UDP".to_owned(), Self::cpu_ratio, 2),
+            ["  datagrams per delivery".to_owned()].into_iter().chain(datagrams).collect(),
         ]
     }
 }
@@ -116,6 +135,7 @@ impl Rounds {
 pub fn measure(options: Topic) -> Result<(), Error> {
     let Topic { subscribers, messages, payloads, rounds, json } = options;
     let measure = |payload: u16| {
+        let messages = messages.unwrap_or(default_messages(payload));
         let task = Task { subscribers: subscribers.into(), messages, payload: payload.into() };
         Rounds::measure(task, rounds)
     };
@@ -125,17 +145,19 @@ pub fn measure(options: Topic) -> Result<(), Error> {
         let ours = |figure: fn(&Rounds, usize) -> Spread| {
             Spread::new(sizes.iter().map(|size| figure(size, OURS).median).collect())
         };
+        let datagrams = sizes.iter().filter_map(|size| size.datagrams(OURS));
         let object = json!({
-            "subscribers": subscribers, "messages": messages, "rounds": rounds,
+            "subscribers": subscribers, "rounds": rounds,
             "cpu_ratio": ours(Rounds::cpu_ratio).max,
             "messages_per_second": ours(Rounds::messages_per_second).min,
+            "datagrams_per_delivery": datagrams.map(|spread| spread.median).reduce(f64::max),
             "sizes": sizes.iter().map(Rounds::object).collect::<Vec<_>>(),
         });
         println!("{object}");
         return Ok(());
     }
     println!("1 publisher and {subscribers} subscribers on loopback, all on one worker thread;");
-    println!("median (min to max) of {rounds} rounds of {messages} messages");
+    println!("median (min to max) of {rounds} rounds");
     let header: Vec<_> = [""].into_iter().chain(SYSTEMS.map(|System(name, _)| name)).collect();
     let mut table = table::new(&header);
     table.add_rows(sizes.iter().flat_map(Rounds::rows));
@@ -155,10 +177,20 @@ mod tests {
     }
 
     #[test]
+    fn large_payloads_take_a_datagram_per_fragment() {
+        let task = Task { subscribers: 3, messages: 100, payload: 20_000 };
+        let rounds = Rounds::measure(task, 1).unwrap();
+        assert!(rounds.datagrams(OURS).unwrap().median > 20_000.0 / 1_500.0);
+        assert_eq!(rounds.datagrams(PLAIN), None);
+    }
+
+    #[test]
     fn ratio_compares_runs_of_the_same_round() {
-        let runs =
-            |cpu: [f64; 3]| cpu.map(|cpu_us| Run { messages_per_second: 1.0, cpu_us }).into();
+        let runs = |cpu: [f64; 3]| {
+            cpu.map(|cpu_us| Run { messages_per_second: 1.0, cpu_us, datagrams: None }).into()
+        };
         let runs = [runs([2.0, 9.0, 4.0]), runs([1.0, 3.0, 8.0]), runs([1.0; 3])];
-        assert_eq!(Rounds { payload: 64, runs }.cpu_ratio(OURS).array(), [0.5, 2.0, 3.0]);
+        let task = Task { subscribers: 1, messages: 1, payload: 64 };
+        assert_eq!(Rounds { task, runs }.cpu_ratio(OURS).array(), [0.5, 2.0, 3.0]);
     }
 }

@@ -8,22 +8,26 @@ use tokio::net::UdpSocket;
 use super::run::{Inbox, Publisher, Subscribers, Task};
 use crate::Error;
 
-/// Number of messages after which a subscriber sends a receipt.
-const RECEIPT: usize = 32;
+/// Bytes after which a subscriber sends an ack. It may be two acks behind: that much fits into its socket.
+const ACK_BYTES: usize = 32 << 10;
 
-/// Number of messages that a subscriber may be behind: as many fit into its socket.
-const WINDOW: usize = 2 * RECEIPT;
+/// Returns the number of messages that one ack covers. A socket charges even a small datagram about a KiB.
+fn per_ack(task: Task) -> usize {
+    ACK_BYTES / task.payload.next_power_of_two().max(1 << 10)
+}
 
 pub(super) struct Loop {
     socket: UdpSocket,
     /// Each subscriber, and the number of messages that it has acknowledged.
     subscribers: Vec<(SocketAddr, usize)>,
     sent: usize,
+    per_ack: usize,
 }
 
 pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<Loop, Error> {
     let bind = || UdpSocket::bind("127.0.0.1:0");
-    let mut publisher = Loop { socket: bind().await?, subscribers: Vec::new(), sent: 0 };
+    let mut publisher =
+        Loop { socket: bind().await?, subscribers: Vec::new(), sent: 0, per_ack: per_ack(task) };
     for _ in 0..task.subscribers {
         let socket = bind().await?;
         publisher.subscribers.push((socket.local_addr()?, 0));
@@ -37,7 +41,7 @@ async fn subscribe(task: Task, socket: UdpSocket) -> io::Result<()> {
     while !inbox.is_complete() {
         let (len, from) = socket.recv_from(&mut buffer).await?;
         inbox.read(&buffer[..len])?;
-        if inbox.count().is_multiple_of(RECEIPT) {
+        if inbox.count().is_multiple_of(per_ack(task)) {
             socket.send_to(&[0], from).await?;
         }
     }
@@ -46,10 +50,11 @@ async fn subscribe(task: Task, socket: UdpSocket) -> io::Result<()> {
 
 impl Publisher for Loop {
     async fn publish(&mut self, payload: &[u8]) -> io::Result<()> {
-        while self.subscribers.iter().any(|(_, acknowledged)| self.sent >= acknowledged + WINDOW) {
+        let window = 2 * self.per_ack;
+        while self.subscribers.iter().any(|(_, acknowledged)| self.sent >= acknowledged + window) {
             let (_, from) = self.socket.recv_from(&mut [0]).await?;
             let sender = self.subscribers.iter_mut().filter(|(address, _)| *address == from);
-            sender.for_each(|(_, acknowledged)| *acknowledged += RECEIPT);
+            sender.for_each(|(_, acknowledged)| *acknowledged += self.per_ack);
         }
         for (address, _) in &self.subscribers {
             self.socket.send_to(payload, address).await?;

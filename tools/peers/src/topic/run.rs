@@ -31,6 +31,8 @@ pub(super) struct Run {
     pub(super) messages_per_second: f64,
     /// CPU of the process, user and system, for each message that a subscriber reads.
     pub(super) cpu_us: f64,
+    /// Datagrams that all nodes send for each message that a subscriber reads, if the system counts them.
+    pub(super) datagrams: Option<f64>,
 }
 
 /// The tasks that read the messages. Each ends with its last one.
@@ -40,6 +42,11 @@ pub(super) type Subscribers = JoinSet<io::Result<()>>;
 pub(super) trait Publisher: Send + 'static {
     /// Publishes a message, once there is room.
     fn publish(&mut self, payload: &[u8]) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Returns the datagrams that all nodes have sent, acks included, if the system counts them.
+    fn datagrams_sent(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// The messages that one subscriber has read.
@@ -82,16 +89,22 @@ pub(super) fn run<P: Publisher>(
         let mut subscribers = Subscribers::new();
         let publisher = start(task, &mut subscribers).await?;
         sleep(CALM).await;
+        let sent_before = publisher.datagrams_sent();
         let (begin, cpu) = (Instant::now(), ProcessTime::now());
         // It stays until the end, because it may have to repeat some messages.
-        let _publisher = tokio::spawn(publish(task, publisher)).await??;
+        let publisher = tokio::spawn(publish(task, publisher)).await??;
         while let Some(outcome) = subscribers.join_next().await {
             outcome??;
         }
         let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu.elapsed());
         let messages = f64::from(task.messages);
-        let cpu_us = cpu.as_secs_f64() * 1e6 / messages / task.subscribers as f64;
-        Ok(Run { messages_per_second: messages / seconds, cpu_us })
+        let deliveries = messages * task.subscribers as f64;
+        let sent = publisher.datagrams_sent().zip(sent_before);
+        Ok(Run {
+            messages_per_second: messages / seconds,
+            cpu_us: cpu.as_secs_f64() * 1e6 / deliveries,
+            datagrams: sent.map(|(after, before)| (after - before) as f64 / deliveries),
+        })
     };
     let outcome = tokio()?.block_on(async { timeout(LIMIT, round).await });
     outcome.map_err(|_| format!("messages are still missing after {LIMIT:?}"))?
