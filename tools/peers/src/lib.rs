@@ -4,12 +4,14 @@
 //! clusters in one simulated network ([`simulated`]), the cost of a packet ([`packets`]) and of idle nodes
 //! ([`instructions`]). Chitchat takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages
 //! to all members ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]) and in a topic at full speed ([`topic`]).
+//! Plain TCP takes part on rate-limited links ([`links`]).
 
 pub mod broadcast;
 mod clusters;
 pub mod instructions;
 pub mod keys;
 mod known;
+pub mod links;
 pub mod packets;
 mod run;
 pub mod simulated;

@@ -6,6 +6,7 @@ use clap::{Parser, Subcommand};
 use gossip_peers::broadcast::{self, Broadcast};
 use gossip_peers::instructions::{self, Idle, Instructions};
 use gossip_peers::keys::{self, Keys};
+use gossip_peers::links::{self, Links, Member};
 use gossip_peers::simulated::{self, Simulated};
 use gossip_peers::sockets::{self, Cluster, Sockets};
 use gossip_peers::swarm::{self, Swarm};
@@ -38,12 +39,17 @@ enum Command {
     Topic(Topic),
     /// Swarms in one simulated network, beside iroh-gossip: messages, crashes and a split.
     Swarm(Swarm),
+    /// A publisher on a rate-limited uplink, beside plain TCP. It needs Linux and root.
+    Links(Links),
     /// One cluster, in the process that measures it.
     #[command(hide = true)]
     Cluster(Cluster),
     /// One idle cluster, in the process whose instructions are counted.
     #[command(hide = true)]
     Idle(Idle),
+    /// One member of `links`, in its network namespace.
+    #[command(hide = true)]
+    Member(Member),
 }
 
 fn main() -> ExitCode {
@@ -68,8 +74,10 @@ fn run(command: Command) -> Result<(), Error> {
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
         Command::Topic(topic) => topic::measure(topic),
         Command::Swarm(swarm) => swarm::measure(swarm),
+        Command::Links(links) => links::measure(links),
         Command::Cluster(cluster) => cluster.run(),
         Command::Idle(idle) => idle.run(),
+        Command::Member(member) => member.run(),
     }
 }
 
