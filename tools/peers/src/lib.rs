@@ -4,7 +4,7 @@
 //! clusters in one simulated network ([`simulated`]), the cost of a packet ([`packets`]) and of idle nodes
 //! ([`instructions`]). Chitchat takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages
 //! to all members ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]) and in a topic at full speed ([`topic`]).
-//! Plain TCP takes part on rate-limited links ([`links`]).
+//! Gossipsub and plain TCP take part on rate-limited links ([`links`]).
 
 pub mod broadcast;
 mod clusters;

@@ -13,7 +13,7 @@ use gossip_peers::swarm::{self, Swarm};
 use gossip_peers::topic::{self, Topic};
 use gossip_peers::{Error, packets};
 
-/// Measures the gossip engine beside foca, chitchat and iroh-gossip in one run.
+/// Measures the gossip engine beside foca, chitchat, iroh-gossip and gossipsub in one run.
 #[derive(Parser)]
 #[command(name = "peers", arg_required_else_help = false)]
 struct Args {
@@ -39,7 +39,7 @@ enum Command {
     Topic(Topic),
     /// Swarms in one simulated network, beside iroh-gossip: messages, crashes and a split.
     Swarm(Swarm),
-    /// A publisher on a rate-limited uplink, beside plain TCP. It needs Linux and root.
+    /// A publisher on a rate-limited uplink, beside gossipsub and plain TCP. It needs Linux and root.
     Links(Links),
     /// One cluster, in the process that measures it.
     #[command(hide = true)]

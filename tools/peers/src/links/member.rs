@@ -8,6 +8,8 @@ use clap::{Args, value_parser};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+#[cfg(feature = "gossipsub")]
+use super::systems::Gossipsub;
 use super::systems::{Endpoint, Node, Swarm, System, Tcp};
 use super::{MEMBERS, PAYLOAD};
 use crate::Error;
@@ -49,6 +51,8 @@ impl Member {
         match self.system {
             System::Node => runtime.block_on(serve::<Node>(self.index)),
             System::Swarm => runtime.block_on(serve::<Swarm>(self.index)),
+            #[cfg(feature = "gossipsub")]
+            System::Gossipsub => runtime.block_on(serve::<Gossipsub>(self.index)),
             System::Tcp => runtime.block_on(serve::<Tcp>(self.index)),
         }
     }

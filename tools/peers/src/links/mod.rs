@@ -1,4 +1,4 @@
-//! One publisher on a rate-limited uplink, on real sockets in network namespaces: this engine and plain TCP.
+//! One publisher on a rate-limited uplink, on real sockets in network namespaces: this engine, gossipsub and plain TCP.
 
 mod deliveries;
 mod member;

@@ -1,5 +1,7 @@
 //! The measured systems, behind one interface.
 
+#[cfg(feature = "gossipsub")]
+mod gossipsub;
 mod node;
 mod swarm;
 mod tcp;
@@ -8,6 +10,8 @@ use std::fmt::{self, Display};
 
 use clap::ValueEnum;
 
+#[cfg(feature = "gossipsub")]
+pub(super) use self::gossipsub::Gossipsub;
 pub(super) use self::node::Node;
 pub(super) use self::swarm::Swarm;
 pub(super) use self::tcp::Tcp;
@@ -23,6 +27,8 @@ const PEERS: usize = MEMBERS as usize - 1;
 pub(super) enum System {
     Node,
     Swarm,
+    #[cfg(feature = "gossipsub")]
+    Gossipsub,
     Tcp,
 }
 
