@@ -17,6 +17,7 @@ use crate::id::ShortId;
 use crate::member::Phase;
 use crate::member::message::{RECORD, WIDE_RECORD};
 use crate::repair::message::{Message as RepairMessage, SyncEnd};
+use crate::repair::transfer::Delivered;
 use crate::replica::Set;
 use crate::rumor::draft::Draft as RumorDraft;
 use crate::rumor::message::Message as RumorMessage;
@@ -172,7 +173,7 @@ impl<A: Address> Node<A> {
         self.finish_reply(&source, &mut reply);
         let progress = self.records_learned() > learned;
         let end = end.filter(|(_, end): &(Set, SyncEnd)| progress || !end.more);
-        self.on_replied(request, taken, end);
+        self.on_replied(request, taken, end, Delivered { bytes: len, is_progress: progress });
         self.run_effects();
         Ok(())
     }

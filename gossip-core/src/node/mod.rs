@@ -79,6 +79,7 @@ use crate::paths::Paths;
 use crate::proof::{Identity, Proofs, RECORD_PROOF};
 use crate::query::Queries;
 use crate::repair::Reconciler;
+use crate::repair::transfer::Transfer;
 use crate::replica::PerSet;
 use crate::rng::Rng;
 use crate::rumor::Rumors;
@@ -231,6 +232,7 @@ pub struct Node<A = core::net::SocketAddr> {
     pub(crate) store_full_reported: bool,
     pub(crate) convergence: Dormant<Convergence>,
     pub(crate) pieces: Dormant<Pieces>,
+    pub(crate) transfer: Transfer,
     /// Whether there are live members of minor version 0, and until when this counts.
     pub(crate) old_peers: (Instant, bool),
     pub(crate) clocks: Clocks,
@@ -332,6 +334,7 @@ impl<A: Address> Node<A> {
             store_full_reported: false,
             convergence: Dormant::new(Convergence::new(now, &seed)),
             pieces: Dormant::new(Pieces::new(now)),
+            transfer: Transfer::new(now),
             old_peers: (now, false),
             clocks: Clocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(&seed),

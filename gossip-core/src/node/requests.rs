@@ -18,6 +18,7 @@ use crate::id::ShortId;
 use crate::query::draft::Draft as QueryDraft;
 use crate::repair::draft::{Content, Draft as RepairDraft};
 use crate::repair::message::SyncEnd;
+use crate::repair::transfer::Delivered;
 use crate::replica::Set;
 use crate::rumor::draft::Draft as RumorDraft;
 use crate::seal::{Carrier, SealTag};
@@ -26,7 +27,7 @@ use crate::{Address, Event, Instant, NodeId};
 use crate::{MessageEvent, SendId};
 
 /// Number of further requests for one page, if its reply does not fit into a frame.
-const MAX_RETRIES: u8 = u8::MAX;
+pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 
 /// Number of large values that a node fetches at the same time.
 const MAX_FETCHES: usize = 2;
@@ -99,21 +100,23 @@ impl Requests {
         dropped.filter_map(payload).collect()
     }
 
-    /// Returns whether a comparison of versions of a set is in flight.
+    /// Returns whether a comparison of versions of a set is in flight, or a push of the records that it found.
     pub(crate) fn is_syncing(&self, of: Set) -> bool {
-        let is_sync =
-            |kind: &RequestKind| matches!(kind, RequestKind::Sync { set, .. } if *set == of);
-        self.in_flight.values().any(|request| is_sync(&request.kind))
+        self.in_flight.values().any(|request| match request.kind {
+            RequestKind::Sync { set, .. } => set == of,
+            RequestKind::Records(set, _) => set == of && set == Set::Keys,
+            _ => false,
+        })
     }
 
     /// Returns whether this node may fetch a key: few fetches are in flight, and none of this key.
     fn may_fetch(&self, key: ShortId) -> bool {
-        let fetched = self.in_flight.values().filter_map(|request| match request.kind {
-            RequestKind::Fetch(short) => Some(short),
-            _ => None,
-        });
-        let mut count = 0;
-        fetched.inspect(|_| count += 1).all(|short| short != key) && count < MAX_FETCHES
+        let is_fetch = |request: &&InFlight| matches!(request.kind, RequestKind::Fetch(_));
+        self.in_flight.values().filter(is_fetch).count() < MAX_FETCHES && !self.is_fetching(key)
+    }
+
+    fn is_fetching(&self, key: ShortId) -> bool {
+        self.in_flight.values().any(|request| request.kind == RequestKind::Fetch(key))
     }
 }
 
@@ -163,7 +166,11 @@ impl<A: Address> Node<A> {
         let small = 8 * self.state.view(set).len() < self.state.config.datagram_budget / 2;
         let by_request = (in_doubt || !small) && !self.requests.is_syncing(set);
         let sync = RequestKind::Sync { set, first, next: None, retries_left: MAX_RETRIES };
-        let requested = by_request && self.request(with, sync);
+        let requested = by_request
+            && match set {
+                Set::Members => self.request(with, sync),
+                Set::Keys => self.begin_transfer(with, !in_doubt),
+            };
         // A slow request means a slow carrier: datagrams may be sooner.
         let begun = requested || self.sync_by_datagram(set, with, first);
         self.state.stats.repair.syncs += u64::from(begun);
@@ -182,12 +189,17 @@ impl<A: Address> Node<A> {
         self.enqueue_to(with, Draft::Repair(RepairDraft { set, content }))
     }
 
-    /// Fetches a key from a member.
-    pub(crate) fn fetch(&mut self, from: NodeId, key: ShortId) {
+    /// Fetches a key from a member. Unless it `is_rumor`, it may be one of many that a transfer should bring.
+    pub(crate) fn fetch(&mut self, from: NodeId, key: ShortId, is_rumor: bool) {
+        if !is_rumor && self.defers_keys_of(Some(from)) {
+            return;
+        }
         if self.pieces.doubts_requests(self.state.now) {
             self.pieces.fetch(&mut self.state.cx(), from, key);
         } else if self.requests.may_fetch(key) && self.request(from, RequestKind::Fetch(key)) {
             self.state.stats.keys.fetched += 1;
+        } else if !is_rumor && !self.requests.is_fetching(key) {
+            self.pull_keys(from);
         }
     }
 
@@ -211,7 +223,9 @@ impl<A: Address> Node<A> {
                     Draft::Detector(ping)
                 }
                 RequestKind::Sync { set, first, .. } => {
-                    let content = Content::Sync { first: *first };
+                    let page = self.transfer.page().filter(|_| *set == Set::Keys);
+                    let last = page.map_or(ShortId(u32::MAX), |page| page.last);
+                    let content = Content::Range { first: *first, last };
                     Draft::Repair(RepairDraft { set: *set, content })
                 }
                 RequestKind::Records(set, items) => {
@@ -240,23 +254,23 @@ impl<A: Address> Node<A> {
             self.state.stats.traffic.frame_bytes_sent += len as u64;
             self.count_sent(&sent);
             if more {
-                self.note_rest(&id, receiver, draft);
-                self.run_effects();
+                self.note_rest(&id, draft);
             }
             return Some(Request { id, to, deadline });
         }
         None
     }
 
-    /// Keeps the rest of a draft that did not fit into a frame for another request.
-    fn note_rest(&mut self, id: &RequestId, to: NodeId, rest: Draft) {
+    /// Keeps the rest of a draft that did not fit into a frame. It follows the reply: frames that
+    /// share a slow link would all time out together.
+    fn note_rest(&mut self, id: &RequestId, rest: Draft) {
         match (rest, self.requests.in_flight.get_mut(id).map(|request| &mut request.kind)) {
             (
-                Draft::Repair(RepairDraft { content: Content::Sync { first }, .. }),
+                Draft::Repair(RepairDraft { content: Content::Range { first, .. }, .. }),
                 Some(RequestKind::Sync { next, .. }),
             ) => *next = Some(first),
-            (Draft::Rumor(RumorDraft::Records(set, items)), _) => {
-                self.request(to, RequestKind::Records(set, items));
+            (Draft::Rumor(RumorDraft::Records(_, items)), Some(RequestKind::Records(_, rest))) => {
+                *rest = items;
             }
             _ => {}
         }
@@ -268,6 +282,7 @@ impl<A: Address> Node<A> {
         request: InFlight,
         taken: bool,
         end: Option<(Set, SyncEnd)>,
+        delivered: Delivered,
     ) {
         match (request.kind, end) {
             (RequestKind::Payload { id, .. }, _) if taken => {
@@ -276,16 +291,22 @@ impl<A: Address> Node<A> {
             (RequestKind::Payload { id, .. }, _) => {
                 self.emit(Event::Message(MessageEvent::Failed { id }));
             }
-            (RequestKind::Sync { set, first, next, retries_left }, Some((of, end)))
-                if set == of =>
-            {
-                self.on_digest(set, request.to, end.digest);
-                let following = if end.more && retries_left > 0 {
+            (RequestKind::Records(set, rest), _) if !rest.is_empty() => {
+                self.request(request.to, RequestKind::Records(set, rest));
+            }
+            (RequestKind::Sync { set, first, next, retries_left }, end) => {
+                let end = end.filter(|(of, _)| *of == set).map(|(_, end)| end);
+                if let Some(end) = end {
+                    self.on_digest(set, request.to, end.digest);
+                }
+                let following = if end.is_some_and(|end| end.more) && retries_left > 0 {
                     Some((first, retries_left - 1))
                 } else {
                     next.map(|first| (first, MAX_RETRIES))
                 };
-                if let Some((first, retries_left)) = following {
+                if set == Set::Keys {
+                    self.on_page_delivered(delivered, following, end.is_none());
+                } else if let Some((first, retries_left)) = end.and(following) {
                     let sync = RequestKind::Sync { set, first, next: None, retries_left };
                     self.request(request.to, sync);
                 }
@@ -300,6 +321,11 @@ impl<A: Address> Node<A> {
         match request.kind {
             RequestKind::Payload { id, .. } => {
                 self.emit(Event::Message(MessageEvent::Failed { id }));
+            }
+            RequestKind::Sync { set: Set::Keys, .. } => {
+                if !self.on_page_failed() {
+                    self.sync_by_datagram(Set::Keys, request.to, ShortId(0));
+                }
             }
             RequestKind::Sync { set, first, .. } => {
                 self.sync_by_datagram(set, request.to, first);

@@ -33,6 +33,8 @@ pub(crate) struct Draft {
 pub(crate) enum Content {
     /// The versions of all records from a short id on.
     Sync { first: ShortId },
+    /// The versions of the records in a range of short ids, both ends included.
+    Range { first: ShortId, last: ShortId },
     /// The versions or digests below each of these prefixes.
     Descend(Prefixes),
     /// A request for the versions or digests below some children of a prefix, one bit for each. Padded, it brings all
@@ -53,7 +55,10 @@ impl Draft {
     ) -> bool {
         let (set, view) = (self.set, cx.view(self.set));
         match &mut self.content {
-            Content::Sync { first } => write_page(set, view, writer, first, scratch),
+            Content::Sync { first } => {
+                write_page(set, view, writer, first, ShortId(u32::MAX), scratch)
+            }
+            Content::Range { first, last } => write_page(set, view, writer, first, *last, scratch),
             Content::Descend(prefixes) => write_descent(set, view, writer, prefixes, scratch),
             &mut Content::Describe { parent, digits, is_padded } => {
                 // A peer describes the children whose digests differ from its own.
@@ -79,26 +84,27 @@ pub(crate) fn write_end<A: Address>(
 /// Bytes of the end of a reply.
 pub(crate) const END: usize = 8;
 
-/// Writes a page of versions from `first` on, and moves `first` to the next page. Returns whether
-/// there is one.
+/// Writes a page of versions from `first` up to `end` at most, and moves `first` to the next page.
+/// Returns whether there is one.
 fn write_page<A: Address>(
     set: Set,
     view: View<'_, A>,
     writer: &mut Writer<'_>,
     first: &mut ShortId,
+    end: ShortId,
     scratch: &mut Vec<u8>,
 ) -> bool {
     // Eight bytes per item; around them two short ids, two lengths and the kind.
     let room = writer.room().saturating_sub(HEADER + 8 + 3) / 8;
-    let mut versions = view.versions(*first).peekable();
+    let mut versions = view.versions(*first).take_while(|(short, _)| *short <= end).peekable();
     scratch.clear();
     let mut last = *first;
     for version in versions.by_ref().take(room.min(PAGE)) {
         push_version(scratch, version);
         last = version.0;
     }
-    let more = versions.peek().is_some() && last < ShortId(u32::MAX);
-    let last = if more { last } else { ShortId(u32::MAX) };
+    let more = versions.peek().is_some() && last < end;
+    let last = if more { last } else { end };
     writer.put(set.kind(SYNC), &Sync { first: *first, last, items: Items(scratch) });
     *first = ShortId(last.0.saturating_add(1));
     more

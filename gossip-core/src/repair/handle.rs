@@ -40,6 +40,13 @@ impl<A: Address> Node<A> {
         {
             return;
         }
+        if set == Set::Keys
+            && source.via == Via::Datagram
+            && !matches!(message, RepairMessage::Roots(_))
+            && self.defers_keys_of(source.member)
+        {
+            return;
+        }
         match message {
             RepairMessage::Sync(sync) => self.on_sync(set, sync, source, reply),
             RepairMessage::Roots(roots) => self.on_roots(set, &roots, source),
@@ -57,6 +64,12 @@ impl<A: Address> Node<A> {
 
     fn on_roots(&mut self, set: Set, roots: &Roots, source: &Source<'_, A>) {
         let Some(with) = source.member.filter(|_| source.has_answered) else { return };
+        if set == Set::Keys {
+            self.transfer.on_difference(with);
+            if self.defers_keys_of(Some(with)) {
+                return;
+            }
+        }
         let view = self.state.view(set);
         let differing = differing_digits(view, roots);
         let hot = self.rumors[set].hot_digits(view);
@@ -71,8 +84,13 @@ impl<A: Address> Node<A> {
         let mut answer = None;
         if is_request {
             let records = core::mem::take(&mut difference.records);
-            let wants = core::mem::take(&mut difference.wants);
-            let more = found > 0 && found == max;
+            let mut wants = core::mem::take(&mut difference.wants);
+            let mut more = found > 0 && found == max;
+            if set == Set::Keys && self.declines_push(source.member, wants.len()) {
+                // `more` without a record ends the sender's sync, which would only list further keys.
+                more |= records.is_empty() && !wants.is_empty();
+                wants.clear();
+            }
             answer = Some(RepairDraft { set, content: Content::Answer { records, wants, more } });
         }
         reply.take_items(found);

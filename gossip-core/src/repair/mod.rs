@@ -8,6 +8,7 @@ mod reconcile;
 pub(crate) mod stats;
 #[cfg(test)]
 mod tests;
+pub(crate) mod transfer;
 
 pub(crate) use descent::{Difference, differing_digits};
 pub(crate) use reconcile::Reconciler;

@@ -143,7 +143,7 @@ impl<A: Address> Node<A> {
                 let is_proven = source.is_verified || source.has_answered;
                 let from = source.member.filter(|_| is_proven && source.via == Via::Datagram);
                 if let Some(from) = from {
-                    self.fetch(from, short);
+                    self.fetch(from, short, round.is_some());
                 }
             }
             KeyMerge::Refused(refusal) => self.on_key_refused(refusal),

@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::member::{Phase, Slot, Table};
 use crate::node::effect::Effect;
 use crate::node::outbox::RequestKind;
+use crate::repair::transfer::BULK;
 use crate::replica::Set;
 use crate::rng::Rng;
 use crate::{Address, Instant, NodeId};
@@ -18,9 +19,6 @@ const MAX_TIMEOUTS: u8 = 4;
 
 /// Number of further peers that a round pings if it is in a hurry, or a ping had no answer.
 const SPARE: usize = 2;
-
-/// Number of keys in a sweep from which on a request transfers them faster than datagrams.
-const BULK: usize = 8;
 
 type Peers = SmallVec<[NodeId; 4]>;
 

@@ -1,0 +1,226 @@
+//! Bulk transfer of keys: a node that lacks many keys pulls them, over one stream at a time.
+//!
+//! Only the receiver knows which values are already in transit, so it drives the transfer. A *pass* requests all short
+//! ids from one source, one page after the other. Short ids are hashes, so the width of a page determines the size of
+//! its reply, and the node adapts the width to the link: no reply should run into `requests.timeout`.
+//!
+//! While a pass delivers on time it is *exclusive*: the node invites no keys by other means, because these would be the
+//! same keys on the same link.
+
+mod handle;
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+
+use crate::id::ShortId;
+use crate::{Config, Instant, NodeId};
+
+/// Number of keys from which on a pass transfers them better than datagrams or pushes.
+pub(crate) const BULK: usize = 8;
+
+/// Number of short ids.
+const ALL: u64 = 1 << 32;
+
+/// Width of the first page of a pass, and the greatest factor from one page to the next. A fast link needs three pages.
+const FIRST_WIDTH: u64 = ALL / 256;
+const MAX_GROWTH: u64 = 16;
+
+/// Size of a reply below which pages do not shrink. The time of a smaller reply shows latency or loss, not bandwidth.
+const MIN_REPLY: u64 = 32 << 10;
+
+/// Bytes per second that a pass must deliver to stay exclusive.
+const MIN_RATE: u64 = 16 << 10;
+
+/// The bulk transfer of keys to one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Transfer {
+    /// The first short id of the current page. It wraps around and outlives a pass, so the next source resumes here.
+    cursor: ShortId,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Stage {
+    /// No peer can start a pass before this time, so none can keep the node away from the others.
+    Resting {
+        until: Instant,
+    },
+    Running(Pass),
+    /// The last source never replied. Until this time the node assumes that it cannot open streams.
+    Failed {
+        until: Instant,
+    },
+}
+
+/// A pass over all short ids. One of its pages is always in flight.
+#[derive(Clone, Copy, Debug)]
+struct Pass {
+    source: NodeId,
+    /// Another member with differing keys. It takes over after `turn_ends`, or when a page fails.
+    successor: Option<NodeId>,
+    turn_ends: Instant,
+    /// Number of short ids in the rest of the pass, and at most in its current page.
+    left: u64,
+    width: u64,
+    /// When the current page was requested, and when it is overdue.
+    requested_at: Instant,
+    due: Instant,
+    has_reply: bool,
+    /// Whether this node is known to lack keys. Otherwise the pass may only find that the source lacks some.
+    lacks_keys: bool,
+}
+
+/// The range of short ids to request from a member, both ends included.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Page {
+    pub(crate) source: NodeId,
+    pub(crate) first: ShortId,
+    pub(crate) last: ShortId,
+}
+
+/// What the reply to a page has brought.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Delivered {
+    /// The length of the frame.
+    pub(crate) bytes: usize,
+    /// Whether it had records that were new to this node.
+    pub(crate) is_progress: bool,
+}
+
+impl Transfer {
+    pub(crate) fn new(now: Instant) -> Self {
+        Self { cursor: ShortId(0), stage: Stage::Resting { until: now } }
+    }
+
+    /// Returns the current page, if a pass is running.
+    pub(crate) fn page(&self) -> Option<Page> {
+        let Stage::Running(pass) = &self.stage else { return None };
+        let last = ShortId(self.cursor.0 + (pass.width_from(self.cursor) - 1) as u32);
+        Some(Page { source: pass.source, first: self.cursor, last })
+    }
+
+    /// Returns the source of the pass, if that is exclusive.
+    fn exclusive_source(&self, now: Instant) -> Option<NodeId> {
+        let Stage::Running(pass) = &self.stage else { return None };
+        (pass.lacks_keys && now < pass.due).then_some(pass.source)
+    }
+
+    /// Returns whether a peer may cause a pass to begin.
+    fn is_rested(&self, now: Instant) -> bool {
+        matches!(self.stage, Stage::Resting { until } | Stage::Failed { until } if until <= now)
+    }
+
+    /// Returns whether this node seems able to pull keys, so that no peer needs to push them.
+    fn can_pull(&self, now: Instant) -> bool {
+        match self.stage {
+            Stage::Resting { .. } => true,
+            Stage::Running(pass) => pass.has_reply || now < pass.due,
+            Stage::Failed { until } => until <= now,
+        }
+    }
+
+    /// Begins a pass. After a failure it is not exclusive before its first reply.
+    fn begin(&mut self, now: Instant, config: &Config, source: NodeId, lacks_keys: bool) {
+        self.stage = Stage::Running(Pass {
+            source,
+            successor: None,
+            turn_ends: now + config.requests.timeout,
+            left: ALL,
+            width: FIRST_WIDTH,
+            requested_at: now,
+            due: if self.can_pull(now) { now + allowance(config, MIN_REPLY) } else { now },
+            has_reply: false,
+            lacks_keys,
+        });
+    }
+
+    /// Notes that this node lacks many keys.
+    fn on_lack(&mut self) {
+        if let Stage::Running(pass) = &mut self.stage {
+            pass.lacks_keys = true;
+        }
+    }
+
+    /// Notes a member whose keys differ from those of this node.
+    pub(crate) fn on_difference(&mut self, with: NodeId) {
+        if let Stage::Running(pass) = &mut self.stage
+            && pass.source != with
+        {
+            pass.successor = Some(with);
+        }
+    }
+
+    /// Moves on after a reply. If the page is unfinished, the next one begins at `rest`.
+    fn on_reply(&mut self, now: Instant, config: &Config, reply: Delivered, rest: Option<ShortId>) {
+        let Stage::Running(mut pass) = self.stage else { return };
+        let width = pass.width_from(self.cursor);
+        let done = rest.map_or(width, |rest| u64::from(rest.0 - self.cursor.0));
+        self.advance(done);
+        pass.left -= done;
+        pass.adapt(now, config, reply, if done == 0 { width } else { done });
+        if pass.left == 0 {
+            return self.rest(now, config);
+        }
+        if pass.turn_ends <= now
+            && let Some(successor) = pass.successor.take()
+        {
+            // The former source may have left keys out.
+            (pass.source, pass.left) = (successor, ALL);
+            pass.turn_ends = now + config.requests.timeout;
+        }
+        self.stage = Stage::Running(pass);
+    }
+
+    /// Handles a source that declines this node's keys. A pass that expects none in return ends.
+    fn on_declined(&mut self, now: Instant, config: &Config) {
+        if matches!(self.stage, Stage::Running(Pass { lacks_keys: false, .. })) {
+            self.rest(now, config);
+        }
+    }
+
+    /// Handles the failure of a page. A pass that had a reply starts again with narrow pages.
+    fn on_failure(&mut self, now: Instant, config: &Config) {
+        let Stage::Running(pass) = self.stage else { return };
+        if pass.has_reply {
+            return self.begin(now, config, pass.successor.unwrap_or(pass.source), pass.lacks_keys);
+        }
+        // The page may hold a value that is too large for the link. It comes last in the next pass.
+        self.advance(pass.width_from(self.cursor));
+        self.stage = Stage::Failed { until: now + config.requests.timeout };
+    }
+
+    fn advance(&mut self, width: u64) {
+        self.cursor = ShortId(self.cursor.0.wrapping_add(width as u32));
+    }
+
+    fn rest(&mut self, now: Instant, config: &Config) {
+        self.stage = Stage::Resting { until: now + config.detector.probe_interval };
+    }
+}
+
+impl Pass {
+    /// Returns the width of the page that begins at `first`. No page wraps around.
+    fn width_from(&self, first: ShortId) -> u64 {
+        self.width.min(self.left).min(ALL - u64::from(first.0))
+    }
+
+    /// Sizes the next page so that it takes a third of the timeout, given the reply to a page of `width`. The margin
+    /// is for keys that are unevenly spread.
+    fn adapt(&mut self, now: Instant, config: &Config, reply: Delivered, width: u64) {
+        let bytes = reply.bytes.max(1) as u64;
+        let took = now.saturating_duration_since(self.requested_at).as_micros().max(1) as u64;
+        let target = config.requests.timeout.as_micros() as u64 / 3;
+        let expected = (bytes * target / took).max(MIN_REPLY).min(bytes * MAX_GROWTH);
+        self.width = (width * expected / bytes).clamp(1, ALL);
+        self.requested_at = now;
+        self.due = now + allowance(config, if reply.is_progress { expected } else { 0 });
+        self.has_reply = true;
+        self.lacks_keys |= reply.is_progress;
+    }
+}
+
+/// Returns the time after which a page is overdue whose reply should have this many bytes.
+fn allowance(config: &Config, bytes: u64) -> Duration {
+    config.detector.probe_interval + Duration::from_millis(bytes.max(MIN_REPLY) * 1_000 / MIN_RATE)
+}
