@@ -26,6 +26,7 @@ pub(super) struct File {
     pub(super) cluster: Option<String>,
     pub(super) tags: BTreeMap<Spanned<String>, String>,
     pub(super) profile: Option<Profile>,
+    pub(super) datagram_budget: Option<usize>,
     pub(super) key_file: Option<PathBuf>,
     pub(super) learn_keys: bool,
     #[serde(deserialize_with = "parse_some")]
@@ -95,6 +96,8 @@ fn in_words(text: &str, line: usize, error: &toml::de::Error) -> String {
         message += "; write a list, as in join = [\"10.0.0.1\"]";
     } else if message.ends_with("integer, expected a string") {
         message += "; write it in quotes";
+    } else if let Some(found) = message.strip_suffix("usize") {
+        message = format!("{found}a positive integer, without quotes");
     }
     let is_tag = text.lines().take(line - 1).any(|line| line.trim().starts_with("[tags]"));
     if is_tag && AgentOptions::has_setting(field.trim_matches('`')) {
@@ -174,6 +177,8 @@ mod tests {
         assert_eq!(number, format!("line 2: `rack`: {wrong}"));
         let below = fault("[tags] # last\njoin = [\"a:7946\"]\n");
         assert!(below.starts_with("line 2: `join`: ") && below.ends_with(advice), "{below}");
+        let quoted = fault("datagram-budget = \"1000\"\n");
+        assert!(quoted.ends_with("expected a positive integer, without quotes"), "{quoted}");
         let mode = fault("seal = \"often\"\n");
         assert_eq!(mode, "line 1: `seal`: the mode of seals is `plain`, `prefer` or `require`");
     }

@@ -81,7 +81,7 @@ fn name_setting(settings: &Settings, error: Error) -> AgentError {
             _ => "join",
         },
         Error::Address(_) => "advertise",
-        // The rest of the configuration is a preset.
+        // `Settings::read` has validated the configuration.
         Error::Config(_) => "tags",
         _ => return error.into(),
     };

@@ -154,6 +154,7 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("advertise", old.advertise != new.advertise),
         ("cluster", old.cluster != new.cluster),
         ("profile", old.profile != new.profile),
+        ("datagram-budget", old.datagram_budget != new.datagram_budget),
         ("key-file", old.keys.is_some() && new.keys.is_none()),
         ("learn-keys", old.learn_keys != new.learn_keys),
         ("data-dir", old.data_dir != new.data_dir),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, ParseKeyRingError, ParseSealModeError, SealMode};
 
 use super::file::{File, read_text};
@@ -24,6 +25,7 @@ pub(crate) struct Settings {
     /// The keys of tags in the file that are named like a setting.
     pub(crate) ambiguous_tags: Vec<String>,
     pub(crate) profile: Profile,
+    pub(crate) datagram_budget: usize,
     pub(crate) key_file: Option<PathBuf>,
     /// The contents of the key file, with the two settings that follow.
     pub(crate) keys: Option<KeyRing>,
@@ -50,6 +52,8 @@ pub(crate) enum SettingsError {
     File { file: PathBuf, line: usize, message: String },
     #[error("the tag `{0}` has no key or no value: write it as KEY=VALUE")]
     Tag(String),
+    #[error("wrong `datagram-budget`: {bytes} is out of range; choose {bounds} bytes")]
+    DatagramBudget { bytes: usize, bounds: &'static str },
     #[error("wrong handler")]
     Handler(#[from] ParseHandlerError),
     #[error("wrong key file {}", file.display())]
@@ -88,6 +92,8 @@ impl Settings {
         if log_level.parse::<tracing::Level>().is_err() {
             return Err(SettingsError::LogLevel(log_level));
         }
+        let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
+        let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         Ok(Self {
             config,
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
@@ -96,7 +102,8 @@ impl Settings {
             cluster: first([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
             ambiguous_tags,
-            profile: options.profile.or(file.profile).unwrap_or(Profile::Lan),
+            profile,
+            datagram_budget: read_datagram_budget(profile, datagram_budget)?,
             key_file,
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
             learn_keys,
@@ -115,11 +122,27 @@ impl Settings {
 
     /// Returns the configuration of the protocol.
     pub(crate) fn config(&self) -> Config {
-        match self.profile {
-            Profile::Lan => Config::lan(),
-            Profile::Wan => Config::wan(),
-            Profile::Local => Config::local(),
+        preset(self.profile).with(|config| config.datagram_budget = self.datagram_budget)
+    }
+}
+
+fn preset(profile: Profile) -> Config {
+    match profile {
+        Profile::Lan => Config::lan(),
+        Profile::Wan => Config::wan(),
+        Profile::Local => Config::local(),
+    }
+}
+
+/// Returns the given datagram size if the protocol accepts it, or the default of the profile.
+fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize, SettingsError> {
+    let preset = preset(profile);
+    let bytes = given.unwrap_or(preset.datagram_budget);
+    match preset.with(|config| config.datagram_budget = bytes).validate() {
+        Err(ConfigError::OutOfBounds { bounds, .. }) => {
+            Err(SettingsError::DatagramBudget { bytes, bounds })
         }
+        _ => Ok(bytes),
     }
 }
 
@@ -198,6 +221,14 @@ mod tests {
         assert_eq!(tag.tags["name"], "tag");
         assert!(!read(&["--learn-keys=no"], "learn-keys = true").unwrap().learn_keys);
         assert!(read(&["--learn-keys"], "").unwrap().learn_keys);
+    }
+
+    #[test]
+    fn datagram_budget_reaches_the_configuration() {
+        let budget = |arguments, file| read(arguments, file).unwrap().config().datagram_budget;
+        assert_eq!(budget(&[], ""), 1_200);
+        assert_eq!(budget(&[], "datagram-budget = 256"), 256);
+        assert_eq!(budget(&["--datagram-budget", "65000"], "datagram-budget = 256"), 65_000);
     }
 
     #[test]

@@ -41,6 +41,9 @@ pub(crate) struct AgentOptions {
     /// Timeouts to suit the network [default: lan]
     #[arg(long, env = "GOSSIP_PROFILE")]
     pub(crate) profile: Option<Profile>,
+    /// Largest UDP payload to send, 256 to 65000. Lower it on all agents if the path MTU is below 1248 [default: 1200]
+    #[arg(long, env = "GOSSIP_DATAGRAM_BUDGET", value_name = "BYTES")]
+    pub(crate) datagram_budget: Option<usize>,
     /// File with the secret keys of the cluster, one per line. The first one encrypts
     #[arg(long, env = "GOSSIP_KEY_FILE", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,

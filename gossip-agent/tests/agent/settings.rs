@@ -86,6 +86,29 @@ fn check_prints_settings_or_their_fault() {
 }
 
 #[test]
+fn datagram_budget_out_of_range_is_refused() {
+    for bytes in ["255", "65001"] {
+        let mut command = gossip(&["agent", "--check"]);
+        let output = command.env("GOSSIP_DATAGRAM_BUDGET", bytes).output().unwrap();
+        let fault = format!("{bytes} is out of range; choose 256 to 65,000 bytes");
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(error, format!("error: wrong `datagram-budget`: {fault}\n"));
+        assert_eq!(output.status.code(), Some(2));
+    }
+}
+
+#[test]
+fn new_datagram_budget_needs_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = write_settings(dir.path(), "datagram-budget = 1000\n");
+    let agent = Agent::start("first", &["--config", &file]);
+    write_settings(dir.path(), "datagram-budget = 900\n");
+    agent.signal(Signal::HUP);
+    let refusal = "`datagram-budget` needs a restart";
+    wait_for("the reload", || agent.log().contains(refusal).then_some(()));
+}
+
+#[test]
 fn tag_named_like_setting_gets_warning() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "[tags]\nhttp = \"8080\"\n");
