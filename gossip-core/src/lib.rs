@@ -103,6 +103,7 @@ mod author;
 mod broadcast;
 mod claim;
 pub mod config;
+mod congestion;
 mod context;
 mod counters;
 mod deadline;

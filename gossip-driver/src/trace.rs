@@ -230,6 +230,10 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Detector(DetectorEvent::DatagramsBlocked { id: who }) => {
             warn!(%node, member = %who, name, "a member answers requests, but no datagrams");
         }
+        Event::Detector(DetectorEvent::LargeDatagramsLost { id: who }) => {
+            let hint = "the path MTU may be too small: lower the datagram budget on all members";
+            warn!(%node, member = %who, name, hint, "large datagrams do not reach a member");
+        }
         Event::Detector(DetectorEvent::ClockDiffers { id: who, ahead }) => {
             let ahead_s = ahead / 1_000;
             warn!(%node, member = %who, name, ahead_s, "the clock of a member differs from ours");

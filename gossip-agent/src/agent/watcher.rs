@@ -102,6 +102,7 @@ fn describe(agent: &Agent, update: &Update) -> types::Event {
         }
         Update::Event(Event::Detector(
             DetectorEvent::DatagramsBlocked { id }
+            | DetectorEvent::LargeDatagramsLost { id }
             | DetectorEvent::ClockDiffers { id, .. }
             | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
@@ -154,6 +155,7 @@ fn kind(update: &Update) -> &'static str {
             )
             | Event::Detector(
                 DetectorEvent::DatagramsBlocked { .. }
+                | DetectorEvent::LargeDatagramsLost { .. }
                 | DetectorEvent::ClockDiffers { .. }
                 | DetectorEvent::ZoneDiffers { .. },
             ),

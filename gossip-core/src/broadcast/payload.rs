@@ -2,9 +2,8 @@
 
 use core::time::Duration;
 
-use super::Broadcast;
-use super::delegate::Delegations;
 use super::message::{Copy, MAX_FRAGMENTS};
+use super::{Broadcast, timeout};
 use crate::context::Context;
 use crate::journal::numbering::Large;
 use crate::proof::Signature;
@@ -82,7 +81,7 @@ impl Broadcast {
             self.publisher.stream.allowance = self.allowance(cx);
             self.publisher.stream.next_timeout = Some(cx.now + TICK);
         }
-        while self.delegations.has_room()
+        while self.sender.has_room_for_bulk()
             && self.publisher.unconfirmed < self.publisher.stream.allowance
             && let Some(mut large) = self.publisher.stream.large.take_if(|_| {
                 self.publisher.stream.pace.is_none() || self.publisher.stream.paid_at <= cx.now
@@ -104,7 +103,7 @@ impl Broadcast {
     pub(super) fn begin_payload<A: Address>(&mut self, cx: &mut Context<'_, A>, mut large: Large) {
         let is_known = self.publisher.stream.sent_at.is_some_and(|at| at + STREAMING > cx.now);
         let heralds = !is_known && large.payload.len() > HERALDED;
-        let pause = if heralds { Delegations::patience(cx) } else { Duration::ZERO };
+        let pause = if heralds { timeout::usual(cx) } else { Duration::ZERO };
         self.send_fragment(cx, &mut large);
         self.publisher.stream.large = Some(large);
         (self.publisher.stream.allowance, self.publisher.stream.next_timeout) =

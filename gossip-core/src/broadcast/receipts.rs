@@ -6,40 +6,57 @@ use core::time::Duration;
 use super::Broadcast;
 use super::draft::Draft;
 use super::message::{Receipt, Receipts};
+use crate::congestion::RecentAcks;
 use crate::context::Context;
 use crate::{Instant, NodeId};
 
-/// Time for which a receipt waits for others: short beside the least patience of their senders.
-const DELAY: Duration = Duration::from_millis(2);
+/// Time for which an ack waits for others. A sender whose window is full waits as long.
+const DELAY: Duration = Duration::from_micros(500);
 
-/// Number of receipts that leave at once.
-const FULL: usize = 16;
+/// Time between two fragments from which on no ack waits.
+const SPARSE: Duration = Duration::from_millis(2);
+
+/// Number of acks that leave at once, the repeated ones included.
+const FULL: usize = 18;
 
 /// The receipts that wait, and when they leave. A large payload would else take a datagram for each of its
 /// fragments.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Waiting {
     members: Vec<(NodeId, Receipts)>,
     due: Option<Instant>,
+    recent: RecentAcks<NodeId>,
 }
 
 impl Waiting {
+    pub(super) const fn new() -> Self {
+        Self { members: Vec::new(), due: None, recent: RecentAcks::new() }
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         self.due
     }
 }
 
 impl Broadcast {
-    /// Acknowledges a fragment soon.
+    /// Acknowledges a fragment soon, or at once if the one before it came long ago: then no further one comes in time.
     pub(crate) fn acknowledge<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, receipt: Receipt) {
-        let Waiting { members, due } = &mut self.receipts;
-        due.get_or_insert(cx.now + DELAY);
+        let Waiting { members, due, recent } = &mut self.receipts;
+        let mut is_sparse = false;
         let place = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
-            members.push((to, Receipts::new()));
+            let mut earlier = Receipts::new();
+            for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
+                earlier.insert(0, Receipt { origin: id.origin, sequence: id.sequence });
+            }
+            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE < cx.now);
+            members.push((to, earlier));
             members.len() - 1
         });
+        recent.push(cx.now, to, receipt.id());
         members[place].1.push(receipt);
-        if members[place].1.len() >= FULL {
+        if members[place].1.len() < FULL && !is_sparse {
+            due.get_or_insert(cx.now + DELAY);
+        } else {
             let (to, receipts) = members.swap_remove(place);
             cx.send(to, Draft::Received(receipts));
         }

@@ -1,11 +1,9 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and whose word counts.
 
-use smallvec::SmallVec;
-
-use super::delegate::{Delegations, Forward};
+use super::delegate::{estimate, packet};
 use super::draft::Draft;
-use super::message::{Asks, Have, OriginName};
-use super::{Broadcast, Taken, find_origin, forward};
+use super::message::{Asks, Have, OriginName, Part};
+use super::{Broadcast, Taken, find_origin, timeout};
 use crate::author::Author;
 use crate::broadcast::message::heads::Head;
 use crate::context::Context;
@@ -52,7 +50,7 @@ impl Broadcast {
             return Taken::UnknownOrigin;
         }
         if have.is_sound() {
-            let is_late = u128::from(have.age) >= Delegations::patience_with(cx, &from).as_millis();
+            let is_late = u128::from(have.age) >= timeout::of(cx, &from).as_millis();
             let wait = if is_late { Default::default() } else { cx.settling() };
             let request = self.journal.on_name(cx, have, from, wait);
             send(cx, Some(from), request);
@@ -100,8 +98,8 @@ impl Broadcast {
 
     /// Returns the answer to a request, and takes its bytes from a budget.
     ///
-    /// A member `from` which this node has verified gets fragments like those of any payload, at the pace of its acks,
-    /// unless this node is behind with others.
+    /// A member `from` which this node has verified gets its copies under congestion control, and not in the answer.
+    /// One whose acks do not arrive gets both: older versions send none to a node behind a NAT.
     pub(crate) fn on_ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -115,20 +113,23 @@ impl Broadcast {
             return None;
         };
         let overhead = COPY_BYTES + cx.table.proofs.as_ref().map_or(0, |_| size_of::<Signature>());
-        let mut fragments = SmallVec::<[Forward; 4]>::new();
+        let (sender, rate) = (&mut self.sender, cx.config.repair.bytes_per_second);
+        let (is_silent, mut has_room) = (from.is_none_or(|from| sender.is_silent(from)), true);
         let mut answer = self.journal.answer(cx.now, asks, (budget, overhead), |kept| {
-            let is_pushed = kept.fragment.is_some() && from.is_some();
-            fragments.extend(is_pushed.then(|| forward(id, name, kept, 0)));
-            !is_pushed
+            if let Some(from) = from.filter(|_| has_room) {
+                let packet = packet(cx.now, (id, name), kept, Part::Answer);
+                has_room = sender.answer(cx.now, from, (packet, rate), || estimate(cx, &from));
+                has_room &= !is_silent;
+            }
+            is_silent
         });
-        if let Some(from) = from.filter(|_| self.delegations.has_room()) {
-            fragments.drain(..).for_each(|forward| self.delegations.give(cx, forward, from));
-        }
-        if let Some(JournalDraft::Answer { next, .. }) =
-            answer.as_mut().filter(|_| !fragments.is_empty())
+        if let Some(JournalDraft::Answer { next, .. }) = &mut answer
+            && !has_room
+            && !is_silent
         {
             *next = 0;
         }
+        self.transmit(cx);
         answer
     }
 }

@@ -12,14 +12,13 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::Broadcast;
-use super::delegate::Delegations;
 use super::draft::Draft;
 use super::message::{
     HAVE, Have, MAX_SEQUENCE, OriginName, Range, STABILITY_ANSWER, STABILITY_CHECK, Span,
     StabilityAnswer, StabilityCheck, write_items,
 };
 use super::ring::{self, PARTS, Ring};
+use super::{Broadcast, timeout};
 use crate::context::Context;
 use crate::deadline::Deadlines;
 use crate::id::{ShortId, ShortIds};
@@ -176,7 +175,7 @@ impl Call {
             branch.waits = if is_other { 0 } else { branch.waits };
             branch.to = to;
             // The answer of a part takes a few round trips.
-            branch.ask_at = cx.now + Delegations::patience(cx) * 3 * u32::from(branch.tries);
+            branch.ask_at = cx.now + timeout::usual(cx) * 3 * u32::from(branch.tries);
             cx.send(to, Draft::StabilityCheck { origin, range: branch.range });
         }
     }
@@ -249,7 +248,7 @@ impl Broadcast {
     ) {
         self.publisher.on_heard(from);
         let origin = answer.origin;
-        let patience = Delegations::patience(cx);
+        let patience = timeout::usual(cx);
         let open =
             self.calls.get_mut(&origin).filter(|call| call.high == answer.high && !call.is_over);
         let Some(call) = open else { return };
@@ -343,7 +342,7 @@ impl Broadcast {
         let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
         write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
         // The answers of the part have to come back in time.
-        let end = call.end.saturating_sub(Delegations::patience(cx));
+        let end = call.end.saturating_sub(timeout::usual(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
         let excused = id_bytes(&call.excused, writer);
         writer.put(

@@ -46,6 +46,13 @@ pub enum DetectorEvent {
         /// The round trip to its zone.
         expected: Duration,
     },
+    /// A member keeps asking for messages, and no full datagram of this node reaches it. The path MTU is probably below
+    /// [`Config::datagram_budget`](crate::Config::datagram_budget), as in a misconfigured tunnel: lower that on all
+    /// members. Reported once until the member acknowledges a full datagram, or nothing is sent to it for a while.
+    LargeDatagramsLost {
+        /// The member's id.
+        id: NodeId,
+    },
 }
 
 impl Display for DetectorEvent {
@@ -59,6 +66,9 @@ impl Display for DetectorEvent {
             Self::ClockDiffers { id, ahead } => {
                 let (seconds, side) = (ahead.unsigned_abs() / 1_000, side(*ahead));
                 write!(f, "the clock of {id:.8} is {seconds} s {side} ours")
+            }
+            Self::LargeDatagramsLost { id } => {
+                write!(f, "large datagrams do not reach {id:.8}; the path MTU may be too small")
             }
             Self::ClockAgrees { id } => write!(f, "the clock of {id:.8} agrees with ours again"),
             Self::ZoneDiffers { id, measured, expected } => {

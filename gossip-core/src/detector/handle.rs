@@ -165,6 +165,12 @@ impl<A: Address> Node<A> {
                 let address = self.state.table.address_hash(source.address);
                 let proofs = self.state.table.proofs.as_mut();
                 proofs.into_iter().for_each(|proofs| proofs.note_address(&id, address));
+                let table = &self.state.table;
+                let mapping = table.get(&id).map(|slot| table.mapping_hash(slot, source.address));
+                mapping.into_iter().for_each(|mapping| self.unverified.validate(mapping));
+            }
+            if self.broadcast.sender.awaits_pong(id) {
+                self.broadcast.on_pong(&mut self.state.cx(), id);
             }
         } else if !by_request && !was_verified {
             self.greet_translated(id);

@@ -17,12 +17,15 @@ type TakeOrigin = fn(&mut Fields<'_>, OriginName);
 pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
     match message {
         Message::Copy(it) => copy(fields, it, origin),
-        Message::Received(items) => {
+        Message::Received(items, load) => {
             let receipts = items.iter().map(Receipt::from_bytes);
             fields.items(receipts, |fields, Receipt { origin, sequence }| {
                 fields.short("origin", origin);
                 fields.fixed("lower half of the sequence number", 4, sequence);
             });
+            if !fields.rest().is_empty() {
+                fields.fixed("load", 1, load.0);
+            }
         }
         Message::Have(items) => {
             fields.items(items.iter().map(Have::from_bytes), |fields, it| have(fields, it, origin));
@@ -134,7 +137,7 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) 
             fields.hash("first zone", first.0);
             fields.hash("last zone", last.0);
         }
-        Part::Pulled | Part::Leaf => {}
+        Part::Pulled | Part::Answer | Part::Leaf => {}
     }
     fields.bytes("payload", copy.payload);
     if fields.rest().len() >= SIGNATURE {

@@ -8,7 +8,7 @@ use super::broadcast::{asks, copy, credentials, have, heads};
 use super::fields::Fields;
 use crate::broadcast::message::OriginName;
 use crate::journal::legacy::Summary;
-use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt};
+use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt, Tail};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {
@@ -43,11 +43,12 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             member(fields, "target", to);
         }
         Message::Copy(it) => parcel(fields, it),
-        Message::Receipt(Receipt { echo, level, origin: name, sequence }) => {
+        Message::Receipt(Receipt { echo, level, origin: name, sequence, tail }) => {
             token(fields, "echo", echo.0);
             fields.fixed("level", 1, level);
             origin(fields, name);
             fields.varint("sequence number", sequence);
+            receipt_tail(fields, tail);
         }
         Message::Have { level, have: it } => {
             fields.fixed("level", 1, level);
@@ -109,4 +110,18 @@ fn member(fields: &mut Fields<'_>, role: &'static str, OriginName { short, life 
 
 fn origin(fields: &mut Fields<'_>, name: OriginName) {
     member(fields, "origin", name);
+}
+
+fn receipt_tail(fields: &mut Fields<'_>, Tail { is_alone, load, earlier }: Tail) {
+    if !fields.rest().is_empty() {
+        fields.fixed("no contact within the duty", 1, is_alone);
+    }
+    if !fields.rest().is_empty() {
+        fields.fixed("load", 1, load.0);
+    }
+    for distance in earlier {
+        if let Ok((_, rest)) = postcard::take_from_bytes::<i16>(fields.rest()) {
+            fields.fixed("distance to an earlier ack", fields.rest().len() - rest.len(), distance);
+        }
+    }
 }

@@ -11,6 +11,7 @@ use crate::Instant;
 use crate::broadcast::message::heads::Aged;
 use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
 use crate::broadcast::topic::{Order, Topic};
+use crate::congestion::{Packet, PacketId};
 use crate::proof::{Signature, digest};
 use crate::wire::Rest;
 
@@ -106,6 +107,12 @@ impl Kept {
     ) -> impl Serialize {
         let signature = self.signature.as_deref().map_or(&[][..], |signature| signature);
         (self.copy(origin, now, part), Rest(signature), self.surplus)
+    }
+
+    /// Returns its copy as congestion control sees it.
+    pub(crate) fn packet<T>(&self, origin: OriginName, now: Instant, route: T) -> Packet<T> {
+        let id = PacketId { origin: origin.short, sequence: self.sequence as u32, level: 0 };
+        Packet::new(now, id, self.payload.len(), self.fragment.map(|_| self.base()), route)
     }
 
     /// Returns what proves that the origin has published this number, or nothing unless members sign.

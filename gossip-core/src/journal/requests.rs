@@ -132,7 +132,7 @@ impl<P: Copy + Eq> Journal<P> {
         let wait = if is_known && !is_new { self.longest_wait(host) } else { host.settling() };
         let Some(want) = self.seek(host, name, from, wait) else { return };
         want.hearsay = 0;
-        if (want.asked.first..=want.asked.last).contains(&sequence) {
+        if sequence <= want.asked.last {
             let answered_by = host.now() + 2 * host.timeout();
             let want = Want { tries: 0, answered_by, ..*want };
             self.wants.set(name, answered_by, want);
@@ -216,14 +216,14 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Returns the request for the next holes of an origin, if there is room for their messages.
     fn request(&mut self, host: &impl Host, name: Name) -> Option<Draft> {
-        let mut max_age = self.max_age(host);
+        let (mut max_age, lag) = (self.max_age(host), self.lag.get(host.now()));
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
         let mut spans = Vec::new();
         match self.window.get(&name) {
             None => spans.push(Span { first: want.hearsay, last: want.hearsay }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
-                let mut missing = origin.missing(from, host.now().saturating_sub(host.timeout()));
+                let mut missing = origin.missing(from, (host.now(), lag), host.timeout());
                 for span in missing.by_ref().take(self.format.max_spans) {
                     spans.push(span);
                     if Ask::of(name, span).is_open() {

@@ -271,6 +271,11 @@ impl<A: Address> Table<A> {
         drawn
     }
 
+    /// Returns a secret hash of a member's address, and of the source to which a NAT maps it.
+    pub(crate) fn mapping_hash(&self, slot: &Slot<A>, source: &A) -> u64 {
+        self.address_hash(&slot.member.claim.address).rotate_left(1) ^ self.address_hash(source)
+    }
+
     /// Handles an answer of a member from an address. Returns whether the member claims that
     /// address, which is then verified.
     pub(crate) fn verify(&mut self, now: Instant, id: &NodeId, from: &A) -> bool {

@@ -25,7 +25,7 @@ macro_rules! machines {
             &$($mut)? $node.broadcast,
             &$($mut)? $node.queries,
             &$($mut)? $node.pieces,
-            &$($mut)? $node.pacer,
+            &$($mut)? $node.background,
         ];
         machines
     }};
@@ -41,7 +41,6 @@ pub(crate) mod message;
 mod opening;
 pub(crate) mod outbox;
 mod output;
-mod pacer;
 pub(crate) mod requests;
 pub(crate) mod source;
 pub(crate) mod stats;
@@ -57,7 +56,6 @@ use dormant::Dormant;
 use effect::Effect;
 use outbox::{Draft, Outgoing};
 pub use output::Transmit;
-use pacer::Pacer;
 use requests::Requests;
 pub use requests::{Request, RequestId};
 use unverified::Unverified;
@@ -65,6 +63,7 @@ use unverified::Unverified;
 use crate::broadcast::Broadcast;
 use crate::broadcast::message::OriginName;
 use crate::claim::OwnClaim;
+use crate::congestion::Background;
 use crate::context::State;
 use crate::detector::rules::Rules;
 use crate::detector::{FailureDetector, Verdict};
@@ -220,7 +219,7 @@ pub struct Node<A = core::net::SocketAddr> {
     /// The addresses that have never answered.
     pub(crate) unverified: Unverified,
     /// Bulk that left the outbox but not the node.
-    pub(crate) pacer: Pacer<A>,
+    pub(crate) background: Background<A, Outgoing<A>>,
     /// Memory for the drafts of a reply frame.
     pub(crate) reply_drafts: Vec<Draft>,
     /// Memory for lists of items before they are written.
@@ -324,7 +323,11 @@ impl<A: Address> Node<A> {
             broadcasts: VecDeque::new(),
             last_drained: now,
             unverified: Unverified::new(config.members.max),
-            pacer: Pacer::new(&config),
+            background: Background::new(
+                config.repair.bytes_per_second,
+                config.datagram_budget,
+                config.queues.max_transmits,
+            ),
             reply_drafts: Vec::new(),
             scratch: Vec::with_capacity(config.datagram_budget),
             payload_limits: Limits::new(secret),
@@ -498,7 +501,7 @@ impl<A: Address> Node<A> {
         }
         self.outbox.clear();
         self.broadcasts.clear();
-        self.pacer.clear();
+        self.background.clear();
         for id in self.requests.clear() {
             self.emit(Event::Message(MessageEvent::Failed { id }));
         }

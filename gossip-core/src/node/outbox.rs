@@ -80,7 +80,7 @@ impl Draft {
         }
     }
 
-    /// Returns the share of the pacer's queue that this takes: about its memory, and the time that
+    /// Returns the share of the background queue that this takes: about its memory, and the time that
     /// it needs to leave.
     pub(crate) fn weight(&self) -> usize {
         match self {

@@ -2,10 +2,13 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::outbox::{Draft, Outgoing};
 use super::unverified::Allowance;
 use super::{Node, tolerated};
+use crate::congestion::Background;
+use crate::context::{Machine, State};
 use crate::detector::draft::Draft as DetectorDraft;
 use crate::seal::{Carrier, Form};
 use crate::wire::{Sent, Writer};
@@ -41,7 +44,7 @@ impl<A: Address> Node<A> {
         if buf.len() < self.state.config.datagram_budget {
             return None;
         }
-        let paced = self.pacer.next_send();
+        let paced = self.background.next_send();
         let sent = self.send_next(buf);
         let was_blocked = core::mem::take(&mut self.state.is_blocked);
         if was_blocked {
@@ -49,7 +52,7 @@ impl<A: Address> Node<A> {
             self.detector.resume(&self.state.cx(), pause);
         }
         self.last_drained = self.state.now;
-        if was_blocked || self.pacer.next_send() != paced {
+        if was_blocked || self.background.next_send() != paced {
             self.next_deadline = self.compute_deadline();
         }
         sent.map(|(to, len)| Transmit { to, bytes: &buf[..len] })
@@ -112,7 +115,8 @@ impl<A: Address> Node<A> {
             self.state.stats.traffic.datagram_bytes_sent += len as u64;
             let to = out.to.clone();
             if bulk {
-                self.pacer.spend(self.state.now, &to, len);
+                let congested = self.broadcast.sender.congested_rate();
+                self.background.spend(self.state.now, &to, len, congested);
             }
             if more {
                 out.max_len = out.max_len.saturating_sub(len);
@@ -129,12 +133,23 @@ impl<A: Address> Node<A> {
         while let Some(out) =
             queue::pop(&mut self.outbox).or_else(|| queue::pop(&mut self.broadcasts))
         {
-            if !out.draft.is_bulk(self.own_id) || self.pacer.is_free(now) {
+            if !out.draft.is_bulk(self.own_id) || self.background.is_free(now) {
                 return Some(out);
             }
-            self.state.stats.repair.deferred += self.pacer.wait(out) as u64;
+            self.defer(out);
         }
-        self.pacer.next(now)
+        self.background.pop(now)
+    }
+
+    /// Queues as much of some bulk as finds room. The last items are sent first, and the receiver may request the first
+    /// ones meanwhile.
+    fn defer(&mut self, mut out: Outgoing<A>) {
+        let excess = out.draft.weight().saturating_sub(self.background.room(&out.to));
+        self.state.stats.repair.deferred += excess as u64;
+        if excess == 0 || out.draft.drop_first(excess) {
+            let weight = out.draft.weight();
+            self.background.push(out.to.clone(), out, weight);
+        }
     }
 
     /// Computes the earliest of all deadlines. The node keeps the result, since drivers ask for it
@@ -180,7 +195,7 @@ impl<A: Address> Node<A> {
         let Some(draft) = allowed else { return false };
         let out = Outgoing { to, member, max_len, answered, draft };
         let may_join = matches!(out.draft, Draft::Broadcast(_)) && !self.stopped;
-        let mut recent = self.broadcasts.iter_mut().rev().take(LOOKBACK);
+        let mut recent = self.lane(&out.draft).iter_mut().rev().take(LOOKBACK);
         if may_join && recent.any(|queued| queued.absorb(&out)) {
             return true;
         }
@@ -229,6 +244,7 @@ impl<A: Address> Node<A> {
     /// Returns the queue of a message.
     fn lane(&mut self, draft: &Draft) -> &mut VecDeque<Outgoing<A>> {
         match draft {
+            Draft::Broadcast(draft) if draft.is_ack() => &mut self.outbox,
             Draft::Broadcast(_) | Draft::Query(_) => &mut self.broadcasts,
             _ => &mut self.outbox,
         }
@@ -239,4 +255,17 @@ impl<A: Address> Node<A> {
             self.state.stats.sent.count(kind, u64::from(count));
         }
     }
+}
+
+impl<A: Address> Machine<A> for Background<A, Outgoing<A>> {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        self.next_send()
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        self.on_wake(state.now);
+    }
+
+    // Nobody is judged by it.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
 }

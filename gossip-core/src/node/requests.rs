@@ -182,7 +182,7 @@ impl<A: Address> Node<A> {
         // verified this node.
         let slot = self.state.table.get(&with).filter(|slot| slot.is_verified());
         // One at a time: a page that waits for its pace should include what came in between.
-        if slot.is_none() || self.pacer.is_syncing() {
+        if slot.is_none() || self.background.iter().any(|out| out.draft.is_sync()) {
             return false;
         }
         let content = Content::Sync { first };

@@ -4,7 +4,7 @@
 //! of a whole cluster to somebody outside of it.
 //!
 //! The same table remembers the source addresses that no member claims, but that have answered a ping: those of members
-//! behind a NAT. Replies to them need no amplification limit.
+//! behind a NAT. Replies to them need no amplification limit, and copies from them are acknowledged.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -96,6 +96,11 @@ impl Unverified {
     pub(crate) fn validate(&mut self, hash: u64) {
         let (place, key) = self.place(hash);
         self.0[place] = Bound { key, is_validated: true, ..Bound::NEW };
+    }
+
+    pub(crate) fn is_validated(&self, hash: u64) -> bool {
+        let (place, key) = self.place(hash);
+        self.0[place].key == key && self.0[place].is_validated
     }
 
     fn place(&self, hash: u64) -> (usize, u32) {

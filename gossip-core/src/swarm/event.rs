@@ -100,6 +100,13 @@ pub enum ContactEvent<A> {
         /// The reason.
         why: Parting,
     },
+    /// A contact keeps asking for messages, and no full datagram reaches it. The path MTU is probably below
+    /// [`Config::datagram_budget`](super::Config::datagram_budget): lower that on all members. Reported once until the
+    /// contact acknowledges a full datagram, or nothing is sent to it for a while.
+    LargeDatagramsLost {
+        /// Where its datagrams come from.
+        address: A,
+    },
 }
 
 /// The reason why a member is no contact any more.
@@ -152,6 +159,9 @@ impl<A: Debug> Display for Event<A> {
             Self::Contact(ContactEvent::Up { address }) => write!(f, "{address:?} is a contact"),
             Self::Contact(ContactEvent::Down { address, why }) => {
                 write!(f, "{address:?} is no contact any more: {why}")
+            }
+            Self::Contact(ContactEvent::LargeDatagramsLost { address }) => {
+                write!(f, "large datagrams do not reach {address:?}; the path MTU may be too small")
             }
             Self::Ready => f.write_str("we can publish"),
             Self::Isolated => f.write_str("we have lost the last contact"),

@@ -60,7 +60,7 @@ use contacts::table::Table;
 use contacts::upkeep::Upkeep;
 pub use event::{ContactEvent, Event, Message, Parting, Ticket};
 use messages::check::Checks;
-use messages::delegate::Delegations;
+use messages::delegate::{Pins, Route};
 pub use messages::publish::PublishError;
 use messages::publish::Publisher;
 pub use messages::verdict::Verdict;
@@ -70,6 +70,7 @@ pub use stats::{ContactStats, DatagramStats, ScreeningStats, Stats};
 use subtree::Name;
 
 use crate::author::Author;
+use crate::congestion::{RecentAcks, Sender};
 use crate::hash::{Key, Stamp};
 use crate::journal::{Format, Journal};
 use crate::proof::Proofs;
@@ -99,7 +100,9 @@ pub struct Swarm<A = core::net::SocketAddr> {
     upkeep: Upkeep<A>,
     journal: Journal<Name>,
     publisher: Publisher,
-    delegations: Delegations,
+    sender: Sender<Name, Route>,
+    pins: Pins,
+    acks: RecentAcks<Name>,
     checks: Checks,
     outbox: VecDeque<Outgoing<A>>,
     phase: Phase,
@@ -162,7 +165,9 @@ impl<A: Address> Swarm<A> {
             rng,
             journal: Journal::new(now, name, format, config.broadcast.window, tables),
             publisher: Publisher::default(),
-            delegations: Delegations::new(tables),
+            sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, tables),
+            pins: Pins::new(),
+            acks: RecentAcks::new(),
             checks: Checks::new(tables),
             outbox: VecDeque::new(),
             phase: Phase::Running,
@@ -232,7 +237,7 @@ impl<A: Address> Swarm<A> {
         }
         self.keep_up();
         self.repeat_attempts();
-        self.hand_over();
+        self.retransmit();
         self.send_names();
         self.send_requests();
         self.go_on();
@@ -250,7 +255,7 @@ impl<A: Address> Swarm<A> {
             Some(self.upkeep.next_round),
             self.search.next_timeout(),
             self.publisher.next_timeout,
-            self.delegations.next_timeout(),
+            self.sender.next_timeout(),
             self.checks.next(),
             self.journal.wants.next(),
         ])
@@ -268,7 +273,7 @@ impl<A: Address> Swarm<A> {
 
     /// Does what an input may have made room for.
     fn go_on(&mut self) {
-        self.send_waiting();
+        self.transmit();
         self.go_on_publishing();
         if self.stops_at().is_some_and(|end| end <= self.state.now) {
             self.stop();

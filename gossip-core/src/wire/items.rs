@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 pub(crate) struct Items<'a, const N: usize>(pub(crate) &'a [u8]);
 
 impl<'a, const N: usize> Items<'a, N> {
-    pub(crate) fn iter(self) -> impl Iterator<Item = [u8; N]> + 'a {
+    pub(crate) fn iter(self) -> impl DoubleEndedIterator<Item = [u8; N]> + 'a {
         self.0.as_chunks::<N>().0.iter().copied()
     }
 }

@@ -117,6 +117,7 @@ fn named(event: &Event) -> Option<&NodeId> {
     match event {
         Event::Detector(
             DetectorEvent::DatagramsBlocked { id }
+            | DetectorEvent::LargeDatagramsLost { id }
             | DetectorEvent::ClockDiffers { id, .. }
             | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },

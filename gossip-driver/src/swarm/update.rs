@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 
 use gossip_core::NodeId;
+use gossip_core::swarm::ContactEvent;
 use tracing::{debug, info, warn};
 
 use super::Event;
@@ -34,7 +35,11 @@ impl Update {
         match self {
             Self::Warning(_)
             | Self::Lagged { .. }
-            | Self::Event(Event::Isolated | Event::Gap { .. }) => warn!(%node, swarm, "{self}"),
+            | Self::Event(
+                Event::Isolated
+                | Event::Gap { .. }
+                | Event::Contact(ContactEvent::LargeDatagramsLost { .. }),
+            ) => warn!(%node, swarm, "{self}"),
             Self::Event(Event::Reconnected | Event::Left) => info!(%node, swarm, "{self}"),
             Self::Event(_) => debug!(%node, swarm, "{self}"),
         }

@@ -9,6 +9,7 @@ mod busy_host;
 mod caches;
 mod catch_up;
 mod conflict;
+mod congestion;
 mod convergence;
 mod crash;
 mod deliveries;

@@ -29,7 +29,7 @@ fn publish(bench: &mut Bench, payload: &[u8]) -> Vec<Sent> {
 /// Lets a member acknowledge a message.
 fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
     let receipt = Receipt { origin: bench.name(0).short, sequence: sequence as u32 };
-    bench.broadcast.on_received(&mut bench.world.cx(), member, [receipt].into_iter());
+    bench.broadcast.on_received(&mut bench.world.cx(), (member, Load::NONE), [receipt].into_iter());
 }
 
 /// Advances to the next copies, which no member expects: the silence of the last ones is over.
@@ -87,7 +87,7 @@ fn silent_member_loses_its_part_to_another() {
     assert_eq!(next(&mut bench), []);
     let stats = bench.world.stats.broadcast;
     assert_eq!((stats.handed_over, stats.abandoned), (6, 1));
-    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
+    assert_eq!(bench.broadcast.sender.len(), 0);
 }
 
 #[test]
@@ -102,16 +102,12 @@ fn small_message_is_passed_on_for_two_spans_and_a_fragment_for_one() {
 }
 
 #[test]
-fn unresponsive_member_gets_retransmissions_of_one_message_at_a_time() {
+fn unreachable_member_gets_one_message_at_a_time() {
     let mut bench = Bench::new(1);
     publish(&mut bench, b"x");
-    bench.pass(Duration::from_secs(20));
-    publish(&mut bench, b"x");
-    while !next(&mut bench).is_empty() && bench.world.stats.broadcast.handed_over < 6 + 2 {}
-    let before = bench.world.stats.broadcast.handed_over;
-    (0..50).for_each(|_| _ = publish(&mut bench, b"x"));
-    bench.pass(Duration::from_secs(20));
-    assert_eq!(bench.world.stats.broadcast.handed_over - before, 4 + 6);
+    while !next(&mut bench).is_empty() && bench.world.stats.broadcast.handed_over < 5 {}
+    assert!((0..50).all(|_| publish(&mut bench, b"x").is_empty()));
+    assert_eq!(bench.broadcast.sender.len(), 1);
 }
 
 #[test]
@@ -122,7 +118,7 @@ fn acknowledgement_ends_the_delegation() {
         acknowledge(&mut bench, member, 1);
         acknowledge(&mut bench, id(31), 1);
     }
-    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
+    assert_eq!(bench.broadcast.sender.len(), 0);
     assert_eq!(next(&mut bench), []);
     assert_eq!(bench.world.stats.broadcast.handed_over, 0);
 }
@@ -139,7 +135,8 @@ fn silent_member_is_shunned_for_a_while() {
         }
         sent.iter().any(|(member, _)| *member == silent)
     };
-    for _ in 0..3 {
+    // The copy above shares the first timeout.
+    for _ in 0..2 {
         for _ in 0..4 {
             assert!(chosen(&mut bench), "a burst is one silence");
             bench.world.wait(1);
@@ -154,7 +151,7 @@ fn silent_member_is_shunned_for_a_while() {
             }
         }
     }
-    assert!(!chosen(&mut bench), "three silences");
+    assert!(!chosen(&mut bench), "two timeouts");
     bench.pass(Duration::from_secs(3));
     assert!(chosen(&mut bench));
     let sequence = bench.own_last();
@@ -175,54 +172,50 @@ fn only_member_of_a_part_gets_seven_copies() {
     assert_eq!(publish(&mut bench, b"x"), [(id(1), Part::Leaf)]);
     bench.world.accuse(1, Level::Dead, 9);
     assert_eq!(next(&mut bench), []);
-    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
+    assert_eq!(bench.broadcast.sender.len(), 0);
 }
 
 #[test]
 fn unacknowledged_bytes_bound_what_a_node_publishes() {
-    let mut bench = Bench::new(30);
+    let mut bench = Bench::new(5);
     let payload = [7; 1_000];
     let publish = |bench: &mut Bench| {
         let published = bench.broadcast.publish(&mut bench.world.cx(), NEWS, &payload, Order::Fifo);
         published.is_ok()
     };
-    // Five copies each.
+    // Five members share the initial window, and each has a send buffer.
     let count = (0..1_000).take_while(|_| publish(&mut bench)).count();
-    assert_eq!(count, (256 * 1_024usize).div_ceil(5 * (payload.len() + 1_024)));
+    assert!((32..=48).contains(&count), "{count}");
     let ready = Event::Topic(TopicEvent::Ready);
     assert!(!bench.world.reported().contains(&ready));
     bench.pass(Duration::from_secs(20));
     assert_eq!(bench.world.reported(), [ready]);
-    assert_eq!(bench.broadcast.delegations.flight.bytes(), 0);
+    assert_eq!(bench.broadcast.sender.len(), 0);
     assert!(publish(&mut bench));
 }
 
 #[test]
 fn unacknowledged_copies_are_bounded() {
-    const MAX_COPIES: usize = 1 << 14;
+    const MAX_COPIES: usize = 1 << 15;
     let mut bench = Bench::new(30);
     let all = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
-    let mut sent = 0;
     for sequence in 1..=10_000 {
         let copy = Copy { part: all, payload: b"", ..bench.copy(sequence) };
-        sent += copies(bench.after(copy)).len();
+        bench.after(copy);
     }
-    assert_eq!(sent, MAX_COPIES);
+    assert_eq!(bench.broadcast.sender.len(), MAX_COPIES);
     let not_passed_on = bench.world.stats.broadcast.not_passed_on as usize;
-    assert_eq!(sent + not_passed_on, 10_000 * PARTS);
+    assert_eq!(MAX_COPIES + not_passed_on, 10_000 * PARTS);
 }
 
 #[test]
-fn copies_for_an_unverified_member_that_dies_leave_nothing_parked() {
+fn copies_for_an_unverified_member_that_dies_are_dropped() {
     let mut bench = Bench::new(0);
     let now = bench.world.now;
     bench.world.table.merge(now, id(1), &claim(1, 0), None, Duration::ZERO);
-    // More fragments than the deadlines of the copies on their way would get past, a few at a time.
-    (0..30).for_each(|_| _ = publish(&mut bench, &[7; 60_000]));
-    (0..100).for_each(|_| _ = publish(&mut bench, b"x"));
-    assert!(bench.broadcast.delegations.parking.parked() > 1_500);
+    let sent: usize = (0..100).map(|_| publish(&mut bench, b"x").len()).sum();
+    assert_eq!((sent, bench.broadcast.sender.len()), (5, 100));
     bench.world.accuse(1, Level::Dead, 9);
-    bench.pass(Duration::from_secs(1));
-    let Delegations { parking, flight, .. } = &bench.broadcast.delegations;
-    assert_eq!((parking.parked(), flight.bytes()), (0, 0));
+    assert_eq!(next(&mut bench), []);
+    assert_eq!(bench.broadcast.sender.len(), 0);
 }

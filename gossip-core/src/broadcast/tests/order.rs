@@ -292,7 +292,7 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
         let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
         for member in 1..=3 {
             let receipt = Receipt { origin: cx.table.local().short, sequence: sequence as u32 };
-            bench.broadcast.on_received(cx, id(member), [receipt].into_iter());
+            bench.broadcast.on_received(cx, (id(member), Load::NONE), [receipt].into_iter());
         }
         let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)

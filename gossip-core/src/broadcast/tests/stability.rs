@@ -145,7 +145,7 @@ fn silent_member_is_waited_for_again_once_it_responds() {
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
-    bench.broadcast.on_received(&mut bench.world.cx(), id(2), core::iter::empty());
+    bench.broadcast.on_received(&mut bench.world.cx(), (id(2), Load::NONE), core::iter::empty());
     assert!(wait(&mut bench) >= Duration::from_secs(4));
 }
 

@@ -16,6 +16,7 @@ use crate::broadcast::message::{
     StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::claim::message::{Message as ClaimMessage, STANDING, Standing};
+use crate::congestion::Load;
 use crate::detector::message::{
     ACK, Ack, INDIRECT_ACK, IndirectAck, Message as DetectorMessage, NACK, Nack, PING,
     PING_REQUEST, Ping, PingRequest,
@@ -373,7 +374,7 @@ fn vector_copy_of_fragment() {
 fn vector_received() {
     let vector = include_str!("../../../tests/vectors/received.hex");
     let items = Receipt { origin: copy().origin.short, sequence: 300 }.to_bytes();
-    let message = BroadcastMessage::Received(Items(&items));
+    let message = BroadcastMessage::Received(Items(&items), Load::NONE);
     check_put(vector, RECEIVED, &&items[..], Message::Broadcast(message));
 }
 
@@ -580,7 +581,9 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Store(StoreMessage::PieceWant(body)) => writer.put(PIECE_WANT, body),
         Message::Store(StoreMessage::Piece(body)) => writer.put(PIECE, body),
         Message::Broadcast(BroadcastMessage::Copy(copy)) => writer.put(COPY, &(copy, copy.surplus)),
-        Message::Broadcast(BroadcastMessage::Received(body)) => writer.put(RECEIVED, body),
+        Message::Broadcast(BroadcastMessage::Received(body, load)) => {
+            writer.put(RECEIVED, &(body, load))
+        }
         Message::Broadcast(BroadcastMessage::Have(body)) => writer.put(HAVE, body),
         Message::Broadcast(BroadcastMessage::Ask(Asks { items, max_age })) => match max_age {
             Some(max_age) => writer.put(ASK, &(items, max_age)),
@@ -611,7 +614,7 @@ fn every_message<'a>(
     flag: bool,
     record: &Record<SocketAddr, &'static [u8]>,
     bytes: &'a [u8],
-) -> [Message<'a, SocketAddr>; 35] {
+) -> [Message<'a, SocketAddr>; 36] {
     let (id, record_incarnation) = (record.id, record.claim.incarnation);
     let mut record: Record<SocketAddr, &'a [u8]> = record.clone();
     record.claim.meta = &bytes[..bytes.len().min(MAX_META)];
@@ -729,7 +732,8 @@ fn every_message<'a>(
         Message::Store(StoreMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),
         Message::Broadcast(BroadcastMessage::Copy(fragment)),
-        Message::Broadcast(BroadcastMessage::Received(Items(bytes))),
+        Message::Broadcast(BroadcastMessage::Copy(Copy { part: Part::Answer, ..whole })),
+        Message::Broadcast(BroadcastMessage::Received(Items(bytes), Load(nonce as u8))),
         Message::Broadcast(BroadcastMessage::Have(Items(bytes))),
         Message::Broadcast(BroadcastMessage::Ask(Asks {
             items: Items(bytes),

@@ -69,8 +69,8 @@ fn unverified_member_gets_its_receipts_together() {
     nodes[1].state.table.merge(at(0), own.id, &own.claim, None, Duration::ZERO);
     nodes[1].advance(nodes[0].state.now);
     nodes[1].next_deadline = nodes[1].compute_deadline();
-    publish(&mut nodes[0], 20, 1_000);
-    assert_eq!([carry(&mut nodes, 0).len(), carry(&mut nodes, 1).len()], [20, 1]);
+    publish(&mut nodes[0], 12, 1_000);
+    assert_eq!([carry(&mut nodes, 0).len(), carry(&mut nodes, 1).len()], [12, 1]);
     assert_acknowledged(&mut nodes[0]);
 }
 

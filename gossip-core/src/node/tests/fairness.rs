@@ -134,6 +134,14 @@ fn datagram_full_of_requests_gets_64_kb() {
     let mut datagram = forge(&node, 1, |writer| assert!(writer.put(ASK, &Bytes(&asks))));
     node.handle_datagram(at(3), &1, &mut datagram).unwrap();
     drain(&mut node, at(3));
+    assert!(node.stats().sent.broadcast.copy - before < 32, "more than the initial window");
+    for sequence in 1..=300 {
+        let receipt = Receipt { origin: node.own_id, sequence }.to_bytes();
+        let mut datagram =
+            forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&receipt))));
+        node.handle_datagram(at(3), &1, &mut datagram).unwrap();
+        drain(&mut node, at(3));
+    }
     assert_eq!(node.stats().sent.broadcast.copy - before, 128);
 }
 

@@ -77,6 +77,7 @@ impl<A: Address> Swarm<A> {
         if is_contact || was_contact {
             self.review(name, interest);
             self.measure(name, round_trip);
+            self.sender.on_pong(name);
         }
         is_contact
     }
@@ -121,6 +122,7 @@ impl<A: Address> Swarm<A> {
         if let Some(seal) = &mut self.seal {
             seal.datagrams.unpin(name.position());
         }
+        self.sender.on_gone(name);
         let address = contact.address().clone();
         // A member that has moved is refused by all, until they find its old address silent.
         if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {

@@ -9,10 +9,12 @@ use smallvec::SmallVec;
 
 use super::contact::Contact;
 use super::table::WANTED;
+use crate::congestion::RecentAcks;
 use crate::rng::Rng;
 use crate::swarm::Swarm;
 use crate::swarm::config::Config;
 use crate::swarm::event::Parting;
+use crate::swarm::messages::delegate::Pins;
 use crate::swarm::output::{Draft, Errand};
 use crate::swarm::subtree::Name;
 use crate::{Address, Instant};
@@ -98,7 +100,7 @@ impl<A: Address> Swarm<A> {
         }
         self.upkeep.next_round = now + self.state.config.ping_interval;
         self.upkeep.banned.expire(now);
-        self.state.congestion.on_round();
+        self.sender.sweep(now, self.journal.window.time);
         self.expire_messages();
         if self.journal.window.is_empty() {
             self.free_memory();
@@ -115,7 +117,7 @@ impl<A: Address> Swarm<A> {
         self.outbox.shrink_to(IDLE_OUTBOX);
         self.state.events.shrink();
         self.journal.window.shrink();
-        self.delegations.shrink();
+        (self.pins, self.acks) = (Pins::new(), RecentAcks::new());
         self.checks.shrink();
         self.journal.wants.shrink();
     }

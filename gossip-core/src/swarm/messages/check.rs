@@ -27,6 +27,11 @@ pub(crate) struct Check {
 pub(crate) type Checks = Deadlines<(Name, Subtree), Check>;
 
 impl<A: Address> Swarm<A> {
+    /// Returns the time in which a message passes through the swarm at its present load.
+    pub(super) fn settling(&self) -> Duration {
+        self.state.settling() + self.journal.lag.get(self.state.now)
+    }
+
     fn plan(&mut self, delegation: Delegation, told: Option<Name>, at: Instant) {
         let Delegation { origin, sequence, subtree } = delegation;
         if let Some(check) = self.checks.get_mut(&(origin, subtree)) {
@@ -39,7 +44,7 @@ impl<A: Address> Swarm<A> {
     /// Names a message to another contact of a subtree, once the one that was `told` has had its time.
     pub(super) fn check_later(&mut self, delegation: Delegation, told: Name) {
         if self.table.within(delegation.subtree).len() > 1 {
-            self.plan(delegation, Some(told), self.state.now + self.state.settling());
+            self.plan(delegation, Some(told), self.state.now + self.settling());
         }
     }
 
@@ -52,12 +57,13 @@ impl<A: Address> Swarm<A> {
 
     /// Sends the names that are due. Nobody acknowledges them, so a subtree that has had no copy hears two.
     pub(crate) fn send_names(&mut self) {
-        let (now, later) = (self.state.now, self.state.now + self.state.settling());
+        let (now, later) = (self.state.now, self.state.now + self.settling());
         while let Some(((origin, subtree), check)) = self.checks.pop(now) {
             let Check { sequence, told, next } = check;
             let delegation = Delegation { origin, sequence, subtree };
             let turn = self.rng.below(1 << 16) as u64;
-            let Some(to) = self.choose(delegation, turn, told).map(|contact| contact.name) else {
+            let Some(to) = self.choose(delegation, (turn, false), told).map(|contact| contact.name)
+            else {
                 continue;
             };
             self.send(to, Draft::Have { origin, sequence, level: subtree.depth() });

@@ -1,28 +1,22 @@
-//! The way of a copy down the subtrees (El-Ansary et al., IPTPS 2003), with a receipt for each duty.
+//! The way of a copy down the subtrees (El-Ansary et al., IPTPS 2003), with an ack for each duty.
+//!
+//! This file decides who gets a copy. [Congestion control](crate::congestion) decides when.
 
 use alloc::collections::VecDeque;
-use core::time::Duration;
 
 use crate::broadcast::message::Part;
-use crate::deadline::Deadlines;
-use crate::hash::Key;
+use crate::congestion::{Estimate, Loss, Packet, PacketId};
 use crate::journal::kept::Kept;
 use crate::swarm::contacts::contact::{Contact, MIN_PATIENCE};
 use crate::swarm::contacts::table::WANTED;
+use crate::swarm::event::{ContactEvent, Event};
 use crate::swarm::output::Draft;
-use crate::swarm::subtree::{Name, Subtree};
+use crate::swarm::subtree::{LEVELS, Name, Subtree};
 use crate::swarm::token::Token;
-use crate::swarm::wire::{COPY, Help, Receipt};
+use crate::swarm::wire::{COPY, Help};
 use crate::swarm::{Swarm, author};
 use crate::wire::Writer;
-use crate::{Address, Instant, queue};
-
-/// Numbers of copies without a receipt at which small messages and fragments wait. Fragments fill the buffers of
-/// sockets, and small messages overtake them.
-const MAX_IN_FLIGHT: [usize; 2] = [512, 128];
-
-/// Number of copies of each sort that wait. What finds no room comes by repair.
-const MAX_WAITING: usize = 1 << 15;
+use crate::{Address, Instant};
 
 /// Number of copies for a subtree beyond one for each contact there.
 const SPARE_TRIES: u8 = 6;
@@ -33,46 +27,43 @@ const TURN_MICROS: u64 = 47_000;
 /// Number of relatives that are asked for help.
 const HELPERS: usize = 3;
 
+/// Number of payloads and subtrees of which a member remembers the contact.
+const MAX_PINS: usize = 64;
+
 /// A message for a subtree.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Delegation {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Delegation {
     pub(super) origin: Name,
     pub(super) sequence: u64,
     pub(super) subtree: Subtree,
 }
 
-/// How far a delegation has come.
-#[derive(Clone, Copy, Debug, Default)]
-struct Progress {
-    /// The contact that got the last copy.
-    delegate: Option<Name>,
-    tries: u8,
+/// What a copy is for. Without a duty its subtree says nothing.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Route {
+    pub(super) delegation: Delegation,
     /// Whether this member helps another one, or has asked for help itself. It asks for no more.
     has_help: bool,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct Delegations {
-    sent: Deadlines<Delegation, Progress>,
-    /// Small messages and fragments.
-    waiting: [VecDeque<Delegation>; 2],
-    /// The number of delegations of own messages, sent or waiting.
-    pub(super) own: usize,
+/// The contacts that get the latest payloads, each named by its first fragment: validation needs all fragments in one
+/// place.
+pub(crate) type Pins = VecDeque<(Delegation, Name)>;
+
+/// Returns a copy for one contact alone.
+pub(super) fn single(now: Instant, origin: Name, kept: &Kept) -> Packet<Route> {
+    let delegation = Delegation { origin, sequence: kept.sequence, subtree: Subtree::ALL };
+    let mut packet = kept.packet(origin, now, Route { delegation, has_help: true });
+    packet.id.level = LEVELS;
+    packet
 }
 
-impl Delegations {
-    pub(crate) fn new(secret: Key) -> Self {
-        Self { sent: Deadlines::new(secret), waiting: Default::default(), own: 0 }
-    }
+pub(super) fn packet_id(origin: Name, sequence: u64, level: u8) -> PacketId {
+    PacketId { origin: origin.short, sequence: sequence as u32, level }
+}
 
-    pub(crate) fn next_timeout(&self) -> Option<Instant> {
-        self.sent.next()
-    }
-
-    pub(crate) fn shrink(&mut self) {
-        self.sent.shrink();
-        self.waiting.iter_mut().for_each(VecDeque::shrink_to_fit);
-    }
+pub(super) fn estimate<A: Clone>(contact: &Contact<A>) -> Estimate {
+    Estimate { timeout: contact.patience(), rtt: Some(contact.round_trip()), is_verified: true }
 }
 
 impl<A: Address> Swarm<A> {
@@ -88,76 +79,75 @@ impl<A: Address> Swarm<A> {
         sequence: u64,
         subtrees: impl IntoIterator<Item = Subtree>,
     ) {
-        let Some(kept) = self.kept(origin, sequence) else { return };
-        let sort = usize::from(kept.fragment.is_some());
-        let waiting = &mut self.delegations.waiting[sort];
         for subtree in subtrees {
-            if waiting.len() < MAX_WAITING {
-                waiting.push_back(Delegation { origin, sequence, subtree });
-                self.delegations.own += usize::from(origin == self.name);
-            } else {
-                self.state.stats.broadcast.not_passed_on += 1;
-            }
-        }
-        self.send_waiting();
-    }
-
-    /// Sends the copies that wait, as far as receipts have made room.
-    pub(crate) fn send_waiting(&mut self) {
-        for (sort, max) in MAX_IN_FLIGHT.into_iter().enumerate() {
-            while self.delegations.sent.len() < max
-                && let Some(delegation) = queue::pop(&mut self.delegations.waiting[sort])
-            {
-                if self.send_copy(delegation, Progress::default()).is_none() {
-                    self.end(delegation);
-                }
-            }
+            self.begin(Route {
+                delegation: Delegation { origin, sequence, subtree },
+                has_help: false,
+            });
         }
     }
 
-    /// Sends a copy to the next contact of a subtree. Returns `None` if there is nothing left to try.
-    fn send_copy(&mut self, delegation: Delegation, progress: Progress) -> Option<()> {
-        let Delegation { origin, sequence, subtree } = delegation;
-        let kept = self.kept(origin, sequence)?;
-        let turn = match kept.fragment {
+    fn begin(&mut self, route: Route) {
+        let Delegation { origin, sequence, subtree } = route.delegation;
+        let Some(kept) = self.kept(origin, sequence) else { return };
+        let mut packet = kept.packet(origin, self.state.now, route);
+        (packet.id.level, packet.has_duty, packet.is_own) =
+            (subtree.depth(), true, origin == self.name);
+        if self.state.config.judge && subtree != Subtree::ALL {
+            // One subtree gets a whole payload before the next, and can pass it on meanwhile.
+            packet.since = Instant::from_micros(packet.since.as_micros() + u64::from(subtree.0));
+        }
+        if self.assign(&packet, None).is_some_and(|to| !self.push(to, packet)) {
+            self.state.stats.broadcast.not_passed_on += 1;
+        }
+    }
+
+    /// Queues a packet for a contact. Returns whether there was room.
+    pub(super) fn push(&mut self, to: Name, packet: Packet<Route>) -> bool {
+        let contact = self.table.get(to);
+        contact.is_some_and(|it| self.sender.push(self.state.now, to, packet, || estimate(it)))
+    }
+
+    /// Returns the contact that gets the duty of a packet, if possible not the `last` one.
+    fn assign(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
+        let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
+        let choose = |turn| Some(self.choose(delegation, (turn, packet.is_bulk), last)?.name);
+        if !packet.is_bulk {
             // A burst takes one way, and shares its datagrams.
-            None => self.state.now.as_micros() / TURN_MICROS,
-            // A verdict needs all fragments in one place.
-            Some(_) if self.state.config.judge => kept.base(),
+            return choose(self.state.now.as_micros() / TURN_MICROS);
+        } else if !self.state.config.judge {
             // All members send about as much as they receive.
-            Some(_) => sequence,
-        };
-        let contact = self.choose(delegation, turn, progress.delegate)?;
-        let count = self.table.within(subtree).len().min(2 * WANTED) as u8;
-        if progress.tries >= if contact.is_silent() { 1 } else { count + SPARE_TRIES } {
-            return None;
+            return choose(sequence);
         }
-        // Each contact has three prompt tries, of whatever messages.
-        let backoff = 1 << contact.missed_copies.saturating_sub(2).min(4);
-        let wait = contact.patience() * backoff + self.state.congestion.delay;
-        let progress =
-            Progress { delegate: Some(contact.name), tries: progress.tries + 1, ..progress };
-        self.send_to(contact.peer(), Draft::Copy { origin, sequence, level: subtree.depth() });
-        self.delegations.sent.set(delegation, self.state.now + wait, progress);
-        Some(())
+        let payload = Delegation { sequence: self.kept(origin, sequence)?.base(), ..delegation };
+        let pinned = self.pins.iter().find(|(other, _)| *other == payload).map(|(_, to)| *to);
+        let is_fit = |to: &Name| self.table.get(*to).is_some() && !self.sender.is_silent(*to);
+        if let Some(to) = pinned.filter(is_fit) {
+            return Some(to);
+        }
+        let to = choose(payload.sequence)?;
+        self.pins.truncate(MAX_PINS - 1);
+        self.pins.push_front((payload, to));
+        Some(to)
     }
 
-    /// Returns the contact that gets a duty: one that answers, and soon, and if possible not the `last` one. Equal ones
-    /// take turns, so that one that drops messages does not cut its subtree off for ever.
+    /// Returns the contact that gets a duty: one that answers, is little loaded and near, and if possible not the `last`
+    /// one. Equal ones take turns, so that one that drops messages does not cut its subtree off for ever.
     pub(super) fn choose(
         &self,
         delegation: Delegation,
-        turn: u64,
+        (turn, is_bulk): (u64, bool),
         last: Option<Name>,
     ) -> Option<&Contact<A>> {
         let contacts = self.table.within(delegation.subtree);
         let nearest = contacts.iter().map(Contact::round_trip).min()?.max(MIN_PATIENCE / 4);
         let rank = |contact: &&Contact<A>| {
+            let cost = self.sender.cost(self.state.now, contact.name).of(is_bulk);
             let is_slow = contact.round_trip() > 4 * nearest;
             let faults = u32::from(contact.debts())
                 + 2 * u32::from(is_slow)
                 + u32::from(Some(contact.name) == last);
-            (faults, contact.is_guest, contact.round_trip() > 2 * nearest)
+            (faults, cost, contact.is_guest, contact.round_trip() > 2 * nearest)
         };
         let first = (turn + u64::from(delegation.origin.life)) % contacts.len() as u64;
         let (before, behind) = contacts.split_at(first as usize);
@@ -168,39 +158,54 @@ impl<A: Address> Swarm<A> {
             .min_by_key(rank)
     }
 
-    /// Handles a receipt. That of an earlier delegate counts as well.
-    pub(crate) fn on_receipt(&mut self, from: Name, receipt: Receipt, round_trip: Duration) {
-        let usual = self.table.get(from).map_or(round_trip, Contact::patience);
-        self.state.congestion.on_receipt(from, round_trip.saturating_sub(usual));
-        self.measure(from, round_trip);
-        let Receipt { level, origin, sequence, .. } = receipt;
-        let subtree = if level == 0 { Subtree::ALL } else { self.name.subtree_of(from) };
-        let delegation = Delegation { origin, sequence, subtree };
-        if self.delegations.sent.remove(&delegation).is_some() {
-            self.end(delegation);
-            self.on_taken(origin, sequence);
-            self.check_later(delegation, from);
+    /// Sends the copies for which the congestion windows have room.
+    pub(crate) fn transmit(&mut self) {
+        loop {
+            let (window, table) = (&self.journal.window, &self.table);
+            let is_wanted = |to, packet: &Packet<Route>| {
+                let Delegation { origin, sequence, .. } = packet.route.delegation;
+                window.has(&origin, sequence) && table.get(to).is_some()
+            };
+            let Some((to, packet)) = self.sender.poll_transmit(self.state.now, is_wanted) else {
+                return;
+            };
+            let Delegation { origin, sequence, .. } = packet.route.delegation;
+            self.send(to, Draft::Copy { origin, sequence, level: packet.id.level });
         }
     }
 
-    fn end(&mut self, delegation: Delegation) {
-        self.delegations.own -= usize::from(delegation.origin == self.name);
-    }
-
-    /// Gives the duties of silent contacts to others.
-    pub(crate) fn hand_over(&mut self) {
-        while let Some((delegation, mut progress)) = self.delegations.sent.pop(self.state.now) {
-            if let Some(silent) = progress.delegate.and_then(|name| self.table.get_mut(name)) {
-                silent.missed_copies = silent.missed_copies.saturating_add(1);
+    /// Retransmits what is lost, and gives the duties of silent contacts to others.
+    pub(crate) fn retransmit(&mut self) {
+        while let Some((from, mut packet, loss)) = self.sender.poll_lost(self.state.now) {
+            if let Some(contact) = self.table.get_mut(from) {
+                contact.missed_copies =
+                    contact.missed_copies.saturating_add((loss == Loss::Timeout).into());
+                if self.sender.take_black_hole(from) {
+                    let address = contact.address().clone();
+                    self.state.emit(Event::Contact(ContactEvent::LargeDatagramsLost { address }));
+                }
             }
-            progress.has_help = progress.has_help || self.ask_for_help(delegation);
-            if self.send_copy(delegation, progress).is_some() {
+            let Route { delegation, has_help } = &mut packet.route;
+            *has_help = *has_help || self.ask_for_help(*delegation);
+            if self.next(from, &packet, loss).is_some_and(|to| self.push(to, packet)) {
                 self.state.stats.broadcast.handed_over += 1;
             } else {
                 self.state.stats.broadcast.abandoned += 1;
-                self.end(delegation);
             }
         }
+    }
+
+    /// Returns the contact that gets a packet after another one has not acknowledged it.
+    fn next(&mut self, last: Name, packet: &Packet<Route>, loss: Loss) -> Option<Name> {
+        let Delegation { origin, sequence, subtree } = packet.route.delegation;
+        self.kept(origin, sequence)?;
+        let moves = self.table.get(last).is_none()
+            || self.sender.should_hand_over(self.state.now, last, packet, loss);
+        let to = if packet.has_duty && moves { self.assign(packet, Some(last))? } else { last };
+        let count =
+            if packet.has_duty { self.table.within(subtree).len().min(2 * WANTED) } else { 1 };
+        let tries = if self.table.get(to)?.is_silent() { 1 } else { count as u8 + SPARE_TRIES };
+        (packet.tries < tries).then_some(to)
     }
 
     /// Asks relatives for help if no contact in a subtree answers, and there are so many that it may have other
@@ -228,28 +233,31 @@ impl<A: Address> Swarm<A> {
 
     pub(crate) fn on_help(&mut self, Help { subtree, origin, sequence }: Help) {
         let delegation = Delegation { origin, sequence, subtree: Subtree(subtree) };
-        let sent = &self.delegations.sent;
-        if origin != self.name && sent.len() < MAX_IN_FLIGHT[0] && sent.get(&delegation).is_none() {
-            self.send_copy(delegation, Progress { has_help: true, ..Progress::default() });
+        if origin == self.name || self.sender.has_backlog() {
+            return;
+        }
+        let id = packet_id(origin, sequence, delegation.subtree.depth());
+        let mut contacts = self.table.within(delegation.subtree).iter();
+        if !contacts.any(|contact| self.sender.is_open(contact.name, id)) {
+            self.begin(Route { delegation, has_help: true });
         }
     }
 
-    /// Writes a copy, with the duty from a level on if it is pushed. Returns `false` if it does not fit.
+    /// Writes a copy, with the duty from a level on. Returns `false` if it does not fit.
     pub(crate) fn write_copy(
         &self,
         writer: &mut Writer<'_>,
         token: Token,
         (origin, sequence): (Name, u64),
-        level: Option<u8>,
+        level: u8,
     ) -> bool {
         let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))
         else {
             return true;
         };
-        let part = if level.is_some() { Part::Leaf } else { Part::Pulled };
+        let part = if level == LEVELS { Part::Answer } else { Part::Leaf };
         let copy = kept.signed_copy(origin, self.state.now, part);
-        let fits = writer
-            .put(COPY, &(token, level.unwrap_or(0), author::write(known.author.byline()), copy));
+        let fits = writer.put(COPY, &(token, level, author::write(known.author.byline()), copy));
         if fits {
             self.journal.write_comeback(self.state.now, known, sequence, writer);
         }

@@ -6,8 +6,8 @@
 //! - *Check*: a contact may acknowledge and then crash, or drop the message. So the member later names the message to
 //!   another contact there. Whoever lacks it asks, and names it further down.
 
+mod ack;
 pub(super) mod check;
-pub(super) mod congestion;
 pub(super) mod delegate;
 pub(super) mod publish;
 mod receive;

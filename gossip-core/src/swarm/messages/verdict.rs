@@ -52,6 +52,7 @@ impl<A: Address> Swarm<A> {
             }
         }
         self.journal.release(&mut self.state, origin, base);
+        self.transmit();
         true
     }
 

@@ -151,8 +151,26 @@ fn vectors_of_signed_copy_and_head() {
 
 #[test]
 fn vector_receipt() {
-    let receipt = Receipt { echo: TOKEN, level: 2, origin: name(bob().byline()), sequence: 300 };
+    let (origin, tail) = (name(bob().byline()), Tail::default());
+    let receipt = Receipt { echo: TOKEN, level: 2, origin, sequence: 300, tail };
     check(vector!("receipt"), RECEIPT, &receipt, Message::Receipt(receipt));
+}
+
+#[test]
+fn tail_of_a_receipt_ends_before_its_zeros() {
+    let tails = [
+        (Tail::default(), &[][..]),
+        (Tail { is_alone: true, ..Tail::default() }, &[1]),
+        (Tail { load: Load(0x85), ..Tail::default() }, &[0, 0x85]),
+        (Tail { earlier: [4, -1], ..Tail::default() }, &[0, 0, 8, 1]),
+    ];
+    for (tail, bytes) in tails {
+        let receipt =
+            Receipt { echo: TOKEN, level: 2, origin: name(bob().byline()), sequence: 9, tail };
+        let body = postcard::to_extend(&receipt, alloc::vec::Vec::new()).unwrap();
+        assert_eq!(body[8 + 1 + 8 + 1..], *bytes);
+        assert_eq!(Receipt::read(&body), Some(receipt));
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Swarms. The simulator checks at each event that messages come once and in order, or as a gap.
 
 mod catch_up;
+mod congestion;
 mod verdicts;
 
 use std::sync::mpsc::{Receiver, channel};

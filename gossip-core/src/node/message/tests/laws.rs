@@ -137,8 +137,8 @@ proptest! {
         }
         let (len, sent) = writer.finish();
         prop_assert_eq!(frame.len(), len);
-        // There are two keys and two copies.
-        prop_assert_eq!(sent.len(), messages.len() - 2);
+        // There are two keys and three copies.
+        prop_assert_eq!(sent.len(), messages.len() - 3);
         prop_assert_eq!(sent.iter().map(|(_, count)| *count as usize).sum::<usize>(), messages.len());
 
         let (sender, body) = open(&frame, STAMP).unwrap();

@@ -1,0 +1,83 @@
+//! Backpressure: a publisher waits while its own packets queue, and while most of its peers report an overload.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::path::{Path, RECENT};
+use super::sender::Sender;
+use super::{Load, MILLISECOND, Micros, between};
+use crate::Instant;
+
+/// Bytes of own small messages that may wait for one peer, like the send buffer of a socket.
+const SEND_BUFFER: u64 = 32 << 10;
+
+/// Number of peers with a full send buffer that hold up a publisher, unless fewer are a majority.
+const CROWDED: usize = 3;
+
+/// Time for which a computed backlog is used.
+const BACKLOG_AGE: Micros = 5 * MILLISECOND;
+
+impl<P, T: Copy> Sender<P, T> {
+    /// Returns whether a publisher may add a fragment. A few wait, so that the link never idles.
+    pub(crate) fn has_room_for_bulk(&self) -> bool {
+        let window = &self.uplink.window;
+        self.own_queued[1] < 4 * window.datagram + window.size / 4 && self.has_capacity()
+    }
+
+    /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
+    pub(crate) fn has_room_for_small(&self, peers: usize, burst: bool) -> bool {
+        let most = SEND_BUFFER >> u8::from(burst);
+        let crowded =
+            self.paths.iter().filter(|(_, it)| it.queue.own[0] >= most && !it.is_silent());
+        let is_crowded =
+            self.own_queued[0] >= most && crowded.count() >= CROWDED.min(peers / 2 + 1);
+        !is_crowded && self.has_capacity()
+    }
+
+    fn has_capacity(&self) -> bool {
+        self.overloaded_until.is_none() && self.in_flight < self.capacity / 4
+    }
+
+    /// Finds the time until which most of the peers in use are overloaded.
+    pub(super) fn update_overload(&mut self, now: Instant) {
+        const SAMPLE: usize = 16;
+        let recent = self.paths.iter().filter(|(_, it)| between(it.window.acked_at, now) < RECENT);
+        let mut ends: SmallVec<[Instant; SAMPLE]> = SmallVec::new();
+        for (_, path) in recent.take(SAMPLE) {
+            let end = path.overloaded_until();
+            ends.insert(ends.partition_point(|other| *other > end), end);
+        }
+        self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
+    }
+
+    /// Finds how long a new packet would wait. Peers that others have overtaken are slow themselves, and do not count.
+    pub(super) fn update_backlog(&mut self, now: Instant) {
+        if self.open.len() == self.in_flight {
+            self.backlog.0 = 0;
+        } else if between(self.backlog.1, now) >= BACKLOG_AGE {
+            let keeps_up = |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.front);
+            let paths = self.paths.iter().map(|(_, path)| &**path).filter(keeps_up);
+            let (bytes, window) =
+                (paths.map(|it| it.queue.bytes).sum::<u64>(), &self.uplink.window);
+            self.backlog = (bytes * window.rtt / window.in_flight.max(window.size / 2), now);
+        }
+    }
+
+    /// Returns what this member reports in its acks, given the [lag](crate::journal::lag) of copies that reach it.
+    pub(crate) fn load(&self, lag: Duration) -> Load {
+        Load::new(self.backlog.0, lag)
+    }
+
+    /// Returns whether a new packet would wait for long.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.load(Duration::ZERO) != Load::NONE
+    }
+
+    /// Returns the bytes per second of the uplink while packets queue for it.
+    pub(crate) fn congested_rate(&self) -> Option<u64> {
+        let is_congested =
+            !self.line.is_empty() && self.has_backlog() && !self.uplink.window.is_in_slow_start();
+        self.uplink.rate().filter(|_| is_congested)
+    }
+}

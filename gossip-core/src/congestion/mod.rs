@@ -1,0 +1,146 @@
+//! Congestion control for the copies of messages, in nodes and swarms alike.
+//!
+//! The controller is delay-based, like TCP Vegas, because random loss says nothing about load. Loss detection, pacing
+//! and the vocabulary are those of RFC 9002. A *packet* is one copy; small ones share a datagram.
+//!
+//! A host chooses a peer for each packet and [pushes](Sender::push) it. The [`Sender`] decides when it leaves, and
+//! returns it if it is lost. Pings and acks bypass the sender.
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `sender` | the interface, and the order in which peers take turns |
+//! | `backpressure` | when a publisher has to wait |
+//! | `window` | one congestion window |
+//! | `uplink` | the window and the pacing for all peers together |
+//! | `path` | the window, RTT and loss detection for one peer |
+//! | `queue` | the packets that wait for one peer |
+//! | `load` | what a relay reports in its acks |
+//! | `acks` | the acks that a receiver repeats |
+//! | `background` | anti-entropy by datagrams, the lowest class |
+//! | `pacer` | a rate limit |
+
+mod acks;
+mod background;
+mod backpressure;
+mod load;
+mod pacer;
+mod path;
+mod queue;
+mod sender;
+mod uplink;
+mod window;
+
+pub(crate) use acks::RecentAcks;
+pub(crate) use background::Background;
+pub(crate) use load::{Cost, Load};
+pub(crate) use pacer::Pacer;
+pub(crate) use sender::Sender;
+
+use core::time::Duration;
+
+use crate::Instant;
+use crate::hash::Key;
+use crate::id::ShortId;
+
+/// A time span for the arithmetic on each packet, for which a [`Duration`] is too slow.
+type Micros = u64;
+
+const MILLISECOND: Micros = 1_000;
+const SECOND: Micros = 1_000_000;
+
+/// Bytes that a packet counts besides its payload.
+const HEADERS: usize = 48;
+
+/// Names a packet among those for one peer, as its ack does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct PacketId {
+    pub(crate) origin: ShortId,
+    /// The lower half of the sequence number.
+    pub(crate) sequence: u32,
+    /// In a swarm, the level of the duty.
+    pub(crate) level: u8,
+}
+
+/// A copy of a message, with the `route` that its host needs to send it or to hand it over.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Packet<T> {
+    pub(crate) id: PacketId,
+    pub(crate) route: T,
+    /// When it was first queued. Older packets leave first.
+    pub(crate) since: Instant,
+    /// How often it has left, for whichever peer.
+    pub(crate) tries: u8,
+    /// Whether it is a fragment. Small messages overtake these.
+    pub(crate) is_bulk: bool,
+    /// Whether it is the publisher's push, which holds up `publish` while it waits.
+    pub(crate) is_own: bool,
+    /// Whether another peer could take it, because it is for a group of members.
+    pub(crate) has_duty: bool,
+    bytes: u32,
+    /// A hash of its payload's name, which is the same on all members.
+    rank: u32,
+}
+
+impl<T> Packet<T> {
+    /// Returns a packet of another member with `len` bytes of payload, without a duty. A fragment has the sequence
+    /// number of the first one as its `base`.
+    pub(crate) fn new(now: Instant, id: PacketId, len: usize, base: Option<u64>, route: T) -> Self {
+        Self {
+            id,
+            route,
+            since: now,
+            tries: 0,
+            is_bulk: base.is_some(),
+            is_own: false,
+            has_duty: false,
+            bytes: (len + HEADERS) as u32,
+            rank: base.map_or(0, |base| Key::new(id.origin.0.into(), base).hash(&[]) as u32),
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.bytes.into()
+    }
+
+    fn own_bytes(&self) -> u64 {
+        if self.is_own { self.bytes() } else { 0 }
+    }
+}
+
+/// What a host knows of a peer before its first ack.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Estimate {
+    /// The time to wait for that ack.
+    pub(crate) timeout: Duration,
+    /// The RTT of pings.
+    pub(crate) rtt: Option<Duration>,
+    /// Whether the peer has proven its address. Until then it gets two datagrams at a time.
+    pub(crate) is_verified: bool,
+}
+
+/// Why a packet returns to its host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    /// The peer has acknowledged others since it left.
+    Dropped,
+    /// The peer has acknowledged nothing since it left.
+    Timeout,
+    /// It has not left, and its peer has fallen silent.
+    Unsent,
+}
+
+#[cfg(test)]
+mod tests;
+
+fn micros(time: Duration) -> Micros {
+    time.as_micros() as Micros
+}
+
+/// Returns the time from one instant to a later one.
+fn between(earlier: Instant, later: Instant) -> Micros {
+    later.as_micros().saturating_sub(earlier.as_micros())
+}
+
+fn after(start: Instant, time: Micros) -> Instant {
+    Instant::from_micros(start.as_micros().saturating_add(time))
+}

@@ -1,0 +1,27 @@
+//! A rate limit.
+
+use core::time::Duration;
+
+use super::{SECOND, after};
+use crate::Instant;
+
+/// A token bucket, kept as the time at which all bytes so far would have left at an even rate.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pacer {
+    paid_at: Instant,
+    /// What the last division left over. At high rates a packet takes less than a microsecond.
+    remainder: u64,
+}
+
+impl Pacer {
+    /// Counts bytes that leave at a rate in bytes per second.
+    pub(crate) fn spend(&mut self, now: Instant, bytes: u64, rate: u64) {
+        let (work, rate) = (bytes * SECOND + self.remainder.min(rate), rate.max(1));
+        (self.paid_at, self.remainder) = (after(self.paid_at.max(now), work / rate), work % rate);
+    }
+
+    /// Returns when more may leave, for a sender that may be a `burst` ahead of its rate.
+    pub(crate) fn ready_at(&self, burst: Duration) -> Instant {
+        self.paid_at.saturating_sub(burst)
+    }
+}

@@ -1,0 +1,86 @@
+//! The packets that wait for one peer.
+//!
+//! A peer that cannot keep up should get some whole payloads, not a part of each. So fragments that are far behind
+//! those for other peers leave in the order of their payload's hash, and all senders complete the same payloads.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use super::{Micros, Packet, SECOND, between};
+use crate::Instant;
+
+/// Time by which packets for other peers must have overtaken a fragment until it is late.
+const LATE: Micros = 5 * SECOND;
+
+#[derive(Clone, Debug)]
+pub(super) struct Queue<T> {
+    small: VecDeque<Packet<T>>,
+    bulk: VecDeque<Packet<T>>,
+    /// By rank.
+    late: VecDeque<Packet<T>>,
+    pub(super) bytes: u64,
+    /// Bytes of own small messages and of own fragments.
+    pub(super) own: [u64; 2],
+}
+
+impl<T: Copy> Queue<T> {
+    pub(super) fn new() -> Self {
+        let (small, bulk, late) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
+        Self { small, bulk, late, bytes: 0, own: [0; 2] }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.small.len() + self.bulk.len() + self.late.len()
+    }
+
+    /// Returns whether other peers are well ahead of this one: `front` is when their last fragment was queued.
+    pub(super) fn is_behind(&self, front: Instant) -> bool {
+        let mut heads = [self.small.front(), self.bulk.front()].into_iter().flatten();
+        !self.late.is_empty() || heads.any(|head| between(head.since, front) > LATE / 2)
+    }
+
+    /// Adds a packet. A retransmission goes first.
+    pub(super) fn push(&mut self, packet: Packet<T>) {
+        self.bytes += packet.bytes();
+        self.own[usize::from(packet.is_bulk)] += packet.own_bytes();
+        let queue = if packet.is_bulk { &mut self.bulk } else { &mut self.small };
+        if packet.tries > 0 { queue.push_front(packet) } else { queue.push_back(packet) }
+    }
+
+    /// Returns the next small packet, or the next fragment.
+    pub(super) fn peek(&self, is_bulk: bool) -> Option<&Packet<T>> {
+        if is_bulk { self.late.front().or(self.bulk.front()) } else { self.small.front() }
+    }
+
+    /// Takes the next small packet, or the next fragment.
+    pub(super) fn pop(&mut self, is_bulk: bool, front: Instant) -> Option<Packet<T>> {
+        let packet = if is_bulk {
+            while self.bulk.front().is_some_and(|head| between(head.since, front) > LATE) {
+                let packet = self.bulk.pop_front()?;
+                let place = self.late.partition_point(|other| other.rank <= packet.rank);
+                self.late.insert(place, packet);
+            }
+            self.late.pop_front().or_else(|| self.bulk.pop_front())?
+        } else {
+            self.small.pop_front()?
+        };
+        self.count_out(&packet);
+        Some(packet)
+    }
+
+    /// Takes some of the packets, in their order.
+    pub(super) fn take(&mut self, is_taken: &dyn Fn(&Packet<T>) -> bool) -> Vec<Packet<T>> {
+        let mut taken = Vec::new();
+        for queue in [&mut self.small, &mut self.late, &mut self.bulk] {
+            taken.extend(queue.iter().filter(|packet| is_taken(packet)));
+            queue.retain(|packet| !is_taken(packet));
+        }
+        taken.iter().for_each(|packet| self.count_out(packet));
+        taken
+    }
+
+    fn count_out(&mut self, packet: &Packet<T>) {
+        self.bytes -= packet.bytes();
+        self.own[usize::from(packet.is_bulk)] -= packet.own_bytes();
+    }
+}

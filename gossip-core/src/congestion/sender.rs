@@ -1,0 +1,440 @@
+//! The sender: all packets that wait or are in flight, and the order in which peers take turns.
+
+use alloc::boxed::Box;
+use alloc::collections::{BinaryHeap, VecDeque};
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::hash::Hash;
+use core::time::Duration;
+
+use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
+
+use super::load::Reported;
+use super::path::Path;
+use super::uplink::{STALE, Uplink};
+use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, between, micros};
+use crate::deadline::Deadlines;
+use crate::hash::Key;
+use crate::{Instant, queue, time};
+
+/// Bytes of the journal's window for each packet that may wait or be in flight, and the bounds of their number. What
+/// finds no room comes by request.
+const BYTES_PER_PACKET: usize = 256;
+const MIN_CAPACITY: usize = 1 << 12;
+const MAX_CAPACITY: usize = 1 << 15;
+
+/// Bytes beyond a window that may wait for a peer until its requests get no more, and the burst of their rate limit.
+const MAX_ANSWERS: u64 = 96 << 10;
+const ANSWER_BURST: Duration = Duration::from_secs(2);
+
+/// What became of a packet that is neither acknowledged nor lost.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Open {
+    /// Its place on its path, once it is in flight.
+    place: Option<u32>,
+    is_own: bool,
+}
+
+/// The packets of one member. Its host names peers by a `P`, and routes packets by a `T`.
+#[derive(Clone, Debug)]
+pub(crate) struct Sender<P, T> {
+    pub(super) uplink: Uplink,
+    /// Number of packets that may wait or be in flight. One peer takes a quarter at most.
+    pub(super) capacity: usize,
+    /// By peer.
+    pub(super) paths: Vec<(P, Box<Path<T>>)>,
+    pub(super) open: HashMap<(P, PacketId), Open, Key>,
+    /// The peers in line: small packets first, then the one that has waited longest.
+    pub(super) line: BinaryHeap<Reverse<(bool, Instant, P)>>,
+    timers: Deadlines<P>,
+    /// Packets that silent peers have left to others.
+    unsent: VecDeque<(P, Packet<T>)>,
+    /// When the youngest packet that has had its turn was queued.
+    pub(super) front: Instant,
+    /// Number of packets in flight, and of open own ones.
+    pub(super) in_flight: usize,
+    own: usize,
+    /// Bytes of own small messages and of own fragments that wait.
+    pub(super) own_queued: [u64; 2],
+    /// How long a new packet would wait, and when that was computed.
+    pub(super) backlog: (Micros, Instant),
+    /// Until when most peers report an overload.
+    pub(super) overloaded_until: Option<Instant>,
+    swept_at: Instant,
+}
+
+impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
+    /// Creates a sender whose memory is in proportion to `window_bytes`.
+    pub(crate) fn new(datagram_budget: usize, window_bytes: usize, secret: Key) -> Self {
+        Self {
+            uplink: Uplink::new(datagram_budget as u64),
+            capacity: (window_bytes / BYTES_PER_PACKET).clamp(MIN_CAPACITY, MAX_CAPACITY),
+            paths: Vec::new(),
+            open: HashMap::with_hasher(secret),
+            line: BinaryHeap::new(),
+            timers: Deadlines::new(secret),
+            unsent: VecDeque::new(),
+            front: Instant::ORIGIN,
+            in_flight: 0,
+            own: 0,
+            own_queued: [0; 2],
+            backlog: (0, Instant::ORIGIN),
+            overloaded_until: None,
+            swept_at: Instant::ORIGIN,
+        }
+    }
+
+    fn find(&self, peer: P) -> Result<usize, usize> {
+        self.paths.binary_search_by(|(other, _)| other.cmp(&peer))
+    }
+
+    fn path(&self, peer: P) -> Option<&Path<T>> {
+        self.find(peer).ok().map(|index| &*self.paths[index].1)
+    }
+
+    /// Queues a packet. Returns `false` if there is no room for it.
+    pub(crate) fn push(
+        &mut self,
+        now: Instant,
+        peer: P,
+        packet: Packet<T>,
+        estimate: impl FnOnce() -> Estimate,
+    ) -> bool {
+        let index = self.find(peer).unwrap_or_else(|index| {
+            self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram))));
+            index
+        });
+        let path = &mut self.paths[index].1;
+        // Slow peers leave half of the room to the others.
+        let room = self.capacity >> u8::from(path.queue.is_behind(self.front));
+        let is_full = self.open.len() >= room || path.queue.len() >= self.capacity / 4;
+        if is_full || path.is_unreachable() && !path.is_empty() {
+            return false;
+        }
+        if !path.is_established() {
+            path.estimate(estimate());
+        }
+        path.used_at = now;
+        path.queue.push(packet);
+        self.own_queued[usize::from(packet.is_bulk)] += packet.own_bytes();
+        if let Entry::Vacant(entry) = self.open.entry((peer, packet.id)) {
+            entry.insert(Open { place: None, is_own: packet.is_own });
+            self.own += usize::from(packet.is_own);
+        }
+        self.schedule(index);
+        true
+    }
+
+    /// Puts a path in line for what waits there.
+    fn schedule(&mut self, index: usize) {
+        let (peer, path) = &mut self.paths[index];
+        for is_bulk in [false, true] {
+            if let Some(head) = path.queue.peek(is_bulk)
+                && !core::mem::replace(&mut path.is_scheduled[usize::from(is_bulk)], true)
+            {
+                self.line.push(Reverse((is_bulk, head.since, *peer)));
+            }
+        }
+    }
+
+    /// Returns the next packet that leaves now, and counts it as in flight.
+    ///
+    /// One that `is_wanted` refuses is dropped: its message or its peer is gone.
+    pub(crate) fn poll_transmit(
+        &mut self,
+        now: Instant,
+        mut is_wanted: impl FnMut(P, &Packet<T>) -> bool,
+    ) -> Option<(P, Packet<T>)> {
+        self.uplink.paced_until = None;
+        while let Some(&Reverse((is_bulk, _, peer))) = self.line.peek() {
+            let Ok(index) = self.find(peer) else {
+                self.line.pop();
+                continue;
+            };
+            let path = &mut self.paths[index].1;
+            let is_ready = path.queue.peek(is_bulk).is_some() && path.admits(now, is_bulk);
+            if is_ready && !self.uplink.admits(now, is_bulk) {
+                break;
+            }
+            // A path that waits for its own window comes back in line with an ack or a loss.
+            self.line.pop();
+            path.is_scheduled[usize::from(is_bulk)] = false;
+            let Some(mut packet) = is_ready.then(|| path.queue.pop(is_bulk, self.front)).flatten()
+            else {
+                continue;
+            };
+            self.own_queued[usize::from(is_bulk)] -= packet.own_bytes();
+            if is_bulk || self.line.is_empty() {
+                self.front = self.front.max(packet.since);
+            }
+            let is_sent = is_wanted(peer, &packet) && self.send(now, index, &mut packet);
+            self.schedule(index);
+            if is_sent {
+                return Some((peer, packet));
+            }
+            self.drop_queued(peer, packet.id);
+        }
+        self.update_backlog(now);
+        None
+    }
+
+    /// Puts a packet in flight, unless the ack of an earlier try has come meanwhile.
+    fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
+        let (peer, path) = &mut self.paths[index];
+        let Some(open) = self.open.get_mut(&(*peer, packet.id)) else { return false };
+        packet.tries = packet.tries.saturating_add(1);
+        // The same message may be in flight with another duty. One ack stands for both, and shows no RTT.
+        packet.tries = packet.tries.max(2 * u8::from(open.place.is_some()));
+        match open.place.replace(path.on_sent(now, *packet, &mut self.uplink)) {
+            Some(former) => _ = path.remove(former, &mut self.uplink),
+            None => self.in_flight += 1,
+        }
+        if path.timer.is_none() {
+            self.set_timer(index);
+        }
+        true
+    }
+
+    /// Forgets a packet that was taken out of its queue, and does not leave.
+    fn drop_queued(&mut self, peer: P, id: PacketId) {
+        if self.open.get(&(peer, id)).is_some_and(|open| open.place.is_none()) {
+            self.close(peer, id);
+        }
+    }
+
+    /// Forgets a packet. Returns its place if it was in flight.
+    fn close(&mut self, peer: P, id: PacketId) -> Option<u32> {
+        let Open { place, is_own } = self.open.remove(&(peer, id))?;
+        self.own -= usize::from(is_own);
+        self.in_flight -= usize::from(place.is_some());
+        place
+    }
+
+    /// Brings the loss detection timer of a path forward, or stops it.
+    fn set_timer(&mut self, index: usize) {
+        let (peer, path) = &mut self.paths[index];
+        match path.loss_time(&self.uplink) {
+            Some(due) if path.timer.is_some_and(|timer| timer <= due) => {}
+            Some(due) => self.timers.set(*peer, *path.timer.insert(due), ()),
+            None => _ = path.timer.take().map(|_| self.timers.remove(peer)),
+        }
+    }
+
+    /// Handles the acks in one message of a peer, the latest first, with the peer's load. `rtt` is the RTT of the
+    /// latest one if the message shows it, and `on_acked` gets the packets that were in flight.
+    ///
+    /// Returns the RTT, unless a retransmission leaves it in doubt.
+    pub(crate) fn on_acks(
+        &mut self,
+        now: Instant,
+        (peer, load): (P, Load),
+        (ids, mut rtt): (impl Iterator<Item = PacketId>, Option<Duration>),
+        mut on_acked: impl FnMut(&Packet<T>),
+    ) -> Option<Duration> {
+        let index = self.find(peer).ok()?;
+        let path = &mut self.paths[index].1;
+        path.on_heard();
+        rtt.into_iter().for_each(|rtt| path.on_rtt(micros(rtt)));
+        for (index_in_message, id) in ids.enumerate() {
+            let place = self.close(peer, id);
+            let path = &mut self.paths[index].1;
+            let Some((packet, number, at)) = place.and_then(|it| path.remove(it, &mut self.uplink))
+            else {
+                continue;
+            };
+            on_acked(&packet);
+            let elapsed = now.saturating_duration_since(at);
+            if index_in_message == 0 && rtt.is_none() && packet.tries == 1 {
+                path.on_rtt(micros(*rtt.insert(elapsed)));
+            }
+            if let Some(foreign) = path.on_ack(now, (&packet, number), &mut self.uplink) {
+                self.rebase(now, foreign);
+            }
+        }
+        self.paths[index].1.load = Reported::new(now, load);
+        if load != Load::NONE || self.overloaded_until.is_some() {
+            self.update_overload(now);
+        }
+        self.set_timer(index);
+        self.schedule(index);
+        rtt
+    }
+
+    /// Counts a queueing delay that is not this member's as part of all routes in use.
+    fn rebase(&mut self, now: Instant, delay: Micros) {
+        for (_, path) in &mut self.paths {
+            if between(path.window.acked_at, now) < STALE {
+                path.raise_min_rtt(delay);
+                path.window.resume_slow_start();
+            }
+        }
+    }
+
+    /// Returns whether the answer to a ping would let a peer have more.
+    pub(crate) fn awaits_pong(&self, peer: P) -> bool {
+        self.path(peer).is_some_and(|path| !path.is_verified || path.is_silent())
+    }
+
+    /// Notes that a peer has answered a ping. It has proven its address, and is not silent.
+    pub(crate) fn on_pong(&mut self, peer: P) {
+        let Ok(index) = self.find(peer) else { return };
+        let path = &mut self.paths[index].1;
+        path.is_verified = true;
+        path.on_heard();
+        self.schedule(index);
+    }
+
+    /// Notes that the host no longer talks to a peer. The duties that wait for it return.
+    pub(crate) fn on_gone(&mut self, peer: P) {
+        if let Ok(index) = self.find(peer) {
+            self.take_back(index, &|_| true);
+        }
+    }
+
+    /// Returns the next packet that its peer will not acknowledge. The host may push it again.
+    pub(crate) fn poll_lost(&mut self, now: Instant) -> Option<(P, Packet<T>, Loss)> {
+        self.overloaded_until.take_if(|until| *until <= now);
+        loop {
+            if let Some((peer, packet)) = queue::pop(&mut self.unsent) {
+                return Some((peer, packet, Loss::Unsent));
+            }
+            let (peer, ()) = self.timers.pop(now)?;
+            let Ok(index) = self.find(peer) else { continue };
+            let path = &mut self.paths[index].1;
+            path.timer = None;
+            let before = (path.is_silent(), path.is_unreachable());
+            let is_due = path.loss_time(&self.uplink).is_some_and(|due| due <= now);
+            let lost = is_due.then(|| path.lose(now, &mut self.uplink)).flatten();
+            match (path.is_silent(), path.is_unreachable()) {
+                after if after == before => {}
+                (_, true) => self.take_back(index, &|_| true),
+                (_, false) => self.take_back(index, &|packet| packet.has_duty),
+            }
+            self.set_timer(index);
+            self.schedule(index);
+            if let Some((mut packet, loss)) = lost {
+                self.close(peer, packet.id);
+                // It has had its turn, and is not late for having waited for an ack.
+                packet.since = packet.since.max(self.front);
+                return Some((peer, packet, loss));
+            }
+        }
+    }
+
+    /// Takes some of the packets that wait for a peer. Those with a duty return to the host.
+    fn take_back(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
+        let peer = self.paths[index].0;
+        for packet in self.paths[index].1.queue.take(is_taken) {
+            self.own_queued[usize::from(packet.is_bulk)] -= packet.own_bytes();
+            self.drop_queued(peer, packet.id);
+            self.unsent.extend(packet.has_duty.then_some((peer, packet)));
+        }
+    }
+
+    /// Drops the packets that have waited for a `lifetime`, and frees the paths that were idle for half of one.
+    pub(crate) fn sweep(&mut self, now: Instant, lifetime: Duration) {
+        if now < self.swept_at + lifetime / 32 || self.paths.is_empty() {
+            return;
+        }
+        self.swept_at = now;
+        for index in 0..self.paths.len() {
+            self.take_back(index, &|packet| packet.since + lifetime <= now);
+        }
+        self.unsent.retain(|(_, packet)| packet.since + lifetime > now);
+        self.paths.retain(|(_, path)| !path.is_empty() || now < path.used_at + lifetime / 2);
+        if self.paths.is_empty() {
+            let datagram = self.uplink.window.datagram as usize;
+            *self = Self::new(datagram, self.capacity * BYTES_PER_PACKET, *self.open.hasher());
+        }
+    }
+
+    /// Returns when to poll for lost packets and for those that may leave.
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
+        let unsent = self.unsent.front().map(|(_, packet)| packet.since);
+        time::earliest([self.timers.next(), self.uplink.paced_until, self.overloaded_until, unsent])
+    }
+
+    /// Gives all peers more time, since this member has just paused.
+    pub(crate) fn postpone(&mut self, pause: Duration) {
+        self.timers.postpone(pause, |()| ());
+        self.paths.iter_mut().for_each(|(_, path)| path.postpone(micros(pause)));
+    }
+
+    /// Returns whether a packet waits for a peer, or is in flight.
+    pub(crate) fn is_open(&self, peer: P, id: PacketId) -> bool {
+        self.open.contains_key(&(peer, id))
+    }
+
+    /// Returns whether own packets wait or are in flight.
+    pub(crate) fn has_own(&self) -> bool {
+        self.own > 0
+    }
+
+    /// Returns whether a peer has missed two timeouts in a row.
+    pub(crate) fn is_silent(&self, peer: P) -> bool {
+        self.path(peer).is_some_and(Path::is_silent)
+    }
+
+    /// Returns whether another peer should get the duty of a lost packet. If only the ack was lost, a whole group then
+    /// gets the message twice. That is worth it for a small message on a link with room, and where the peer is silent or
+    /// its downlink is full.
+    pub(crate) fn should_hand_over(
+        &self,
+        now: Instant,
+        peer: P,
+        packet: &Packet<T>,
+        loss: Loss,
+    ) -> bool {
+        let is_cheap = !packet.is_bulk && self.backlog.0 == 0;
+        self.is_silent(peer)
+            || match loss {
+                Loss::Dropped => self.cost(now, peer).delay > 0,
+                Loss::Timeout => is_cheap,
+                Loss::Unsent => true,
+            }
+    }
+
+    /// Returns whether packets wait for a peer until it has proven its address, and it is time for another ping.
+    pub(crate) fn needs_ping(&mut self, now: Instant, peer: P) -> bool {
+        self.find(peer).is_ok_and(|index| self.paths[index].1.needs_ping(now))
+    }
+
+    /// Returns once whether a peer asks for messages, and loses all large packets.
+    pub(crate) fn take_black_hole(&mut self, peer: P) -> bool {
+        self.find(peer).is_ok_and(|index| self.paths[index].1.take_black_hole())
+    }
+
+    pub(crate) fn cost(&self, now: Instant, peer: P) -> Cost {
+        self.path(peer).map_or_else(Cost::default, |path| path.cost(now, &self.uplink))
+    }
+
+    /// Queues a packet that a peer has asked for, unless it is on its way. Returns `false` if the peer has enough to
+    /// wait for, or asks for more than a `rate` in bytes per second.
+    pub(crate) fn answer(
+        &mut self,
+        now: Instant,
+        peer: P,
+        (packet, rate): (Packet<T>, u32),
+        estimate: impl FnOnce() -> Estimate,
+    ) -> bool {
+        if let Ok(index) = self.find(peer) {
+            let path = &mut self.paths[index].1;
+            path.on_request();
+            if self.open.contains_key(&(peer, packet.id)) {
+                return true;
+            }
+            let is_loaded = path.queue.bytes > MAX_ANSWERS + path.window.size;
+            if is_loaded || path.answers.ready_at(ANSWER_BURST) > now {
+                return false;
+            }
+            path.answers.spend(now, packet.bytes(), rate.into());
+        }
+        self.push(now, peer, packet, estimate)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn len(&self) -> usize {
+        self.open.len()
+    }
+}

@@ -1,0 +1,183 @@
+//! Tests of the sender alone. The simulator tests it on links.
+
+use alloc::vec::Vec;
+
+use proptest::prelude::*;
+
+use super::*;
+
+const DATAGRAM: usize = 1_200;
+const LIFETIME: Duration = Duration::from_secs(30);
+
+/// A sender whose peers are numbers.
+struct Bench {
+    sender: Sender<u8, u32>,
+    now: Instant,
+    last: u32,
+}
+
+fn id(sequence: u32) -> PacketId {
+    PacketId { origin: ShortId(1), sequence, level: 0 }
+}
+
+impl Bench {
+    fn new() -> Self {
+        let now = Instant::from_micros(100 * SECOND);
+        Self { sender: Sender::new(DATAGRAM, 8 << 20, Key::new(1, 2)), now, last: 0 }
+    }
+
+    fn packet(&mut self, is_bulk: bool) -> Packet<u32> {
+        self.last += 1;
+        let (id, since, bytes) =
+            (id(self.last), self.now, if is_bulk { DATAGRAM as u32 } else { 100 });
+        Packet {
+            id,
+            route: 0,
+            since,
+            tries: 0,
+            is_bulk,
+            is_own: true,
+            has_duty: true,
+            bytes,
+            rank: 0,
+        }
+    }
+
+    fn push(&mut self, peer: u8, packet: Packet<u32>) -> bool {
+        let estimate =
+            Estimate { timeout: Duration::from_millis(100), rtt: None, is_verified: true };
+        self.sender.push(self.now, peer, packet, || estimate)
+    }
+
+    fn push_bulk(&mut self, peer: u8, count: usize) {
+        for _ in 0..count {
+            let packet = self.packet(true);
+            assert!(self.push(peer, packet));
+        }
+    }
+
+    /// Returns the peers and sequence numbers of the packets that leave.
+    fn sent(&mut self) -> Vec<(u8, u32)> {
+        let sent = core::iter::from_fn(|| self.sender.poll_transmit(self.now, |_, _| true));
+        sent.map(|(peer, packet)| (peer, packet.id.sequence)).collect()
+    }
+
+    fn ack(&mut self, peer: u8, load: Load, latest_first: &[u32]) -> Option<Duration> {
+        let ids = latest_first.iter().copied().map(id);
+        self.sender.on_acks(self.now, (peer, load), (ids, None), |_| ())
+    }
+
+    fn wait(&mut self, millis: u64) {
+        self.now = after(self.now, millis * MILLISECOND);
+    }
+
+    /// Advances to the next losses.
+    fn lost(&mut self) -> Vec<(u32, Loss)> {
+        while let Some(at) = self.sender.next_timeout() {
+            self.now = self.now.max(at);
+            let lost = core::iter::from_fn(|| self.sender.poll_lost(self.now));
+            let lost: Vec<_> = lost.map(|(_, packet, loss)| (packet.id.sequence, loss)).collect();
+            if !lost.is_empty() {
+                return lost;
+            }
+        }
+        Vec::new()
+    }
+}
+
+#[test]
+fn all_peers_share_the_initial_window_and_small_packets_overtake() {
+    let mut bench = Bench::new();
+    (0..4).for_each(|peer| bench.push_bulk(peer, 10));
+    assert_eq!(bench.sent().len(), 10);
+    let small = bench.packet(false);
+    bench.push(3, small);
+    assert_eq!(bench.sent(), [(3, 41)]);
+}
+
+#[test]
+fn packet_is_lost_once_a_later_one_is_acknowledged() {
+    let mut bench = Bench::new();
+    bench.push_bulk(0, 3);
+    bench.sent();
+    bench.wait(40);
+    assert_eq!(bench.ack(0, Load::NONE, &[3, 1]), Some(Duration::from_millis(40)));
+    let acked_at = bench.now;
+    assert_eq!(bench.lost(), [(2, Loss::Dropped)]);
+    assert!(between(acked_at, bench.now) < 40 * MILLISECOND);
+}
+
+#[test]
+fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
+    let mut bench = Bench::new();
+    bench.push_bulk(0, 15);
+    assert_eq!(bench.sent().len(), 10);
+    assert_eq!(bench.lost(), (1..=10).map(|it| (it, Loss::Timeout)).collect::<Vec<_>>());
+    assert_eq!(bench.sent(), [(0, 11), (0, 12)]);
+    let unsent = bench.lost().into_iter().filter(|(_, loss)| *loss == Loss::Unsent);
+    assert!(unsent.map(|(sequence, _)| sequence).eq(13..=15));
+    assert!(bench.sender.cost(bench.now, 0) > bench.sender.cost(bench.now, 1));
+}
+
+/// A short RTT that never was would look like a standing queue from then on.
+#[test]
+fn ack_that_may_be_for_an_earlier_packet_shows_no_rtt() {
+    let mut bench = Bench::new();
+    let [twice, repeated] = [false; 2].map(|is_bulk| bench.packet(is_bulk));
+    bench.push(0, twice);
+    bench.sent();
+    bench.wait(40);
+    bench.push(0, twice);
+    bench.push(0, repeated);
+    assert_eq!(bench.sent(), [(0, 1), (0, 2)]);
+    assert_eq!(bench.ack(0, Load::NONE, &[1]), None);
+    assert_eq!(bench.ack(0, Load::NONE, &[9, 2]), None);
+    assert_eq!(bench.sender.len(), 0);
+}
+
+#[test]
+fn publisher_waits_only_while_most_peers_are_overloaded() {
+    let mut bench = Bench::new();
+    (0..3).for_each(|peer| bench.push_bulk(peer, 1));
+    bench.sent();
+    bench.wait(10);
+    (0..3).for_each(|peer| _ = bench.ack(peer, Load::NONE, &[u32::from(peer) + 1]));
+    let load = Load::new(SECOND, Duration::ZERO);
+    let has_room = [0, 1].map(|peer| {
+        bench.ack(peer, load, &[]);
+        bench.sender.has_room_for_bulk()
+    });
+    assert_eq!(has_room, [true, false]);
+    assert_eq!(bench.lost(), []);
+    assert!(bench.sender.has_room_for_bulk());
+}
+
+proptest! {
+    #[test]
+    fn nothing_stays_behind(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {
+        let mut bench = Bench::new();
+        for (step, peer, number) in steps {
+            match step {
+                0 | 1 => {
+                    let packet = Packet { id: id(number), ..bench.packet(step == 0) };
+                    bench.push(peer, packet);
+                }
+                2 => _ = bench.ack(peer, Load(number as u8 * 4), &[number, number / 2]),
+                3 => bench.wait(u64::from(number * number)),
+                4 => bench.sender.on_gone(peer),
+                _ => while bench.sender.poll_lost(bench.now).is_some() {},
+            }
+            bench.sent();
+        }
+        while let Some(at) = bench.sender.next_timeout() {
+            bench.now = bench.now.max(at);
+            while bench.sender.poll_lost(bench.now).is_some() {}
+            bench.sent();
+        }
+        let Sender { uplink, in_flight, own_queued, .. } = &bench.sender;
+        prop_assert_eq!((uplink.window.in_flight, *in_flight, *own_queued), (0, 0, [0; 2]));
+        prop_assert!(bench.sender.len() == 0 && !bench.sender.has_own());
+        bench.sender.sweep(bench.now + LIFETIME, LIFETIME);
+        prop_assert!(bench.sender.paths.is_empty());
+    }
+}

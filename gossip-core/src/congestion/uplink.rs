@@ -1,0 +1,142 @@
+//! The congestion window for all peers together, and the pacing of all packets.
+//!
+//! The least queueing delay over all peers is that of the link which they share: this member's uplink.
+
+use core::time::Duration;
+
+use super::window::{INITIAL, Sample, Window};
+use super::{MILLISECOND, Micros, Pacer, SECOND, after, between};
+use crate::Instant;
+
+/// The queueing delay at which the window aims.
+const TARGET: Micros = 10 * MILLISECOND;
+
+/// Queueing delay that this member's own window cannot explain for long.
+pub(super) const LONG_DELAY: Micros = 40 * MILLISECOND;
+
+/// Time with such a delay after which the sender drains its packets and measures the RTT.
+const PROBE_AFTER: Micros = SECOND;
+
+/// Time without an ack after which earlier delays say nothing.
+pub(super) const STALE: Micros = 2 * SECOND;
+
+/// Time within which a second foreign queue shows a loss-based flow, and the time of competing with it.
+const RECURS_WITHIN: Micros = 15 * SECOND;
+const COMPETE_FOR: Micros = 30 * SECOND;
+
+/// Time by which a timer may be late. The pacer makes up for that.
+const GRANULARITY: Micros = 2 * MILLISECOND;
+
+/// The measurement of the RTT without own packets in the queue (BBR's ProbeRTT).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Probe {
+    Idle,
+    Draining,
+    /// The packet with this number left alone.
+    Sent(u64),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Uplink {
+    pub(super) window: Window,
+    /// Packet numbers count from 1, over all peers.
+    pub(super) next_number: u64,
+    pacer: Pacer,
+    /// When the pacer lets the next packet go, if one waits for that.
+    pub(super) paced_until: Option<Instant>,
+    probe: Probe,
+    /// When the queueing delay was last short, or a probe began.
+    short_at: Instant,
+    /// When a probe last found a foreign queue.
+    foreign_at: Option<Instant>,
+    competes_until: Instant,
+}
+
+impl Uplink {
+    pub(super) fn new(datagram: u64) -> Self {
+        Self {
+            window: Window::new(datagram),
+            next_number: 1,
+            pacer: Pacer::default(),
+            paced_until: None,
+            probe: Probe::Idle,
+            short_at: Instant::ORIGIN,
+            foreign_at: None,
+            competes_until: Instant::ORIGIN,
+        }
+    }
+
+    pub(super) fn competes(&self, now: Instant) -> bool {
+        now < self.competes_until
+    }
+
+    /// Returns the bytes per second of one window in each RTT, once that is measured.
+    pub(super) fn rate(&self) -> Option<u64> {
+        (self.window.size * SECOND).checked_div(self.window.rtt)
+    }
+
+    /// Returns the pacing rate, which leaves the window room to grow.
+    fn pacing_rate(&self) -> Option<u64> {
+        self.rate().map(|rate| if self.window.is_in_slow_start() { 2 * rate } else { rate * 5 / 4 })
+    }
+
+    /// Returns whether a packet may leave now. A small one has room beside a full window of fragments.
+    pub(super) fn admits(&mut self, now: Instant, is_bulk: bool) -> bool {
+        let Window { datagram, size, in_flight, rtt, .. } = self.window;
+        if self.probe == Probe::Draining {
+            if in_flight > 0 && between(self.short_at, now) < 2 * rtt {
+                return false;
+            }
+            self.probe = if in_flight == 0 { Probe::Sent(self.next_number) } else { Probe::Idle };
+        }
+        let spare = match (is_bulk, self.window.is_in_slow_start()) {
+            (true, _) => 0,
+            (false, true) => INITIAL * datagram,
+            (false, false) => datagram,
+        };
+        let burst = rtt * (INITIAL * datagram + spare) / size + GRANULARITY;
+        let ready_at = self.pacer.ready_at(Duration::from_micros(burst));
+        let has_room = in_flight < size + spare;
+        if has_room && ready_at <= now {
+            return true;
+        }
+        self.paced_until = has_room.then(|| ready_at.max(after(now, GRANULARITY / 2)));
+        self.window.on_limited();
+        false
+    }
+
+    /// Counts a packet that leaves. Returns its number.
+    pub(super) fn on_sent(&mut self, now: Instant, bytes: u64) -> u64 {
+        if let Some(rate) = self.pacing_rate() {
+            self.pacer.spend(now, bytes, rate);
+        }
+        self.window.on_sent(bytes);
+        self.next_number += 1;
+        self.next_number - 1
+    }
+
+    /// Handles an ack. Returns whether its queueing delay is not this member's doing: the route has become longer, or
+    /// others fill the queue.
+    pub(super) fn on_ack(&mut self, sample: &Sample) -> bool {
+        let (now, is_long) = (sample.now, sample.queueing_delay > LONG_DELAY);
+        let was_idle = between(self.window.acked_at, now) > STALE;
+        self.window.on_ack(sample, TARGET);
+        let is_probe = self.probe == Probe::Sent(sample.number);
+        if is_probe {
+            self.probe = Probe::Idle;
+        }
+        if is_probe && is_long {
+            if self.foreign_at.replace(now).is_some_and(|at| between(at, now) < RECURS_WITHIN) {
+                self.competes_until = after(now, COMPETE_FOR);
+            }
+            self.window.resume_slow_start();
+        }
+        let is_due = between(self.short_at, now) > PROBE_AFTER + 4 * self.window.rtt;
+        if !is_long || was_idle {
+            self.short_at = now;
+        } else if is_due && !self.competes(after(now, STALE)) {
+            (self.probe, self.short_at) = (Probe::Draining, now);
+        }
+        is_probe && is_long
+    }
+}

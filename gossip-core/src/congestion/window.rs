@@ -1,0 +1,163 @@
+//! A delay-based congestion window (TCP Vegas: Brakmo and Peterson, 1995).
+//!
+//! Bytes in flight are either on the wire or in a queue, and the queue's share is that of the queueing delay in the
+//! RTT. Each round closes half of the difference between the queued bytes and a target.
+
+use super::Micros;
+use crate::Instant;
+
+/// Datagrams in the initial window and in the smallest one.
+pub(super) const INITIAL: u64 = 10;
+pub(super) const MINIMUM: u64 = 2;
+
+/// Bytes in the largest window.
+const MAXIMUM: u64 = 8 << 20;
+
+/// Number of acks in the shortest round.
+const MIN_SAMPLES: u64 = 4;
+
+/// Number of rounds in a row without a queue after which slow start resumes.
+const CALM_ROUNDS: u8 = 3;
+
+/// The loss rate that stands for all packets.
+const ALL: u64 = 1 << 16;
+
+/// Loss rate that suggests a queue too shallow for the target, and the one that only congestion explains.
+const SOME_LOSS: u64 = ALL * 3 / 100;
+const HEAVY_LOSS: u64 = ALL / 3;
+
+/// Bytes that the target delay may stand for. More overflow the buffers of sockets.
+const MAX_QUEUED: u64 = 32 << 10;
+
+/// What an ack tells a window.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    pub(super) now: Instant,
+    /// The number of the packet, and that of the next one to leave.
+    pub(super) number: u64,
+    pub(super) next_number: u64,
+    pub(super) bytes: u64,
+    pub(super) rtt: Micros,
+    pub(super) queueing_delay: Micros,
+    /// Whether loss-based flows fill the queue, so that only a loss shrinks the window.
+    pub(super) competes: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Window {
+    /// Bytes of a full datagram.
+    pub(super) datagram: u64,
+    pub(super) size: u64,
+    pub(super) in_flight: u64,
+    /// The mean RTT and the least queueing delay of the last round.
+    pub(super) rtt: Micros,
+    pub(super) queueing_delay: Micros,
+    pub(super) largest_acked: u64,
+    pub(super) acked_at: Instant,
+    calm_rounds: u8,
+    /// The moving share of lost packets, of [`ALL`].
+    loss_rate: u64,
+    round: Round,
+}
+
+/// The acks of one RTT.
+#[derive(Clone, Copy, Debug, Default)]
+struct Round {
+    /// The ack of this packet, or of a later one, ends it.
+    last: u64,
+    samples: u64,
+    rtt_sum: Micros,
+    least_delay: Option<Micros>,
+    /// The most bytes in flight.
+    peak: u64,
+    /// Whether a packet has waited for the window. One that is not full proves nothing, and does not grow.
+    is_limited: bool,
+    has_lost: bool,
+}
+
+impl Window {
+    pub(super) fn new(datagram: u64) -> Self {
+        Self {
+            datagram,
+            size: INITIAL * datagram,
+            in_flight: 0,
+            rtt: 0,
+            queueing_delay: 0,
+            largest_acked: 0,
+            acked_at: Instant::ORIGIN,
+            calm_rounds: CALM_ROUNDS,
+            loss_rate: 0,
+            round: Round::default(),
+        }
+    }
+
+    pub(super) fn is_in_slow_start(&self) -> bool {
+        self.calm_rounds == CALM_ROUNDS
+    }
+
+    pub(super) fn resume_slow_start(&mut self) {
+        self.calm_rounds = CALM_ROUNDS;
+    }
+
+    /// Notes that a packet waits for this window.
+    pub(super) fn on_limited(&mut self) {
+        self.round.is_limited = true;
+    }
+
+    pub(super) fn on_sent(&mut self, bytes: u64) {
+        self.in_flight += bytes;
+        self.round.peak = self.round.peak.max(self.in_flight);
+    }
+
+    /// Notes that a packet was lost while others arrived.
+    pub(super) fn on_loss(&mut self) {
+        self.loss_rate += (ALL - self.loss_rate) / 64;
+        self.round.has_lost = true;
+    }
+
+    /// Handles an ack. The window aims at a `target` queueing delay, plus two datagrams.
+    pub(super) fn on_ack(&mut self, sample: &Sample, target: Micros) {
+        let &Sample { number, next_number, rtt, queueing_delay, .. } = sample;
+        (self.largest_acked, self.acked_at) = (self.largest_acked.max(number), sample.now);
+        self.loss_rate -= self.loss_rate.div_ceil(64);
+        if self.rtt == 0 {
+            (self.rtt, self.round.last) = (rtt.max(1), next_number);
+        }
+        let is_calm = queueing_delay < target && self.loss_rate < HEAVY_LOSS;
+        if self.is_in_slow_start() && self.round.is_limited && is_calm {
+            self.size = MAXIMUM.min(self.size + sample.bytes);
+        }
+        let round = &mut self.round;
+        (round.samples, round.rtt_sum) = (round.samples + 1, round.rtt_sum + rtt);
+        let least = queueing_delay.min(round.least_delay.unwrap_or(Micros::MAX));
+        round.least_delay = Some(least);
+        if number >= round.last && round.samples >= MIN_SAMPLES {
+            (self.rtt, self.queueing_delay) = ((round.rtt_sum / round.samples).max(1), least);
+            self.resize(target, sample.competes);
+            self.round = Round { last: next_number, peak: self.in_flight, ..Round::default() };
+        }
+    }
+
+    /// Sets the size at the end of a round.
+    fn resize(&mut self, target: Micros, competes: bool) {
+        let Round { peak, is_limited, has_lost, .. } = self.round;
+        let used = peak.clamp(self.size / 2, self.size);
+        let queued = used * self.queueing_delay.min(self.rtt) / self.rtt;
+        let delay = if self.loss_rate > SOME_LOSS { target / 4 } else { target };
+        let allowed = (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM * self.datagram;
+        let is_lossy = self.loss_rate > HEAVY_LOSS;
+        let size = match queued.checked_sub(allowed) {
+            Some(_) if competes && has_lost => used * 7 / 10,
+            _ if !is_limited => self.size,
+            _ if is_lossy => used * 7 / 10,
+            Some(_) if competes => self.size + self.datagram,
+            Some(excess) => used - excess / 2,
+            None => self.size + (allowed - queued) / 2,
+        };
+        self.size = size.clamp(MINIMUM * self.datagram, MAXIMUM);
+        if is_limited || queued > allowed {
+            let is_calm = queued < allowed / 2 && !is_lossy;
+            self.calm_rounds = if is_calm { CALM_ROUNDS.min(self.calm_rounds + 1) } else { 0 };
+        }
+    }
+}
