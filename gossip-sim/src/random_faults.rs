@@ -6,14 +6,15 @@ use std::time::Duration;
 use gossip_core::{Config, Scope};
 
 use crate::random::Random;
-use crate::{Fault, Network, Sim, SimConfig};
+use crate::{Access, Fault, Network, Sim, SimConfig};
 
 const NODES: usize = 12;
 const FAULTS: usize = 60;
 
-/// Random streams that no node uses: for faults, and for writes of keys.
+/// Random streams that no node uses: for faults, for writes of keys, and for links.
 const STREAM: u64 = u64::MAX;
 const WRITES: u64 = u64::MAX - 1;
+const LINKS: u64 = u64::MAX - 31;
 
 /// Number of different keys, each owned by all nodes and shared as well.
 const KEYS: u64 = 6;
@@ -31,6 +32,7 @@ pub fn random_faults(seed: u64) {
     for _ in 0..FAULTS {
         ordeal.disturb();
         ordeal.write();
+        ordeal.change_link();
         let pause = ordeal.draw(1..8_000) as u64;
         ordeal.sim.run_for(Duration::from_millis(pause));
     }
@@ -44,6 +46,7 @@ struct Ordeal {
     sim: Sim,
     random: Random,
     writes: Random,
+    links: Random,
     free_address: u32,
 }
 
@@ -57,7 +60,7 @@ impl Ordeal {
         (0..NODES).for_each(|index| sim.set_seeds(index, [0, 1, (index + 5) % NODES]));
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() });
         let writes = Random::new(seed, WRITES);
-        Self { sim, random, writes, free_address: 1_000 }
+        Self { sim, random, writes, links: Random::new(seed, LINKS), free_address: 1_000 }
     }
 
     fn draw(&mut self, range: Range<usize>) -> usize {
@@ -75,6 +78,14 @@ impl Ordeal {
         } else {
             let fault = self.fault(node);
             self.sim.apply(&fault);
+        }
+    }
+
+    /// Now and then gives a node other links.
+    fn change_link(&mut self) {
+        if self.links.below(6) == 0 {
+            let node = self.links.below(NODES as u64) as usize;
+            self.sim.apply(&Fault::Access { node, access: Access::random(&mut self.links) });
         }
     }
 

@@ -1,7 +1,10 @@
 //! How hosts are connected to the network: their links, path MTU and send buffer.
 
+use std::time::Duration;
+
 use super::link::{Link, LinkState, LinkStats};
 use super::send_buffer::SendBuffer;
+use crate::random::Random;
 
 /// Bytes of the IPv4 header together with that of UDP, and of TCP.
 const UDP_HEADERS: usize = 28;
@@ -35,6 +38,15 @@ pub struct Access {
 }
 
 impl Access {
+    /// Draws links of 2 to 50 Mbit/s with queues of 20 to 500 ms, and the send buffer of Linux.
+    pub(crate) fn random(random: &mut Random) -> Self {
+        let [uplink, downlink] = [(); 2].map(|()| {
+            let link = Link::mbit([2.0, 10.0, 50.0][random.below(3) as usize]);
+            link.queue(Duration::from_millis(20 + random.below(481)))
+        });
+        Self::default().uplink(uplink).downlink(downlink).send_buffer(106_000)
+    }
+
     /// Limits what the host sends.
     #[must_use]
     pub const fn uplink(self, link: Link) -> Self {

@@ -31,8 +31,8 @@ const NOWHERE: u32 = 9_999;
 /// become a gap once a later generation of its publisher was reported on its topic.
 ///
 /// Members publish small and large payloads, now and then all at once, with up to 20 % loss. They restart, and for 0.1
-/// to 100 s they pause, sleep, are cut off, or can send but not be reached. Some runs have encryption, zones, or a
-/// `broadcast.max_origins` that makes members forget publishers.
+/// to 100 s they pause, sleep, are cut off, or can send but not be reached. Some runs have encryption, zones, links of
+/// 2 to 50 Mbit/s, or a `broadcast.max_origins` that makes members forget publishers.
 ///
 /// `describe` describes the node with a number: [`local`](crate::local), or a function that also gives it an identity
 /// to sign with.
@@ -63,6 +63,7 @@ impl Nodes {
         sim.run_until_all_know_all(Duration::from_secs(60));
         sim.run_for(Duration::from_secs(12));
         sim.set_network(Network::lan().loss(plan.loss));
+        plan.access.iter().enumerate().for_each(|(node, access)| sim.set_access(node, *access));
         sim.record(|logged| matches!(logged.event, Event::Topic(_)));
         let mut nodes = Self(sim);
         for node in 0..plan.members {

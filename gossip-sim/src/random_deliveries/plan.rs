@@ -7,10 +7,12 @@ use std::time::Duration;
 use gossip_core::{BroadcastConfig, KeyRing, SealKey, Suite};
 
 use super::{KEPT, WINDOW};
+use crate::Access;
 use crate::random::Random;
 
-/// A random stream that no member uses.
+/// Random streams that no member uses: for the actions, and for the links.
 const STREAM: u64 = u64::MAX - 11;
+const LINKS: u64 = u64::MAX - 31;
 
 /// All times of a run are multiples of this.
 pub(super) const TICK: Duration = Duration::from_millis(50);
@@ -44,6 +46,8 @@ pub(crate) struct Plan {
     pub(crate) seed: u64,
     pub(crate) members: usize,
     pub(crate) loss: f64,
+    /// The links of the members, in the runs that limit them.
+    pub(crate) access: Vec<Access>,
     /// Whether nodes are in zones, and the members of a swarm validate messages.
     pub(crate) has_zones_or_validation: bool,
     is_encrypted: bool,
@@ -77,7 +81,19 @@ impl Plan {
         let mut actions = draft.actions;
         actions.sort_by_key(|(at, _)| *at);
         let max_origins = is_forgetful.then(|| tight_limit(members, &actions)).flatten();
-        Self { seed, members, loss, has_zones_or_validation, is_encrypted, max_origins, actions }
+        let mut links = Random::new(seed, LINKS);
+        let limited = if links.below(3) == 0 { members } else { 0 };
+        let access = (0..limited).map(|_| Access::random(&mut links)).collect();
+        Self {
+            seed,
+            members,
+            loss,
+            access,
+            has_zones_or_validation,
+            is_encrypted,
+            max_origins,
+            actions,
+        }
     }
 
     pub(crate) fn configure(&self, config: &mut BroadcastConfig) {
@@ -97,6 +113,9 @@ impl Display for Plan {
         write!(f, "seed {seed}, {members} members, loss {loss}")?;
         if self.has_zones_or_validation {
             f.write_str(", zones or validation")?;
+        }
+        if !self.access.is_empty() {
+            f.write_str(", limited links")?;
         }
         if self.is_encrypted {
             f.write_str(", encrypted")?;

@@ -51,6 +51,9 @@ impl Peers {
         }
         peers.sim.run_for(Duration::from_secs(15));
         peers.sim.set_network(Network::lan().loss(plan.loss));
+        for (member, access) in plan.access.iter().enumerate() {
+            peers.sim.set_access(member, *access);
+        }
         peers.sim.on_event(move |member, event| _ = sender.send((member, event.clone())));
         peers
     }
