@@ -20,6 +20,11 @@ impl Pacer {
         (self.paid_at, self.remainder) = (after(self.paid_at.max(now), work / rate), work % rate);
     }
 
+    /// Forgets the debt beyond a time. It was counted at a rate that has turned out to be too low.
+    pub(super) fn cap(&mut self, latest: Instant) {
+        self.paid_at = self.paid_at.min(latest);
+    }
+
     /// Returns when more may leave, for a sender that may be a `burst` ahead of its rate.
     pub(crate) fn ready_at(&self, burst: Duration) -> Instant {
         self.paid_at.saturating_sub(burst)

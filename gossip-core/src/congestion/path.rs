@@ -31,7 +31,7 @@ const IDLE: Micros = SECOND;
 const SILENT: u8 = 2;
 const UNREACHABLE: u8 = 5;
 
-/// Time after its last timeout for which a silent peer gets no duty.
+/// Time after its last timeout for which a silent peer gets no duty. Then it gets one at a time.
 const AVOIDED_FOR: Micros = 3 * SECOND;
 
 /// Time for which an ack says something about the load of its peer.
@@ -69,7 +69,7 @@ pub(super) struct Path<T> {
     pub(super) load: Reported,
     /// The rate limit of answers to its requests.
     pub(super) answers: Pacer,
-    /// When a packet was last pushed.
+    /// When a packet was last pushed or requested.
     pub(super) used_at: Instant,
     /// When its loss detection timer fires. That may be before anything is due.
     pub(super) timer: Option<Instant>,
@@ -186,8 +186,9 @@ impl<T: Copy> Path<T> {
         let downlink = if between(acked_at, now) < RECENT { downlink } else { 0 };
         // All senders hear the same backlog, and at its full weight they would all turn to the same other peer.
         let delay = here + downlink + self.load.backlog(now) / 4;
+        let may_retry = self.is_empty() && between(self.timed_out.0, now) >= AVOIDED_FOR;
         Cost {
-            is_silent: self.is_silent() && between(self.timed_out.0, now) < AVOIDED_FOR,
+            is_silent: self.is_silent() && !may_retry,
             is_behind: self.load.is_behind(now),
             delay: delay / LONG_DELAY,
             is_full: bytes >= limit,

@@ -93,6 +93,16 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.find(peer).ok().map(|index| &*self.paths[index].1)
     }
 
+    /// Returns the index of the path to a peer, which is created if need be.
+    fn use_path(&mut self, now: Instant, peer: P) -> usize {
+        let index = self.find(peer).unwrap_or_else(|index| {
+            self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram))));
+            index
+        });
+        self.paths[index].1.used_at = now;
+        index
+    }
+
     /// Queues a packet. Returns `false` if there is no room for it.
     pub(crate) fn push(
         &mut self,
@@ -101,10 +111,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         packet: Packet<T>,
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
-        let index = self.find(peer).unwrap_or_else(|index| {
-            self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram))));
-            index
-        });
+        let index = self.use_path(now, peer);
         let path = &mut self.paths[index].1;
         // Slow peers leave half of the room to the others.
         let room = self.capacity >> u8::from(path.queue.is_behind(self.front));
@@ -115,7 +122,6 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         if !path.is_established() {
             path.estimate(estimate());
         }
-        path.used_at = now;
         path.queue.push(packet);
         self.own_queued[usize::from(packet.is_bulk)] += packet.own_bytes();
         if let Entry::Vacant(entry) = self.open.entry((peer, packet.id)) {
@@ -182,7 +188,15 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Puts a packet in flight, unless the ack of an earlier try has come meanwhile.
     fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
         let (peer, path) = &mut self.paths[index];
-        let Some(open) = self.open.get_mut(&(*peer, packet.id)) else { return false };
+        let open = match self.open.entry((*peer, packet.id)) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            // The ack was for the same message without this duty.
+            Entry::Vacant(entry) if packet.has_duty && packet.tries == 0 => {
+                self.own += usize::from(packet.is_own);
+                entry.insert(Open { place: None, is_own: packet.is_own })
+            }
+            Entry::Vacant(_) => return false,
+        };
         packet.tries = packet.tries.saturating_add(1);
         // The same message may be in flight with another duty. One ack stands for both, and shows no RTT.
         packet.tries = packet.tries.max(2 * u8::from(open.place.is_some()));
@@ -418,19 +432,23 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         (packet, rate): (Packet<T>, u32),
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
-        if let Ok(index) = self.find(peer) {
-            let path = &mut self.paths[index].1;
-            path.on_request();
-            if self.open.contains_key(&(peer, packet.id)) {
-                return true;
-            }
-            let is_loaded = path.queue.bytes > MAX_ANSWERS + path.window.size;
-            if is_loaded || path.answers.ready_at(ANSWER_BURST) > now {
-                return false;
-            }
-            path.answers.spend(now, packet.bytes(), rate.into());
+        let index = self.use_path(now, peer);
+        self.paths[index].1.on_request();
+        self.is_open(peer, packet.id)
+            || self.admit_answer(now, peer, packet.bytes(), rate)
+                && self.push(now, peer, packet, estimate)
+    }
+
+    /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.
+    pub(crate) fn admit_answer(&mut self, now: Instant, peer: P, bytes: u64, rate: u32) -> bool {
+        let index = self.use_path(now, peer);
+        let path = &mut self.paths[index].1;
+        let is_loaded = path.queue.bytes > MAX_ANSWERS + path.window.size;
+        let is_admitted = !is_loaded && path.answers.ready_at(ANSWER_BURST) <= now;
+        if is_admitted {
+            path.answers.spend(now, bytes, rate.into());
         }
-        self.push(now, peer, packet, estimate)
+        is_admitted
     }
 
     #[cfg(test)]

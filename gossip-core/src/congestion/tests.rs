@@ -136,6 +136,33 @@ fn ack_that_may_be_for_an_earlier_packet_shows_no_rtt() {
 }
 
 #[test]
+fn ack_of_an_answer_does_not_cancel_a_duty_that_waits() {
+    let mut bench = Bench::new();
+    let duty = bench.packet(true);
+    bench.push(0, Packet { has_duty: false, ..duty });
+    bench.push_bulk(0, 9);
+    bench.push(0, duty);
+    assert_eq!(bench.sent().len(), 10);
+    bench.wait(40);
+    bench.ack(0, Load::NONE, &[1]);
+    assert_eq!(bench.sent(), [(0, 1)]);
+}
+
+#[test]
+fn silent_peer_is_tried_again_with_one_duty() {
+    let mut bench = Bench::new();
+    for _ in 0..2 {
+        bench.push_bulk(0, 1);
+        bench.sent();
+        bench.lost();
+    }
+    bench.wait(3_000);
+    assert!(!bench.sender.cost(bench.now, 0).is_silent);
+    bench.push_bulk(0, 1);
+    assert!(bench.sender.cost(bench.now, 0).is_silent);
+}
+
+#[test]
 fn publisher_waits_only_while_most_peers_are_overloaded() {
     let mut bench = Bench::new();
     (0..3).for_each(|peer| bench.push_bulk(peer, 1));

@@ -85,6 +85,7 @@ impl Uplink {
         let Window { datagram, size, in_flight, rtt, .. } = self.window;
         if self.probe == Probe::Draining {
             if in_flight > 0 && between(self.short_at, now) < 2 * rtt {
+                self.paced_until = Some(after(self.short_at, 2 * rtt));
                 return false;
             }
             self.probe = if in_flight == 0 { Probe::Sent(self.next_number) } else { Probe::Idle };
@@ -94,6 +95,8 @@ impl Uplink {
             (false, true) => INITIAL * datagram,
             (false, false) => datagram,
         };
+        // An RTT that has measured a pause must not stall what follows. No burst is as long as this.
+        self.pacer.cap(after(now, rtt * (2 * INITIAL + 1) * datagram / size + GRANULARITY));
         let burst = rtt * (INITIAL * datagram + spare) / size + GRANULARITY;
         let ready_at = self.pacer.ready_at(Duration::from_micros(burst));
         let has_room = in_flight < size + spare;

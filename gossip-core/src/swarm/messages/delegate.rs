@@ -186,7 +186,7 @@ impl<A: Address> Swarm<A> {
                 }
             }
             let Route { delegation, has_help } = &mut packet.route;
-            *has_help = *has_help || self.ask_for_help(*delegation);
+            *has_help = *has_help || loss != Loss::Unsent && self.ask_for_help(*delegation);
             if self.next(from, &packet, loss).is_some_and(|to| self.push(to, packet)) {
                 self.state.stats.broadcast.handed_over += 1;
             } else {
@@ -243,21 +243,26 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Writes a copy, with the duty from a level on. Returns `false` if it does not fit.
+    /// Writes a copy, with the duty from a level on if it is pushed. Returns `false` if it does not fit.
     pub(crate) fn write_copy(
         &self,
         writer: &mut Writer<'_>,
         token: Token,
         (origin, sequence): (Name, u64),
-        level: u8,
+        level: Option<u8>,
     ) -> bool {
         let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))
         else {
             return true;
         };
-        let part = if level == LEVELS { Part::Answer } else { Part::Leaf };
+        let part = match level {
+            Some(LEVELS) => Part::Answer,
+            Some(_) => Part::Leaf,
+            None => Part::Pulled,
+        };
         let copy = kept.signed_copy(origin, self.state.now, part);
-        let fits = writer.put(COPY, &(token, level, author::write(known.author.byline()), copy));
+        let fits = writer
+            .put(COPY, &(token, level.unwrap_or(0), author::write(known.author.byline()), copy));
         if fits {
             self.journal.write_comeback(self.state.now, known, sequence, writer);
         }
