@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use super::message::{Copy, MAX_FRAGMENTS};
 use super::{Broadcast, timeout};
+use crate::congestion::Pacer;
 use crate::context::Context;
 use crate::journal::numbering::Large;
 use crate::proof::Signature;
@@ -36,8 +37,7 @@ pub(super) struct Stream {
     pub(super) next_timeout: Option<Instant>,
     /// When the last fragment left.
     sent_at: Option<Instant>,
-    /// When all fragments sent so far would have left at their pace.
-    paid_at: Instant,
+    pacer: Pacer,
     /// Bytes that may be under way, as of the last look.
     allowance: usize,
 }
@@ -46,6 +46,10 @@ impl Stream {
     /// Returns the bytes that may be under way, if that is bounded.
     pub(super) fn room(&self) -> usize {
         if self.large.is_some() { self.allowance } else { usize::MAX }
+    }
+
+    fn keeps_pace(&self, now: Instant) -> bool {
+        self.pace.is_none() || self.pacer.ready_at(Duration::ZERO) <= now
     }
 }
 
@@ -83,9 +87,8 @@ impl Broadcast {
         }
         while self.sender.has_room_for_bulk()
             && self.publisher.unconfirmed < self.publisher.stream.allowance
-            && let Some(mut large) = self.publisher.stream.large.take_if(|_| {
-                self.publisher.stream.pace.is_none() || self.publisher.stream.paid_at <= cx.now
-            })
+            && self.publisher.stream.keeps_pace(cx.now)
+            && let Some(mut large) = self.publisher.stream.large.take()
         {
             self.send_fragment(cx, &mut large);
             if large.is_sent() {
@@ -137,9 +140,12 @@ impl Broadcast {
     fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut Large) {
         let size = fragment_size(cx);
         if let Some(rate) = self.publisher.stream.pace {
-            let micros = (size as u64 * 1_000_000).div_ceil(rate.into());
-            let paid_at = self.publisher.stream.paid_at.max(cx.now.saturating_sub(TICK));
-            self.publisher.stream.paid_at = paid_at + Duration::from_micros(micros);
+            // What became due between two looks is not forfeited.
+            self.publisher.stream.pacer.spend(
+                cx.now.saturating_sub(TICK),
+                size as u64,
+                rate.into(),
+            );
         }
         self.send_out(cx, large.next(size, &self.publisher.numbering));
         self.publisher.stream.sent_at = Some(cx.now);

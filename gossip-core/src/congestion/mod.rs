@@ -12,8 +12,10 @@
 //! | `backpressure` | when a publisher has to wait |
 //! | `window` | one congestion window |
 //! | `uplink` | the window and the pacing for all peers together |
-//! | `path` | the window, RTT and loss detection for one peer |
-//! | `queue` | the packets that wait for one peer |
+//! | `path` | the window and the loss detection for one peer |
+//! | `queue`, `flight` | the packets that wait for one peer, and those in flight to it |
+//! | `rtt` | the RTT of one peer, and its timeouts |
+//! | `black_hole` | the detection of a small path MTU |
 //! | `load` | what a relay reports in its acks |
 //! | `acks` | the acks that a receiver repeats |
 //! | `background` | anti-entropy by datagrams, the lowest class |
@@ -22,10 +24,13 @@
 mod acks;
 mod background;
 mod backpressure;
+mod black_hole;
+mod flight;
 mod load;
 mod pacer;
 mod path;
 mod queue;
+mod rtt;
 mod sender;
 mod uplink;
 mod window;

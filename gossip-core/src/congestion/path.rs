@@ -1,11 +1,14 @@
-//! The path to one peer: its congestion window, its RTT, and the detection of losses.
+//! The path to one peer: its congestion window, and the detection of losses.
 //!
 //! A packet is lost once a later one is acknowledged and it has had its RTT (RACK, RFC 8985), or after a probe timeout.
 
-use alloc::collections::VecDeque;
+use core::time::Duration;
 
+use super::black_hole::BlackHoleDetector;
+use super::flight::{Flight, Place, Sent};
 use super::load::{Cost, Reported};
 use super::queue::Queue;
+use super::rtt::RttEstimator;
 use super::uplink::{LONG_DELAY, Uplink};
 use super::window::{INITIAL, MINIMUM, Sample, Window};
 use super::{Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, SECOND, after, between, micros};
@@ -14,12 +17,8 @@ use crate::Instant;
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
 const TARGET: Micros = 20 * MILLISECOND;
 
-/// The shortest timeout, and the longest to which backoff raises one.
-const MIN_TIMEOUT: Micros = 10 * MILLISECOND;
+/// The longest timeout that backoff leads to.
 const MAX_BACKOFF: Micros = SECOND;
-
-/// Time for which a peer may delay an ack.
-const MAX_ACK_DELAY: Micros = 2 * MILLISECOND;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
 const COLD_START: Micros = 300 * MILLISECOND;
@@ -46,17 +45,9 @@ const MAX_UNVERIFIED: usize = 5;
 /// Time for which a queueing delay must outlast the smallest window until it counts as part of the route.
 const REBASE_AFTER: Micros = 5 * SECOND;
 
-/// Number of large packets that a responsive peer must miss in a row until its path MTU is to blame.
-const BLACK_HOLE: u8 = 16;
-
-/// A packet in flight.
-#[derive(Clone, Debug)]
-struct Sent<T> {
-    number: u64,
-    at: Instant,
-    /// `None` once it is acknowledged, while earlier ones are not.
-    packet: Option<Packet<T>>,
-}
+/// Bytes beyond a window that may wait for a peer until its requests get no more, and the burst of their rate limit.
+const MAX_ANSWERS: u64 = 96 << 10;
+const ANSWER_BURST: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug)]
 pub(super) struct Path<T> {
@@ -68,21 +59,14 @@ pub(super) struct Path<T> {
     pinged_at: Option<Instant>,
     pub(super) load: Reported,
     /// The rate limit of answers to its requests.
-    pub(super) answers: Pacer,
+    answers: Pacer,
     /// When a packet was last pushed or requested.
     pub(super) used_at: Instant,
     /// When its loss detection timer fires. That may be before anything is due.
     pub(super) timer: Option<Instant>,
-    /// The first one is in flight. It has the place `first`, and places count on from there.
-    sent: VecDeque<Sent<T>>,
-    first: u32,
-    min_rtt: Option<Micros>,
-    latest_rtt: Micros,
-    /// Zero until the first sample.
-    smoothed_rtt: Micros,
-    rtt_variation: Micros,
-    /// The host's timeout, which counts until then.
-    initial_timeout: Micros,
+    pub(super) rtt: RttEstimator,
+    pub(super) black_hole: BlackHoleDetector,
+    flight: Flight<T>,
     /// Timeouts since the peer was last heard, and since the last RTT sample (Karn's algorithm).
     timeouts: u8,
     backoff: u8,
@@ -90,11 +74,6 @@ pub(super) struct Path<T> {
     timed_out: (Instant, u64),
     /// Since when the smallest window has met a long queue.
     starved_since: Option<Instant>,
-    /// Large packets lost in a row with a request before each, and whether there was one since the last.
-    large_losses: u8,
-    has_asked: bool,
-    /// The size of the largest of them. Only the ack of one as large ends the row.
-    lost_bytes: u32,
 }
 
 impl<T: Copy> Path<T> {
@@ -109,36 +88,30 @@ impl<T: Copy> Path<T> {
             answers: Pacer::default(),
             used_at: Instant::ORIGIN,
             timer: None,
-            sent: VecDeque::new(),
-            first: 0,
-            min_rtt: None,
-            latest_rtt: 0,
-            smoothed_rtt: 0,
-            rtt_variation: 0,
-            initial_timeout: 0,
+            rtt: RttEstimator::default(),
+            black_hole: BlackHoleDetector::default(),
+            flight: Flight::new(),
             timeouts: 0,
             backoff: 0,
             timed_out: (Instant::ORIGIN, 0),
             starved_since: None,
-            large_losses: 0,
-            has_asked: false,
-            lost_bytes: 0,
         }
     }
 
     /// Returns whether the path needs no [`Estimate`] any more.
     pub(super) fn is_established(&self) -> bool {
-        self.is_verified && self.smoothed_rtt > 0
+        self.is_verified && self.rtt.smoothed > 0
     }
 
     pub(super) fn estimate(&mut self, estimate: Estimate) {
-        (self.initial_timeout, self.is_verified) = (micros(estimate.timeout), estimate.is_verified);
-        self.min_rtt = self.min_rtt.or(estimate.rtt.map(micros));
+        self.is_verified = estimate.is_verified;
+        self.rtt.initial_timeout = micros(estimate.timeout);
+        self.rtt.min = self.rtt.min.or(estimate.rtt.map(micros));
     }
 
     /// Returns whether nothing waits or is in flight.
     pub(super) fn is_empty(&self) -> bool {
-        self.sent.is_empty() && self.queue.len() == 0
+        self.flight.len() + self.queue.len() == 0
     }
 
     pub(super) fn is_silent(&self) -> bool {
@@ -157,7 +130,7 @@ impl<T: Copy> Path<T> {
         } else if self.timeouts > 0 || !self.is_verified {
             // Two fragments exceed this.
             datagram * 3 / 2
-        } else if between(acked_at, now) > IDLE + self.smoothed_rtt {
+        } else if between(acked_at, now) > IDLE + self.rtt.smoothed {
             size.min(INITIAL * datagram)
         } else {
             size
@@ -172,16 +145,25 @@ impl<T: Copy> Path<T> {
         if !has_room && in_flight >= size {
             self.window.on_limited();
         }
-        has_room && (self.is_verified || self.sent.len() < MAX_UNVERIFIED)
+        has_room && (self.is_verified || self.flight.len() < MAX_UNVERIFIED)
+    }
+
+    /// Counts `bytes` that the peer has asked for against its `rate`. Returns whether it may have them.
+    pub(super) fn admit_answer(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
+        let is_loaded = self.queue.bytes > MAX_ANSWERS + self.window.size;
+        let is_admitted = !is_loaded && self.answers.ready_at(ANSWER_BURST) <= now;
+        if is_admitted {
+            self.answers.spend(now, bytes, rate.into());
+        }
+        is_admitted
     }
 
     /// Returns how ill the peer is suited for a duty.
     pub(super) fn cost(&self, now: Instant, uplink: &Uplink) -> Cost {
         let Window { datagram, in_flight, queueing_delay, acked_at, .. } = self.window;
         let (limit, bytes) = (self.limit(now).max(datagram), in_flight + self.queue.bytes);
-        let rtt = if self.smoothed_rtt > 0 { self.smoothed_rtt } else { self.initial_timeout };
-        let here = bytes.saturating_sub(limit) * rtt / limit;
-        let latest = self.latest_rtt.saturating_sub(self.min_rtt.unwrap_or(0));
+        let here = bytes.saturating_sub(limit) * self.rtt.conservative() / limit;
+        let latest = self.rtt.latest_queueing_delay();
         let downlink = queueing_delay.max(latest).saturating_sub(uplink.window.queueing_delay);
         let downlink = if between(acked_at, now) < RECENT { downlink } else { 0 };
         // All senders hear the same backlog, and at its full weight they would all turn to the same other peer.
@@ -197,32 +179,27 @@ impl<T: Copy> Path<T> {
 
     /// Returns until when the peer reports more backlog than it needs to keep its link busy.
     pub(super) fn overloaded_until(&self) -> Instant {
-        self.load.overloaded_until(TOLERATED_BACKLOG + 2 * self.min_rtt.unwrap_or(0).min(SECOND))
+        self.load.overloaded_until(TOLERATED_BACKLOG + 2 * self.rtt.min.unwrap_or(0).min(SECOND))
     }
 
-    /// Counts a packet that leaves. Returns its place.
-    pub(super) fn on_sent(&mut self, now: Instant, packet: Packet<T>, uplink: &mut Uplink) -> u32 {
+    /// Counts a packet that leaves.
+    pub(super) fn on_sent(
+        &mut self,
+        now: Instant,
+        packet: Packet<T>,
+        uplink: &mut Uplink,
+    ) -> Place {
         let number = uplink.on_sent(now, packet.bytes());
         self.window.on_sent(packet.bytes());
-        self.sent.push_back(Sent { number, at: now, packet: Some(packet) });
-        self.first.wrapping_add(self.sent.len() as u32 - 1)
+        self.flight.push(Sent { packet, number, at: now })
     }
 
-    /// Takes a packet out of flight. Returns it with its number, and when it left.
-    pub(super) fn remove(
-        &mut self,
-        place: u32,
-        uplink: &mut Uplink,
-    ) -> Option<(Packet<T>, u64, Instant)> {
-        let sent = self.sent.get_mut(place.wrapping_sub(self.first) as usize)?;
-        let (packet, number, at) = (sent.packet.take()?, sent.number, sent.at);
-        self.window.in_flight -= packet.bytes();
-        uplink.window.in_flight -= packet.bytes();
-        while self.sent.front().is_some_and(|sent| sent.packet.is_none()) {
-            self.sent.pop_front();
-            self.first = self.first.wrapping_add(1);
-        }
-        Some((packet, number, at))
+    /// Takes a packet out of flight.
+    pub(super) fn remove(&mut self, place: Place, uplink: &mut Uplink) -> Option<Sent<T>> {
+        let sent = self.flight.remove(place)?;
+        self.window.in_flight -= sent.packet.bytes();
+        uplink.window.in_flight -= sent.packet.bytes();
+        Some(sent)
     }
 
     /// Notes that the peer is alive.
@@ -230,15 +207,10 @@ impl<T: Copy> Path<T> {
         self.timeouts = 0;
     }
 
-    /// Notes that the peer asks for messages.
-    pub(super) fn on_request(&mut self) {
-        self.has_asked = true;
-    }
-
     /// Returns whether to ping the peer now, so that it proves its address. A single small message is worth no ping.
     pub(super) fn needs_ping(&mut self, now: Instant) -> bool {
-        let is_burst = self.sent.len() + self.queue.len() > 1 || self.queue.peek(true).is_some();
-        let is_due = |at| between(at, now) > self.initial_timeout << self.timeouts.min(8);
+        let is_burst = self.flight.len() + self.queue.len() > 1 || self.queue.peek(true).is_some();
+        let is_due = |at| between(at, now) > self.rtt.initial_timeout << self.timeouts.min(8);
         let needs_ping = !self.is_verified && is_burst && self.pinged_at.is_none_or(is_due);
         if needs_ping {
             self.pinged_at = Some(now);
@@ -248,15 +220,8 @@ impl<T: Copy> Path<T> {
 
     /// Notes an RTT that no retransmission makes ambiguous.
     pub(super) fn on_rtt(&mut self, rtt: Micros) {
-        let rtt = rtt.max(1);
-        // A sample far below the mean shows that the mean has measured a pause.
-        if self.smoothed_rtt == 0 || self.smoothed_rtt > 16 * rtt.max(MIN_TIMEOUT) {
-            (self.smoothed_rtt, self.rtt_variation) = (rtt, rtt / 4);
-        }
-        self.rtt_variation = (3 * self.rtt_variation + self.smoothed_rtt.abs_diff(rtt)) / 4;
-        self.smoothed_rtt = (7 * self.smoothed_rtt + rtt) / 8;
-        (self.latest_rtt, self.backoff) = (rtt, 0);
-        self.min_rtt = self.min_rtt.map(|least| least.min(rtt));
+        self.rtt.update(rtt);
+        self.backoff = 0;
     }
 
     /// Grows or shrinks both windows by the ack of a packet and the latest RTT. Returns the part of that RTT which has
@@ -264,18 +229,16 @@ impl<T: Copy> Path<T> {
     pub(super) fn on_ack(
         &mut self,
         now: Instant,
-        (packet, number): (&Packet<T>, u64),
+        &Sent { ref packet, number, .. }: &Sent<T>,
         uplink: &mut Uplink,
     ) -> Option<Micros> {
-        if packet.bytes >= self.lost_bytes {
-            (self.large_losses, self.lost_bytes) = (0, 0);
-        }
-        let (rtt, shared) = (self.latest_rtt, uplink.window.queueing_delay);
+        self.black_hole.on_ack(packet.bytes());
+        let (rtt, shared) = (self.rtt.latest, uplink.window.queueing_delay);
         if rtt == 0 {
             return None;
         }
         // The first packet for a peer has waited in the uplink like all others.
-        let min_rtt = *self.min_rtt.get_or_insert(rtt - shared.min(rtt / 2));
+        let min_rtt = *self.rtt.min.get_or_insert(rtt - shared.min(rtt / 2));
         let sample = Sample {
             now,
             number,
@@ -298,32 +261,22 @@ impl<T: Copy> Path<T> {
         if !is_least(&self.window) || delay < LONG_DELAY || is_own {
             self.starved_since = None;
         } else if between(*self.starved_since.get_or_insert(now), now) > REBASE_AFTER {
-            self.raise_min_rtt(delay / 2);
+            self.rtt.raise_min(delay / 2);
             (self.starved_since, self.window.queueing_delay) = (None, 0);
         }
     }
 
-    pub(super) fn raise_min_rtt(&mut self, by: Micros) {
-        self.min_rtt = self.min_rtt.map(|least| least + by);
-    }
-
     /// Returns when the oldest packet in flight is lost.
     pub(super) fn loss_time(&self, uplink: &Uplink) -> Option<Instant> {
-        let Sent { number, at, ref packet } = *self.sent.front()?;
-        let (rtt, is_bulk) = (self.smoothed_rtt, packet.as_ref()?.is_bulk);
-        let variation = 4 * self.rtt_variation;
-        let timeout = match rtt {
-            0 => self.initial_timeout,
-            _ => (rtt + variation.max(rtt / 2)).max(MIN_TIMEOUT),
-        };
+        let (_, &Sent { packet: Packet { is_bulk, .. }, number, at }) = self.flight.oldest()?;
         if self.window.largest_acked > number {
-            return Some(after(at, timeout.min(rtt * 5 / 4 + variation + MAX_ACK_DELAY)));
+            return Some(after(at, self.rtt.loss_delay()));
         }
         // While acks for earlier packets arrive, this one may stand in a queue that moves.
         let moved = [&self.window, &uplink.window]
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
         let is_cold = between(self.window.acked_at, at) > IDLE && self.timeouts == 0;
-        let timeout = if is_bulk { timeout * 3 / 2 } else { timeout };
+        let timeout = self.rtt.probe_timeout() * if is_bulk { 3 } else { 2 } / 2;
         let backed_off = (timeout << self.backoff.saturating_sub(SILENT).min(8)).min(MAX_BACKOFF);
         let wait = timeout.max(backed_off) + if is_bulk && is_cold { COLD_START } else { 0 };
         Some(after(at.max(moved[0]).max(moved[1]), wait))
@@ -331,10 +284,9 @@ impl<T: Copy> Path<T> {
 
     /// Declares the oldest packet in flight lost.
     pub(super) fn lose(&mut self, now: Instant, uplink: &mut Uplink) -> Option<(Packet<T>, Loss)> {
-        let (packet, number, at) = self.remove(self.first, uplink)?;
-        if packet.bytes() > self.window.datagram / 2 && core::mem::take(&mut self.has_asked) {
-            self.lost_bytes = self.lost_bytes.max(packet.bytes);
-            self.large_losses = self.large_losses.saturating_add(1);
+        let Sent { packet, number, at } = self.remove(self.flight.oldest()?.0, uplink)?;
+        if packet.bytes() > self.window.datagram / 2 {
+            self.black_hole.on_large_loss(packet.bytes());
         }
         if self.window.acked_at > at {
             self.window.on_loss();
@@ -349,15 +301,8 @@ impl<T: Copy> Path<T> {
         Some((packet, Loss::Timeout))
     }
 
-    /// Returns once whether the peer is alive, and gets no large packet (RFC 8899 calls that a black hole).
-    pub(super) fn take_black_hole(&mut self) -> bool {
-        let is_found = self.large_losses == BLACK_HOLE;
-        self.large_losses += u8::from(is_found);
-        is_found
-    }
-
     pub(super) fn postpone(&mut self, pause: Micros) {
-        self.sent.iter_mut().for_each(|sent| sent.at = after(sent.at, pause));
+        self.flight.postpone(pause);
         self.timer = self.timer.map(|at| after(at, pause));
     }
 }

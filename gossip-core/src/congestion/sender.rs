@@ -10,6 +10,7 @@ use core::time::Duration;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 
+use super::flight::Place;
 use super::load::Reported;
 use super::path::Path;
 use super::uplink::{STALE, Uplink};
@@ -24,15 +25,11 @@ const BYTES_PER_PACKET: usize = 256;
 const MIN_CAPACITY: usize = 1 << 12;
 const MAX_CAPACITY: usize = 1 << 15;
 
-/// Bytes beyond a window that may wait for a peer until its requests get no more, and the burst of their rate limit.
-const MAX_ANSWERS: u64 = 96 << 10;
-const ANSWER_BURST: Duration = Duration::from_secs(2);
-
 /// What became of a packet that is neither acknowledged nor lost.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Open {
     /// Its place on its path, once it is in flight.
-    place: Option<u32>,
+    place: Option<Place>,
     is_own: bool,
 }
 
@@ -218,7 +215,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     }
 
     /// Forgets a packet. Returns its place if it was in flight.
-    fn close(&mut self, peer: P, id: PacketId) -> Option<u32> {
+    fn close(&mut self, peer: P, id: PacketId) -> Option<Place> {
         let Open { place, is_own } = self.open.remove(&(peer, id))?;
         self.own -= usize::from(is_own);
         self.in_flight -= usize::from(place.is_some());
@@ -253,16 +250,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         for (index_in_message, id) in ids.enumerate() {
             let place = self.close(peer, id);
             let path = &mut self.paths[index].1;
-            let Some((packet, number, at)) = place.and_then(|it| path.remove(it, &mut self.uplink))
-            else {
+            let Some(sent) = place.and_then(|it| path.remove(it, &mut self.uplink)) else {
                 continue;
             };
-            on_acked(&packet);
-            let elapsed = now.saturating_duration_since(at);
-            if index_in_message == 0 && rtt.is_none() && packet.tries == 1 {
-                path.on_rtt(micros(*rtt.insert(elapsed)));
+            on_acked(&sent.packet);
+            if index_in_message == 0 && rtt.is_none() && sent.packet.tries == 1 {
+                path.on_rtt(micros(*rtt.insert(now.saturating_duration_since(sent.at))));
             }
-            if let Some(foreign) = path.on_ack(now, (&packet, number), &mut self.uplink) {
+            if let Some(foreign) = path.on_ack(now, &sent, &mut self.uplink) {
                 self.rebase(now, foreign);
             }
         }
@@ -279,19 +274,19 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn rebase(&mut self, now: Instant, delay: Micros) {
         for (_, path) in &mut self.paths {
             if between(path.window.acked_at, now) < STALE {
-                path.raise_min_rtt(delay);
+                path.rtt.raise_min(delay);
                 path.window.resume_slow_start();
             }
         }
     }
 
     /// Returns whether the answer to a ping would let a peer have more.
-    pub(crate) fn awaits_pong(&self, peer: P) -> bool {
+    pub(crate) fn awaits_ping_ack(&self, peer: P) -> bool {
         self.path(peer).is_some_and(|path| !path.is_verified || path.is_silent())
     }
 
     /// Notes that a peer has answered a ping. It has proven its address, and is not silent.
-    pub(crate) fn on_pong(&mut self, peer: P) {
+    pub(crate) fn on_ping_ack(&mut self, peer: P) {
         let Ok(index) = self.find(peer) else { return };
         let path = &mut self.paths[index].1;
         path.is_verified = true;
@@ -416,7 +411,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Returns once whether a peer asks for messages, and loses all large packets.
     pub(crate) fn take_black_hole(&mut self, peer: P) -> bool {
-        self.find(peer).is_ok_and(|index| self.paths[index].1.take_black_hole())
+        self.find(peer).is_ok_and(|index| self.paths[index].1.black_hole.take_found())
     }
 
     pub(crate) fn cost(&self, now: Instant, peer: P) -> Cost {
@@ -433,22 +428,16 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
         let index = self.use_path(now, peer);
-        self.paths[index].1.on_request();
+        self.paths[index].1.black_hole.on_request();
         self.is_open(peer, packet.id)
-            || self.admit_answer(now, peer, packet.bytes(), rate)
+            || self.paths[index].1.admit_answer(now, packet.bytes(), rate)
                 && self.push(now, peer, packet, estimate)
     }
 
     /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.
     pub(crate) fn admit_answer(&mut self, now: Instant, peer: P, bytes: u64, rate: u32) -> bool {
         let index = self.use_path(now, peer);
-        let path = &mut self.paths[index].1;
-        let is_loaded = path.queue.bytes > MAX_ANSWERS + path.window.size;
-        let is_admitted = !is_loaded && path.answers.ready_at(ANSWER_BURST) <= now;
-        if is_admitted {
-            path.answers.spend(now, bytes, rate.into());
-        }
-        is_admitted
+        self.paths[index].1.admit_answer(now, bytes, rate)
     }
 
     #[cfg(test)]

@@ -169,8 +169,8 @@ impl<A: Address> Node<A> {
                 let mapping = table.get(&id).map(|slot| table.mapping_hash(slot, source.address));
                 mapping.into_iter().for_each(|mapping| self.unverified.validate(mapping));
             }
-            if self.broadcast.sender.awaits_pong(id) {
-                self.broadcast.on_pong(&mut self.state.cx(), id);
+            if self.broadcast.sender.awaits_ping_ack(id) {
+                self.broadcast.on_ping_ack(&mut self.state.cx(), id);
             }
         } else if !by_request && !was_verified {
             self.greet_translated(id);

@@ -48,7 +48,7 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             fields.fixed("level", 1, level);
             origin(fields, name);
             fields.varint("sequence number", sequence);
-            receipt_tail(fields, tail);
+            ack_tail(fields, tail);
         }
         Message::Have { level, have: it } => {
             fields.fixed("level", 1, level);
@@ -112,7 +112,7 @@ fn origin(fields: &mut Fields<'_>, name: OriginName) {
     member(fields, "origin", name);
 }
 
-fn receipt_tail(fields: &mut Fields<'_>, Tail { is_alone, load, earlier }: Tail) {
+fn ack_tail(fields: &mut Fields<'_>, Tail { is_alone, load, earlier }: Tail) {
     if !fields.rest().is_empty() {
         fields.fixed("no contact within the duty", 1, is_alone);
     }

@@ -77,7 +77,7 @@ impl<A: Address> Swarm<A> {
         if is_contact || was_contact {
             self.review(name, interest);
             self.measure(name, round_trip);
-            self.sender.on_pong(name);
+            self.sender.on_ping_ack(name);
         }
         is_contact
     }

@@ -1,0 +1,40 @@
+//! The detection of a path MTU below the datagram budget: the peer is alive, and gets no large packet. RFC 8899 calls
+//! that a black hole.
+
+/// Number of large packets that a peer must miss in a row, and ask for messages before each.
+const THRESHOLD: u8 = 16;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct BlackHoleDetector {
+    losses: u8,
+    /// The size of the largest lost packet. Only the ack of one as large ends the row.
+    lost_bytes: u64,
+    /// Whether the peer has sent a request since the last loss.
+    has_asked: bool,
+}
+
+impl BlackHoleDetector {
+    pub(super) fn on_request(&mut self) {
+        self.has_asked = true;
+    }
+
+    pub(super) fn on_large_loss(&mut self, bytes: u64) {
+        if core::mem::take(&mut self.has_asked) {
+            self.lost_bytes = self.lost_bytes.max(bytes);
+            self.losses = self.losses.saturating_add(1);
+        }
+    }
+
+    pub(super) fn on_ack(&mut self, bytes: u64) {
+        if bytes >= self.lost_bytes {
+            (self.losses, self.lost_bytes) = (0, 0);
+        }
+    }
+
+    /// Returns once whether there is a black hole.
+    pub(super) fn take_found(&mut self) -> bool {
+        let is_found = self.losses == THRESHOLD;
+        self.losses += u8::from(is_found);
+        is_found
+    }
+}

@@ -1,0 +1,59 @@
+//! The packets in flight to one peer, in the order in which they left.
+
+use alloc::collections::VecDeque;
+
+use super::{Micros, Packet, after};
+use crate::Instant;
+
+/// A packet in flight.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sent<T> {
+    pub(super) packet: Packet<T>,
+    pub(super) number: u64,
+    pub(super) at: Instant,
+}
+
+/// Finds a packet in its [`Flight`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Place(u32);
+
+#[derive(Clone, Debug)]
+pub(super) struct Flight<T> {
+    /// A packet leaves a `None` if it is acknowledged before earlier ones. The first entry is never one.
+    sent: VecDeque<Option<Sent<T>>>,
+    /// The place of the first entry. Places count on from there.
+    first: u32,
+}
+
+impl<T> Flight<T> {
+    pub(super) const fn new() -> Self {
+        Self { sent: VecDeque::new(), first: 0 }
+    }
+
+    /// Returns the number of packets since the oldest one in flight.
+    pub(super) fn len(&self) -> usize {
+        self.sent.len()
+    }
+
+    pub(super) fn oldest(&self) -> Option<(Place, &Sent<T>)> {
+        Some((Place(self.first), self.sent.front()?.as_ref()?))
+    }
+
+    pub(super) fn push(&mut self, sent: Sent<T>) -> Place {
+        self.sent.push_back(Some(sent));
+        Place(self.first.wrapping_add(self.sent.len() as u32 - 1))
+    }
+
+    pub(super) fn remove(&mut self, Place(place): Place) -> Option<Sent<T>> {
+        let sent = self.sent.get_mut(place.wrapping_sub(self.first) as usize)?.take();
+        while self.sent.front().is_some_and(Option::is_none) {
+            self.sent.pop_front();
+            self.first = self.first.wrapping_add(1);
+        }
+        sent
+    }
+
+    pub(super) fn postpone(&mut self, pause: Micros) {
+        self.sent.iter_mut().flatten().for_each(|sent| sent.at = after(sent.at, pause));
+    }
+}

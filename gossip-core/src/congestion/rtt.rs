@@ -1,0 +1,63 @@
+//! The RTT of a path, and the timeouts that follow from it (RFC 9002, sections 5 and 6).
+
+use super::{MILLISECOND, Micros};
+
+/// The shortest timeout.
+const MIN_TIMEOUT: Micros = 10 * MILLISECOND;
+
+/// Time for which a peer may delay an ack.
+const MAX_ACK_DELAY: Micros = 2 * MILLISECOND;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RttEstimator {
+    /// The RTT without any queue.
+    pub(super) min: Option<Micros>,
+    /// Both are zero until the first sample.
+    pub(super) latest: Micros,
+    pub(super) smoothed: Micros,
+    variation: Micros,
+    /// The host's timeout, which counts until then.
+    pub(super) initial_timeout: Micros,
+}
+
+impl RttEstimator {
+    /// Notes an RTT that no retransmission makes ambiguous.
+    pub(super) fn update(&mut self, rtt: Micros) {
+        let rtt = rtt.max(1);
+        // A sample far below the mean shows that the mean has measured a pause.
+        if self.smoothed == 0 || self.smoothed > 16 * rtt.max(MIN_TIMEOUT) {
+            (self.smoothed, self.variation) = (rtt, rtt / 4);
+        }
+        self.variation = (3 * self.variation + self.smoothed.abs_diff(rtt)) / 4;
+        self.smoothed = (7 * self.smoothed + rtt) / 8;
+        self.latest = rtt;
+        self.min = self.min.map(|min| min.min(rtt));
+    }
+
+    /// Counts a queueing delay as part of the route.
+    pub(super) fn raise_min(&mut self, by: Micros) {
+        self.min = self.min.map(|min| min + by);
+    }
+
+    pub(super) fn latest_queueing_delay(&self) -> Micros {
+        self.latest.saturating_sub(self.min.unwrap_or(0))
+    }
+
+    /// Returns the smoothed RTT, or a guess that errs on the long side.
+    pub(super) fn conservative(&self) -> Micros {
+        if self.smoothed > 0 { self.smoothed } else { self.initial_timeout }
+    }
+
+    /// Returns the time after which a packet is lost if the peer acknowledges nothing.
+    pub(super) fn probe_timeout(&self) -> Micros {
+        match self.smoothed {
+            0 => self.initial_timeout,
+            rtt => (rtt + (4 * self.variation).max(rtt / 2)).max(MIN_TIMEOUT),
+        }
+    }
+
+    /// Returns the time after which a packet is lost if the peer has acknowledged a later one.
+    pub(super) fn loss_delay(&self) -> Micros {
+        self.probe_timeout().min(self.smoothed * 5 / 4 + 4 * self.variation + MAX_ACK_DELAY)
+    }
+}
