@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::message::{Copy, MAX_FRAGMENTS};
 use super::{Broadcast, timeout};
-use crate::congestion::Pacer;
+use crate::congestion::{Pacer, Sender};
 use crate::context::Context;
 use crate::journal::numbering::Large;
 use crate::proof::Signature;
@@ -85,10 +85,14 @@ impl Broadcast {
             self.publisher.stream.allowance = self.allowance(cx);
             self.publisher.stream.next_timeout = Some(cx.now + TICK);
         }
-        while self.sender.has_room_for_bulk()
-            && self.publisher.unconfirmed < self.publisher.stream.allowance
+        let (now, window) = (cx.now, cx.config.broadcast.window);
+        let may_leave = |sender: &Sender<_, _>, large: &Large| {
+            sender.has_room_for_bulk() || large.deadline(window) <= now
+        };
+        while self.publisher.unconfirmed < self.publisher.stream.allowance
             && self.publisher.stream.keeps_pace(cx.now)
-            && let Some(mut large) = self.publisher.stream.large.take()
+            && let Some(mut large) =
+                self.publisher.stream.large.take_if(|large| may_leave(&self.sender, large))
         {
             self.send_fragment(cx, &mut large);
             if large.is_sent() {
@@ -147,7 +151,7 @@ impl Broadcast {
                 rate.into(),
             );
         }
-        self.send_out(cx, large.next(size, &self.publisher.numbering));
+        self.send_out(cx, large.next(cx.now, size, &self.publisher.numbering));
         self.publisher.stream.sent_at = Some(cx.now);
     }
 }

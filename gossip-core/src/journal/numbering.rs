@@ -1,6 +1,7 @@
 //! The numbers and fragments of a member's own messages.
 
 use alloc::boxed::Box;
+use core::time::Duration;
 
 use super::kept::Kept;
 use super::origin::Origin;
@@ -87,6 +88,8 @@ pub(crate) struct Large {
     /// The number of fragments sent, and of all.
     sent: u32,
     count: u32,
+    /// When the last one left.
+    sent_at: Instant,
 }
 
 impl Large {
@@ -98,17 +101,24 @@ impl Large {
         numbering: &Numbering,
     ) -> Self {
         let count = payload.len().div_ceil(size) as u32;
-        Self { heading, payload: payload.into(), base: numbering.last + 1, sent: 0, count }
+        let (payload, base) = (payload.into(), numbering.last + 1);
+        Self { heading, payload, base, sent: 0, count, sent_at: Instant::ORIGIN }
     }
 
     /// Takes the fragment for the next number.
-    pub(crate) fn next(&mut self, size: usize, numbering: &Numbering) -> Piece<'_> {
+    pub(crate) fn next(&mut self, now: Instant, size: usize, numbering: &Numbering) -> Piece<'_> {
         let Self { heading, sent: index, count, .. } = *self;
-        self.sent += 1;
+        (self.sent, self.sent_at) = (index + 1, now);
         let fragment = Fragment { distance: numbering.last + 1 - self.base, index, count };
         let from = index as usize * size;
         let payload = &self.payload[from..self.payload.len().min(from + size)];
         Piece { heading, fragment: Some(fragment), payload }
+    }
+
+    /// Returns when the next fragment has to leave whatever the load. Members drop a payload that has stopped growing
+    /// for half of a `window`, and the fragment may be on its way for long.
+    pub(crate) fn deadline(&self, window: Duration) -> Instant {
+        self.sent_at + window / 8
     }
 
     pub(crate) fn is_sent(&self) -> bool {

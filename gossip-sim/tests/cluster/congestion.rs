@@ -9,13 +9,17 @@ const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(10);
 const LARGE: usize = 128 << 10;
 
-/// Returns five subscribers with an RTT of 48 ms.
 fn cluster() -> Sim {
-    let config = SimConfig { checks: false, ..SimConfig::new(1) };
-    let mut sim = Sim::formed_cluster(5, config, &Config::lan());
+    cluster_of(5, 1)
+}
+
+/// Returns subscribers with an RTT of 48 ms.
+fn cluster_of(nodes: usize, seed: u64) -> Sim {
+    let config = SimConfig { checks: false, ..SimConfig::new(seed) };
+    let mut sim = Sim::formed_cluster(nodes, config, &Config::lan());
     sim.set_distances(|_, _| Duration::from_millis(24));
     sim.run_for(12 * SECOND);
-    (0..5).for_each(|node| sim.command(node, |node, _| node.subscribe(Topic::new("news"))));
+    (0..nodes).for_each(|node| sim.command(node, |node, _| node.subscribe(Topic::new("news"))));
     sim.record(|logged| matches!(logged.event, Event::Topic(_) | Event::Detector(_)));
     sim
 }
@@ -39,10 +43,12 @@ fn publish(sim: &mut Sim, count: usize, len: usize) -> Duration {
 
 /// Returns the number of messages that each of the other nodes has reported.
 fn heard(sim: &Sim) -> [usize; 4] {
-    [1, 2, 3, 4].map(|node| {
-        let own = sim.log().iter().filter(|logged| logged.node == node);
-        own.filter(|it| matches!(it.event, Event::Topic(TopicEvent::Published { .. }))).count()
-    })
+    [1, 2, 3, 4].map(|node| heard_by(sim, node))
+}
+
+fn heard_by(sim: &Sim, node: usize) -> usize {
+    let own = sim.log().iter().filter(|logged| logged.node == node);
+    own.filter(|it| matches!(it.event, Event::Topic(TopicEvent::Published { .. }))).count()
 }
 
 #[test]
@@ -64,6 +70,23 @@ fn payload_may_take_longer_than_the_window() {
     assert_eq!(heard(&sim), [0; 4]);
     sim.run_for(30 * SECOND);
     assert_eq!(heard(&sim), [1; 4]);
+}
+
+/// The relays are overloaded for longer than the window. A publisher that paused for half of it would lose its payload.
+#[test]
+fn no_publisher_starves_when_all_publish_at_once() {
+    const NODES: usize = 20;
+    for seed in 1..=4 {
+        let mut sim = cluster_of(NODES, seed);
+        for node in 0..NODES {
+            sim.set_access(node, Access::default().uplink(link(0.5)));
+            let (topic, payload) = (Topic::new("news"), vec![7; LARGE]);
+            sim.command(node, |node, now| node.publish(now, topic, &payload, Order::Fifo)).unwrap();
+        }
+        sim.run_for(70 * SECOND);
+        let heard = (0..NODES).map(|node| heard_by(&sim, node));
+        assert_eq!(heard.sum::<usize>(), NODES * NODES, "seed {seed}");
+    }
 }
 
 #[test]
