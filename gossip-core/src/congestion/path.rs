@@ -126,7 +126,8 @@ impl<T: Copy> Path<T> {
     fn limit(&self, now: Instant) -> u64 {
         let Window { datagram, size, acked_at, .. } = self.window;
         if self.is_silent() {
-            1
+            // One fragment exceeds this.
+            datagram / 2
         } else if self.timeouts > 0 || !self.is_verified {
             // Two fragments exceed this.
             datagram * 3 / 2
@@ -277,7 +278,9 @@ impl<T: Copy> Path<T> {
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
         let is_cold = between(self.window.acked_at, at) > IDLE && self.timeouts == 0;
         let timeout = self.rtt.probe_timeout() * if is_bulk { 3 } else { 2 } / 2;
-        let backed_off = (timeout << self.backoff.saturating_sub(SILENT).min(8)).min(MAX_BACKOFF);
+        // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
+        let doublings = self.backoff.saturating_sub(if is_bulk { SILENT } else { 2 * SILENT });
+        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF);
         let wait = timeout.max(backed_off) + if is_bulk && is_cold { COLD_START } else { 0 };
         Some(after(at.max(moved[0]).max(moved[1]), wait))
     }

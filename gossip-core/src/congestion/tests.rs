@@ -119,6 +119,21 @@ fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
     assert!(bench.sender.cost(bench.now, 0) > bench.sender.cost(bench.now, 1));
 }
 
+#[test]
+fn small_packets_for_a_silent_peer_do_not_wait_for_each_other() {
+    let mut bench = Bench::new();
+    for _ in 0..2 {
+        bench.push_bulk(0, 1);
+        bench.sent();
+        bench.lost();
+    }
+    for _ in 0..3 {
+        let small = bench.packet(false);
+        bench.push(0, small);
+    }
+    assert_eq!(bench.sent().len(), 3);
+}
+
 /// A short RTT that never was would look like a standing queue from then on.
 #[test]
 fn ack_that_may_be_for_an_earlier_packet_shows_no_rtt() {
