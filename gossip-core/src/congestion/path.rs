@@ -45,8 +45,12 @@ const MAX_UNVERIFIED: usize = 5;
 /// Time for which a queueing delay must outlast the smallest window until it counts as part of the route.
 const REBASE_AFTER: Micros = 5 * SECOND;
 
-/// Bytes beyond a window that may wait for a peer until its requests get no more, and the burst of their rate limit.
+/// Bytes, and further windows, that may wait for a peer until its requests get no more. Slow start soon sends these, while a
+/// peer that is refused waits for a timeout.
 const MAX_ANSWERS: u64 = 96 << 10;
+const ANSWER_WINDOWS: u64 = 8;
+
+/// The burst of the rate limit of answers.
 const ANSWER_BURST: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug)]
@@ -151,7 +155,7 @@ impl<T: Copy> Path<T> {
 
     /// Counts `bytes` that the peer has asked for against its `rate`. Returns whether it may have them.
     pub(super) fn admit_answer(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
-        let is_loaded = self.queue.bytes > MAX_ANSWERS + self.window.size;
+        let is_loaded = self.queue.bytes > MAX_ANSWERS + ANSWER_WINDOWS * self.window.size;
         let is_admitted = !is_loaded && self.answers.ready_at(ANSWER_BURST) <= now;
         if is_admitted {
             self.answers.spend(now, bytes, rate.into());
