@@ -23,8 +23,13 @@ const MAX_BACKOFF: Micros = SECOND;
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
 const COLD_START: Micros = 300 * MILLISECOND;
 
-/// Time without an ack after which a peer gets the initial window again.
-const IDLE: Micros = SECOND;
+/// Time without an ack after which a burst is a cold start.
+const COLD: Micros = SECOND;
+
+/// Time beyond an RTT without an ack after which a peer gets the initial window again (RFC 5681), and the number of
+/// fragments in that. The peer may have crashed, and all senders may begin at once.
+const IDLE: Micros = 200 * MILLISECOND;
+const RESTART: u64 = 6;
 
 /// Numbers of timeouts in a row after which a peer is silent, and loses its duties, and after which nothing waits for it.
 const SILENT: u8 = 2;
@@ -127,7 +132,7 @@ impl<T: Copy> Path<T> {
     }
 
     /// Returns the bytes that may be in flight.
-    fn limit(&self, now: Instant) -> u64 {
+    fn limit(&self, now: Instant, is_bulk: bool) -> u64 {
         let Window { datagram, size, acked_at, .. } = self.window;
         if self.is_silent() {
             // One fragment exceeds this.
@@ -136,7 +141,7 @@ impl<T: Copy> Path<T> {
             // Two fragments exceed this.
             datagram * 3 / 2
         } else if between(acked_at, now) > IDLE + self.rtt.smoothed {
-            size.min(INITIAL * datagram)
+            size.min(if is_bulk { RESTART } else { INITIAL } * datagram)
         } else {
             size
         }
@@ -146,7 +151,7 @@ impl<T: Copy> Path<T> {
     pub(super) fn admits(&mut self, now: Instant, is_bulk: bool) -> bool {
         let Window { datagram, size, in_flight, .. } = self.window;
         let spare = if is_bulk || self.is_silent() { 0 } else { datagram };
-        let has_room = in_flight < self.limit(now) + spare;
+        let has_room = in_flight < self.limit(now, is_bulk) + spare;
         if !has_room && in_flight >= size {
             self.window.on_limited();
         }
@@ -166,7 +171,7 @@ impl<T: Copy> Path<T> {
     /// Returns how ill the peer is suited for a duty.
     pub(super) fn cost(&self, now: Instant, uplink: &Uplink) -> Cost {
         let Window { datagram, in_flight, queueing_delay, acked_at, .. } = self.window;
-        let (limit, bytes) = (self.limit(now).max(datagram), in_flight + self.queue.bytes);
+        let (limit, bytes) = (self.limit(now, true).max(datagram), in_flight + self.queue.bytes);
         let here = bytes.saturating_sub(limit) * self.rtt.conservative() / limit;
         let latest = self.rtt.latest_queueing_delay();
         let downlink = queueing_delay.max(latest).saturating_sub(uplink.window.queueing_delay);
@@ -280,7 +285,7 @@ impl<T: Copy> Path<T> {
         // While acks for earlier packets arrive, this one may stand in a queue that moves.
         let moved = [&self.window, &uplink.window]
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
-        let is_cold = between(self.window.acked_at, at) > IDLE && self.timeouts == 0;
+        let is_cold = between(self.window.acked_at, at) > COLD && self.timeouts == 0;
         let timeout = self.rtt.probe_timeout() * if is_bulk { 3 } else { 2 } / 2;
         // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
         let doublings = self.backoff.saturating_sub(if is_bulk { SILENT } else { 2 * SILENT });

@@ -110,12 +110,12 @@ fn packet_is_lost_once_a_later_one_is_acknowledged() {
 #[test]
 fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
     let mut bench = Bench::new();
-    bench.push_bulk(0, 15);
-    assert_eq!(bench.sent().len(), 10);
-    assert_eq!(bench.lost(), (1..=10).map(|it| (it, Loss::Timeout)).collect::<Vec<_>>());
-    assert_eq!(bench.sent(), [(0, 11), (0, 12)]);
+    bench.push_bulk(0, 11);
+    assert_eq!(bench.sent().len(), 6);
+    assert_eq!(bench.lost(), (1..=6).map(|it| (it, Loss::Timeout)).collect::<Vec<_>>());
+    assert_eq!(bench.sent(), [(0, 7), (0, 8)]);
     let unsent = bench.lost().into_iter().filter(|(_, loss)| *loss == Loss::Unsent);
-    assert!(unsent.map(|(sequence, _)| sequence).eq(13..=15));
+    assert!(unsent.map(|(sequence, _)| sequence).eq(9..=11));
     assert!(bench.sender.cost(bench.now, 0) > bench.sender.cost(bench.now, 1));
 }
 
@@ -155,9 +155,9 @@ fn ack_of_an_answer_does_not_cancel_a_duty_that_waits() {
     let mut bench = Bench::new();
     let duty = bench.packet(true);
     bench.push(0, Packet { has_duty: false, ..duty });
-    bench.push_bulk(0, 9);
+    bench.push_bulk(0, 5);
     bench.push(0, duty);
-    assert_eq!(bench.sent().len(), 10);
+    assert_eq!(bench.sent().len(), 6);
     bench.wait(40);
     bench.ack(0, Load::NONE, &[1]);
     assert_eq!(bench.sent(), [(0, 1)]);
