@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::{Instant, NodeId};
 
 /// Time for which an ack waits for others. A sender whose window is full waits as long.
-const DELAY: Duration = Duration::from_micros(500);
+const DELAY: Duration = Duration::from_millis(1);
 
 /// Time between two fragments from which on no ack waits.
 const SPARSE: Duration = Duration::from_millis(2);

@@ -29,6 +29,14 @@ const HEAVY_LOSS: u64 = ALL / 3;
 /// Bytes that the target delay may stand for. More overflow the buffers of sockets.
 const MAX_QUEUED: u64 = 32 << 10;
 
+/// Queueing delay that jitter and delayed acks leave in the least of a round's samples. On a fast link it would stand for
+/// more bytes than may queue.
+const NOISE: Micros = 300;
+
+/// Bytes of a window above which slow start adds only an eighth in each round (as in RFC 3742). The first sign of a
+/// queue comes a round late, and twice this overflows a socket.
+const LIMITED_SLOW_START: u64 = 256 << 10;
+
 /// What an ack tells a window.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
@@ -125,7 +133,8 @@ impl Window {
         }
         let is_calm = queueing_delay < target && self.loss_rate < HEAVY_LOSS;
         if self.is_in_slow_start() && self.round.is_limited && is_calm {
-            self.size = MAXIMUM.min(self.size + sample.bytes);
+            let growth = sample.bytes / if self.size > LIMITED_SLOW_START { 8 } else { 1 };
+            self.size = MAXIMUM.min(self.size + growth);
         }
         let round = &mut self.round;
         (round.samples, round.rtt_sum) = (round.samples + 1, round.rtt_sum + rtt);
@@ -142,7 +151,7 @@ impl Window {
     fn resize(&mut self, target: Micros, competes: bool) {
         let Round { peak, is_limited, has_lost, .. } = self.round;
         let used = peak.clamp(self.size / 2, self.size);
-        let queued = used * self.queueing_delay.min(self.rtt) / self.rtt;
+        let queued = used * self.queueing_delay.saturating_sub(NOISE).min(self.rtt) / self.rtt;
         let delay = if self.loss_rate > SOME_LOSS { target / 4 } else { target };
         let allowed = (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM * self.datagram;
         let is_lossy = self.loss_rate > HEAVY_LOSS;
