@@ -221,7 +221,7 @@ impl Running {
             } else if self.heard() == self.owed() {
                 break;
             }
-            if self.transfer.has_stalled(now, self.count(|counter| counter.large.count)) {
+            if self.transfer.has_stalled(now, self.count(|counter| counter.large.count))? {
                 break;
             }
             self.sim.run_for(STEP);

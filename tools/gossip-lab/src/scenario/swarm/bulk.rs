@@ -28,7 +28,7 @@ pub(super) fn run(sim: &mut SwarmSim, plan: Plan) -> Result<(u64, Figures), Erro
     let mut arrivals = vec![Arrivals::default(); sim.members().count()];
     let mut heard = 0;
     let owed = plan.messages_each() * plan.publishers as u64 * plan.receivers();
-    while heard < owed && !transfer.has_stalled(sim.now(), heard) {
+    while heard < owed && !transfer.has_stalled(sim.now(), heard)? {
         transfer.publish(sim.now(), |member, payload| publish(sim, member, payload))?;
         sim.run_for(STEP);
         for (member, stamp) in deliveries.try_iter() {

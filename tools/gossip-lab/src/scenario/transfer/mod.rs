@@ -106,13 +106,19 @@ impl Transfer {
         self.accepted.iter().all(|&accepted| accepted == self.plan.messages_each())
     }
 
-    /// Notes the number of deliveries so far. Returns whether nothing has moved for a minute.
-    pub(super) fn has_stalled(&mut self, now: Instant, delivered: u64) -> bool {
+    /// Notes the number of deliveries so far. Returns whether nothing has moved for a minute, which is an error if a
+    /// publisher is still busy: no figure would show that.
+    pub(super) fn has_stalled(&mut self, now: Instant, delivered: u64) -> Result<bool, Error> {
         let state = self.accepted() + delivered;
-        if state > self.progress.0 {
+        let is_due = (0..self.plan.publishers).any(|member| self.is_due(member, now));
+        if state > self.progress.0 || !is_due && !self.is_published() {
             self.progress = (state, now);
         }
-        now >= self.progress.1 + TIMEOUT
+        let has_stalled = now >= self.progress.1 + TIMEOUT;
+        if has_stalled && !self.is_published() {
+            return Err(format!("publishers stayed busy after {} messages", self.accepted()));
+        }
+        Ok(has_stalled)
     }
 
     /// Returns the figures, given the arrivals of the live members in their order.
