@@ -22,7 +22,7 @@ use crate::links::{PAYLOAD, PUBLISHER};
 /// default of 5,000 gives no backpressure.
 const PUBLISHER_QUEUE: usize = 1;
 
-/// Time after which a queued message is dropped. The defaults are shorter than a payload takes on a slow link.
+/// Time after which a queued message is dropped, and a seen one forgotten. The defaults are too short for slow links.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Time between two attempts to publish. No event reports that a queue has room.
@@ -36,6 +36,7 @@ fn config(index: u8) -> Result<Config, Error> {
     let mut config = ConfigBuilder::default();
     config.max_transmit_size(2 * PAYLOAD);
     config.publish_queue_duration(QUEUE_TIMEOUT).forward_queue_duration(QUEUE_TIMEOUT);
+    config.duplicate_cache_time(QUEUE_TIMEOUT);
     // The other systems do not sign either.
     config.validation_mode(ValidationMode::Permissive);
     if index == PUBLISHER {
