@@ -23,6 +23,7 @@ use crate::rumor::draft::Draft as RumorDraft;
 use crate::rumor::message::Message as RumorMessage;
 use crate::seal::Carrier;
 use crate::seal::ring::SealMode;
+use crate::store::message::Message as StoreMessage;
 use crate::wire::{CHECK, SEAL, Writer};
 use crate::{Address, Instant, Reject, RequestId, Status};
 
@@ -167,6 +168,8 @@ impl<A: Address> Node<A> {
                 Message::Detector(DetectorMessage::Ack(ack)) if request.is_taken_by(ack.nonce) => {
                     taken = true;
                 }
+                // Or the peer could keep a push going for ever, and with it other synchronisations away.
+                Message::Store(StoreMessage::Want(_)) if request.is_push() => {}
                 message => self.dispatch(kind, body, message, &mut source, &mut reply, sender),
             }
         }

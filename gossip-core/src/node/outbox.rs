@@ -219,6 +219,10 @@ pub(crate) struct InFlight {
 }
 
 impl InFlight {
+    pub(crate) fn is_push(&self) -> bool {
+        matches!(self.kind, RequestKind::Records(..))
+    }
+
     /// Returns whether an ack with this nonce acknowledges the payload of this request.
     pub(crate) fn is_taken_by(&self, nonce: u32) -> bool {
         matches!(self.kind, RequestKind::Payload { target_tag, .. } if target_tag == nonce)

@@ -57,7 +57,7 @@ enum Stage {
 #[derive(Clone, Copy, Debug)]
 struct Pass {
     source: NodeId,
-    /// Another member with differing keys. It takes over after `turn_ends`, or when a page fails.
+    /// Another member with differing keys. It takes over after `turn_ends`, or when a page fails after a reply.
     successor: Option<NodeId>,
     turn_ends: Instant,
     /// Number of short ids in the rest of the pass, and at most in its current page.
@@ -165,9 +165,8 @@ impl Transfer {
         if pass.turn_ends <= now
             && let Some(successor) = pass.successor.take()
         {
-            // The former source may have left keys out.
-            (pass.source, pass.left) = (successor, ALL);
-            pass.turn_ends = now + config.requests.timeout;
+            // The next pass finds what the former source has left out.
+            (pass.source, pass.turn_ends) = (successor, now + config.requests.timeout);
         }
         self.stage = Stage::Running(pass);
     }

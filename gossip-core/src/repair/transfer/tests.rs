@@ -90,7 +90,7 @@ fn trickling_source_is_exclusive_for_seconds_only() {
 }
 
 #[test]
-fn successor_takes_over_after_a_turn_and_covers_all_short_ids() {
+fn successor_takes_over_after_a_turn_and_ends_the_pass() {
     let mut running = Running::new(true);
     running.transfer.on_difference(id(2));
     running.transfer.on_difference(id(1));
@@ -101,7 +101,7 @@ fn successor_takes_over_after_a_turn_and_covers_all_short_ids() {
     let pages = running.finish();
     assert_eq!(pages[0].0, 2 * FIRST_WIDTH as u32);
     assert!(pages.windows(2).all(|pair| pair[0].1.wrapping_add(1) == pair[1].0));
-    assert_eq!(pages.last().unwrap().1 + 1, pages[0].0);
+    assert_eq!(pages.last().unwrap().1, u32::MAX);
 }
 
 #[test]
