@@ -12,6 +12,9 @@ use crate::Instant;
 /// Bytes of own small messages that may wait for one peer, like the send buffer of a socket.
 const SEND_BUFFER: u64 = 32 << 10;
 
+/// Time for which a burst may fill it. A queue that stands for longer only adds delay, and gets a quarter.
+const BURST_TIME: Micros = 10 * MILLISECOND;
+
 /// Number of peers with a full send buffer that hold up a publisher, unless fewer are a majority.
 const CROWDED: usize = 3;
 
@@ -26,12 +29,16 @@ impl<P, T: Copy> Sender<P, T> {
     }
 
     /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
-    pub(crate) fn has_room_for_small(&self, peers: usize, burst: bool) -> bool {
+    pub(crate) fn has_room_for_small(&self, now: Instant, peers: usize, burst: bool) -> bool {
         let most = SEND_BUFFER >> u8::from(burst);
-        let crowded =
-            self.paths.iter().filter(|(_, it)| it.queue.own[0] >= most && !it.is_silent());
+        let is_full = |path: &Path<T>| {
+            let stands =
+                path.queue.peek(false).is_some_and(|it| between(it.since, now) > BURST_TIME);
+            path.queue.own[0] >= if stands { most / 4 } else { most } && !path.is_silent()
+        };
+        let full = self.paths.iter().filter(|(_, path)| is_full(path));
         let is_crowded =
-            self.own_queued[0] >= most && crowded.count() >= CROWDED.min(peers / 2 + 1);
+            self.own_queued[0] >= most / 4 && full.count() >= CROWDED.min(peers / 2 + 1);
         !is_crowded && self.has_capacity()
     }
 

@@ -194,6 +194,18 @@ fn publisher_waits_only_while_most_peers_are_overloaded() {
     assert!(bench.sender.has_room_for_bulk());
 }
 
+#[test]
+fn send_buffer_takes_a_burst_and_no_standing_queue() {
+    let mut bench = Bench::new();
+    for _ in 0..200 {
+        let small = bench.packet(false);
+        bench.push(0, small);
+    }
+    assert!(bench.sender.has_room_for_small(bench.now, 1, false));
+    bench.wait(20);
+    assert!(!bench.sender.has_room_for_small(bench.now, 1, false));
+}
+
 proptest! {
     #[test]
     fn nothing_stays_behind(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {
