@@ -8,13 +8,14 @@ use super::draft::Draft;
 use super::message::{Receipt, Receipts};
 use crate::congestion::RecentAcks;
 use crate::context::Context;
-use crate::{Instant, NodeId};
+use crate::{Instant, NodeId, time};
 
 /// Time for which an ack waits for others. A sender whose window is full waits as long.
 const DELAY: Duration = Duration::from_millis(1);
 
-/// Time between two fragments from which on no ack waits.
+/// Time between two fragments from which on an ack waits only for the rest of a batch that the host has received.
 const SPARSE: Duration = Duration::from_millis(2);
+const BATCH: Duration = Duration::from_micros(100);
 
 /// Number of acks that leave at once, the repeated ones included.
 const FULL: usize = 18;
@@ -39,7 +40,7 @@ impl Waiting {
 }
 
 impl Broadcast {
-    /// Acknowledges a fragment soon, or at once if the one before it came long ago: then no further one comes in time.
+    /// Acknowledges a fragment soon, and sooner if the one before it came long ago: then no further one comes in time.
     pub(crate) fn acknowledge<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, receipt: Receipt) {
         let Waiting { members, due, recent } = &mut self.receipts;
         let mut is_sparse = false;
@@ -54,8 +55,9 @@ impl Broadcast {
         });
         recent.push(cx.now, to, receipt.id());
         members[place].1.push(receipt);
-        if members[place].1.len() < FULL && !is_sparse {
-            due.get_or_insert(cx.now + DELAY);
+        if members[place].1.len() < FULL {
+            let at = cx.now + if is_sparse { BATCH } else { DELAY };
+            *due = time::earliest([*due, Some(at)]);
         } else {
             let (to, receipts) = members.swap_remove(place);
             cx.send(to, Draft::Received(receipts));
