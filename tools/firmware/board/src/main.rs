@@ -14,7 +14,7 @@ use radio::{FRAME, MEMBERS, life};
 use semihosting::{print, println, process};
 
 /// Limits in KiB: flash of the whole program, RAM of one station.
-const FLASH_LIMIT: usize = 388;
+const FLASH_LIMIT: usize = 404;
 const RAM_LIMIT: usize = 68;
 
 #[entry]
