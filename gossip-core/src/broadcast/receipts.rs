@@ -8,14 +8,13 @@ use super::draft::Draft;
 use super::message::{Receipt, Receipts};
 use crate::congestion::RecentAcks;
 use crate::context::Context;
-use crate::{Instant, NodeId, time};
+use crate::{Instant, NodeId};
 
 /// Time for which an ack waits for others. A sender whose window is full waits as long.
 const DELAY: Duration = Duration::from_millis(1);
 
-/// Time between two fragments from which on an ack waits only for the rest of a batch that the host has received.
+/// Time between two fragments from which on a relay's ack does not wait.
 const SPARSE: Duration = Duration::from_millis(2);
-const BATCH: Duration = Duration::from_micros(100);
 
 /// Number of acks that leave at once, the repeated ones included.
 const FULL: usize = 18;
@@ -40,8 +39,15 @@ impl Waiting {
 }
 
 impl Broadcast {
-    /// Acknowledges a fragment soon, and sooner if the one before it came long ago: then no further one comes in time.
-    pub(crate) fn acknowledge<A>(&mut self, cx: &mut Context<'_, A>, to: NodeId, receipt: Receipt) {
+    /// Acknowledges a fragment soon. If it `is_relayed` and fragments are sparse, the ack leaves at once: later it would
+    /// follow the copies into the queue of a slow uplink.
+    pub(crate) fn acknowledge<A>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        to: NodeId,
+        receipt: Receipt,
+        is_relayed: bool,
+    ) {
         let Waiting { members, due, recent } = &mut self.receipts;
         let mut is_sparse = false;
         let place = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
@@ -55,9 +61,8 @@ impl Broadcast {
         });
         recent.push(cx.now, to, receipt.id());
         members[place].1.push(receipt);
-        if members[place].1.len() < FULL {
-            let at = cx.now + if is_sparse { BATCH } else { DELAY };
-            *due = time::earliest([*due, Some(at)]);
+        if members[place].1.len() < FULL && !(is_relayed && is_sparse) {
+            due.get_or_insert(cx.now + DELAY);
         } else {
             let (to, receipts) = members.swap_remove(place);
             cx.send(to, Draft::Received(receipts));

@@ -61,6 +61,18 @@ fn publisher_fills_its_uplink_and_no_queue() {
     assert_eq!((heard(&sim), sim.access_stats(0).uplink.dropped), ([10; 4], 0));
 }
 
+/// The queues hold two datagrams, so an ack that left behind a relay's copies would be dropped.
+#[test]
+fn acks_of_relays_pass_shallow_queues() {
+    let mut sim = cluster_of(12, 1);
+    let uplink = Link::mbit(0.57).queue(Duration::from_millis(34));
+    (0..12).for_each(|node| sim.set_access(node, Access::default().uplink(uplink)));
+    // The link needs 9.2 s for the payloads alone.
+    let waited = publish(&mut sim, 5, LARGE);
+    sim.run_for((23 * SECOND).saturating_sub(waited));
+    assert!(waited < 23 * SECOND && (0..12).all(|node| heard_by(&sim, node) == 5));
+}
+
 #[test]
 fn payload_may_take_longer_than_the_window() {
     let mut sim = cluster();
