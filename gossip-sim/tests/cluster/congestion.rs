@@ -68,9 +68,12 @@ fn acks_of_relays_pass_shallow_queues() {
     let uplink = Link::mbit(0.57).queue(Duration::from_millis(34));
     (0..12).for_each(|node| sim.set_access(node, Access::default().uplink(uplink)));
     // The link needs 9.2 s for the payloads alone.
-    let waited = publish(&mut sim, 5, LARGE);
-    sim.run_for((23 * SECOND).saturating_sub(waited));
-    assert!(waited < 23 * SECOND && (0..12).all(|node| heard_by(&sim, node) == 5));
+    let mut took = publish(&mut sim, 5, LARGE);
+    while took < 60 * SECOND && (0..12).any(|node| heard_by(&sim, node) < 5) {
+        sim.run_for(SECOND);
+        took += SECOND;
+    }
+    assert!(took < 23 * SECOND, "{took:?}");
 }
 
 #[test]
