@@ -11,7 +11,7 @@ use crate::proof::Signature;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, Config, Instant};
 
-/// Time between two looks at whether fragments may leave.
+/// Time between two checks of whether fragments may leave.
 const TICK: Duration = Duration::from_millis(5);
 
 /// Pace of repair, in bytes per second, below which it also binds payloads: such a link is slow.
@@ -48,7 +48,7 @@ impl Stream {
         if self.large.is_some() { self.allowance } else { usize::MAX }
     }
 
-    fn keeps_pace(&self, now: Instant) -> bool {
+    fn is_within_rate_limit(&self, now: Instant) -> bool {
         self.pace.is_none() || self.pacer.ready_at(Duration::ZERO) <= now
     }
 }
@@ -90,7 +90,7 @@ impl Broadcast {
             sender.has_room_for_bulk() || large.deadline(window) <= now
         };
         while self.publisher.unconfirmed < self.publisher.stream.allowance
-            && self.publisher.stream.keeps_pace(cx.now)
+            && self.publisher.stream.is_within_rate_limit(cx.now)
             && let Some(mut large) =
                 self.publisher.stream.large.take_if(|large| may_leave(&self.sender, large))
         {
@@ -144,7 +144,7 @@ impl Broadcast {
     fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut Large) {
         let size = fragment_size(cx);
         if let Some(rate) = self.publisher.stream.pace {
-            // What became due between two looks is not forfeited.
+            // What became due between two ticks is not forfeited.
             self.publisher.stream.pacer.spend(
                 cx.now.saturating_sub(TICK),
                 size as u64,

@@ -74,6 +74,7 @@ fn acks_of_relays_pass_shallow_queues() {
         took += SECOND;
     }
     assert!(took < 23 * SECOND, "{took:?}");
+    assert!((0..12).all(|node| heard_by(&sim, node) == 5));
 }
 
 #[test]
