@@ -1,18 +1,17 @@
 //! The machine on which a member runs.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use gossip_core::Swarm;
 use gossip_core::swarm::Local;
 
-/// Microseconds for which an address translation lets answers in.
-const MAPPING: u64 = 30_000_000;
+/// Number of datagrams that a socket holds for a paused process.
+const RECEIVE_BUFFER: usize = 128;
 
 /// What is special about the machine of a member. The default is a healthy one that everybody can reach.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Machine {
-    /// It hears only those to whom it has sent something in the last 30 s.
+    /// It starts behind a [cone NAT](super::Nat::CONE).
     pub is_behind_nat: bool,
     /// It acknowledges messages, and passes none on.
     pub is_hostile: bool,
@@ -20,33 +19,40 @@ pub struct Machine {
     pub lag: Duration,
 }
 
+/// Why a member does not run.
+pub(super) enum Suspension {
+    /// Its socket keeps some datagrams, each with its source.
+    Pause(Vec<(u32, Box<[u8]>)>),
+    Sleep,
+}
+
+impl Suspension {
+    pub(super) fn receive(&mut self, from: u32, bytes: Box<[u8]>) {
+        if let Self::Pause(waiting) = self
+            && waiting.len() < RECEIVE_BUFFER
+        {
+            waiting.push((from, bytes));
+        }
+    }
+}
+
 /// A member that has not crashed. Times are microseconds.
 pub(super) struct Running {
     pub(super) swarm: Swarm<u32>,
     pub(super) local: Local,
     pub(super) machine: Machine,
-    pub(super) is_paused: bool,
+    pub(super) suspension: Option<Suspension>,
     pub(super) started: u64,
     /// The time of its timer on the timeline.
     pub(super) timer: u64,
-    /// Behind an address translation: when it last sent to whom.
-    mappings: HashMap<u32, u64>,
 }
 
 impl Running {
     pub(super) fn new(swarm: Swarm<u32>, local: Local, machine: Machine, now: u64) -> Self {
-        let mappings = HashMap::new();
-        Self { swarm, local, machine, is_paused: false, started: now, timer: u64::MAX, mappings }
+        Self { swarm, local, machine, suspension: None, started: now, timer: u64::MAX }
     }
 
-    pub(super) fn on_sent(&mut self, now: u64, to: u32) {
-        if self.machine.is_behind_nat {
-            self.mappings.insert(to, now);
-        }
-    }
-
-    pub(super) fn hears(&self, now: u64, from: u32) -> bool {
-        let is_mapped = || self.mappings.get(&from).is_some_and(|sent| now < sent + MAPPING);
-        !self.is_paused && (!self.machine.is_behind_nat || is_mapped())
+    pub(super) fn suspend(&mut self, suspension: Suspension) {
+        (self.suspension, self.timer) = (Some(suspension), u64::MAX);
     }
 }

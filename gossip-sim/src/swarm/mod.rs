@@ -22,6 +22,7 @@
 
 mod ledger;
 mod machine;
+mod nat;
 mod random_deliveries;
 mod run;
 
@@ -32,7 +33,9 @@ use gossip_core::{Instant, NodeId, Order, Swarm};
 use ledger::Ledger;
 pub use ledger::Reach;
 pub use machine::Machine;
-use machine::Running;
+use machine::{Running, Suspension};
+use nat::Attachment;
+pub use nat::{Nat, member_at};
 pub use random_deliveries::random_deliveries;
 use run::Entry;
 
@@ -46,7 +49,8 @@ pub const SEEDS: usize = 3;
 type Listener = Box<dyn FnMut(usize, &Event<u32>) + Send>;
 type Judge = Box<dyn FnMut(usize, &Message) -> Verdict + Send>;
 
-/// The members of a swarm and their network. Members are numbered as they start, and their number is their address.
+/// The members of a swarm and their network. Members are numbered as they start. A member's number is its address
+/// until a NAT or a change of network gives it [another one](member_at).
 ///
 /// A run panics if a member breaks a law, and the message names the seed.
 pub struct SwarmSim {
@@ -56,6 +60,7 @@ pub struct SwarmSim {
     now: u64,
     /// `None` after a crash.
     members: Vec<Option<Box<Running>>>,
+    attachments: Vec<Attachment>,
     links: Links,
     timeline: Timeline<Entry>,
     entropy: Random,
@@ -73,6 +78,7 @@ impl SwarmSim {
             seed,
             now: 0,
             members: Vec::new(),
+            attachments: Vec::new(),
             links: Links::new(network, seed),
             timeline: Timeline::default(),
             entropy: Random::new(seed, 2),
@@ -95,8 +101,18 @@ impl SwarmSim {
 
     /// Does as [`start`](Self::start), for a member with its own id, keys or identity.
     pub fn start_as(&mut self, local: Local, machine: Machine) -> usize {
+        self.add(local, machine, machine.is_behind_nat.then_some(Nat::CONE))
+    }
+
+    /// Does as [`start`](Self::start), behind some NAT.
+    pub fn start_behind(&mut self, nat: Nat, machine: Machine) -> usize {
+        self.add(local(self.members.len()), machine, Some(nat))
+    }
+
+    fn add(&mut self, local: Local, machine: Machine, nat: Option<Nat>) -> usize {
         let member = self.members.len();
         self.members.push(None);
+        self.attachments.push(Attachment::new(member, nat));
         self.launch(member, local, machine);
         member
     }
@@ -114,7 +130,8 @@ impl SwarmSim {
     ///
     /// # Panics
     ///
-    /// Panics if the member has crashed, as do [`pause`](Self::pause) and [`resume`](Self::resume).
+    /// Panics if the member has crashed, as do [`pause`](Self::pause), [`sleep`](Self::sleep) and
+    /// [`resume`](Self::resume).
     pub fn restart(&mut self, member: usize) {
         let running = self.process(member);
         let (local, machine) = (running.local.clone(), running.machine);
@@ -122,17 +139,35 @@ impl SwarmSim {
         self.launch(member, local, machine);
     }
 
-    /// Suspends a member, as the sleep of its machine does. No timer fires, datagrams to it
-    /// are lost, and its clock goes on.
+    /// Suspends the process of a member. No timer fires, and 128 datagrams wait in its socket.
     pub fn pause(&mut self, member: usize) {
-        let running = self.process(member);
-        (running.is_paused, running.timer) = (true, u64::MAX);
+        self.process(member).suspend(Suspension::Pause(Vec::new()));
     }
 
-    /// Ends the pause of a member.
+    /// Puts the machine of a member to sleep. No timer fires, and datagrams to it are lost. Its clock goes on, as
+    /// [`Swarm`] requires.
+    pub fn sleep(&mut self, member: usize) {
+        self.process(member).suspend(Suspension::Sleep);
+    }
+
+    /// Ends the pause or the sleep of a member.
     pub fn resume(&mut self, member: usize) {
-        self.process(member).is_paused = false;
+        if let Some(Suspension::Pause(waiting)) = self.process(member).suspension.take() {
+            for (from, mut bytes) in waiting {
+                _ = self
+                    .command(member, |swarm, now| swarm.handle_datagram(now, &from, &mut bytes));
+            }
+        }
         self.drain(member);
+    }
+
+    /// Moves a member to another network, behind a NAT or not. It gets a new address, and is not told.
+    ///
+    /// # Panics
+    ///
+    /// Panics if no member with this number has started.
+    pub fn change_network(&mut self, member: usize, nat: Option<Nat>) {
+        self.attachments.get_mut(member).expect("the member has started").change(nat);
     }
 
     /// Ends a member without a word.
@@ -194,11 +229,11 @@ impl SwarmSim {
     ///
     /// # Panics
     ///
-    /// Panics if the member is paused.
+    /// Panics if the member is suspended.
     pub fn publish(&mut self, member: usize, payload: &[u8]) -> Result<u64, PublishError> {
         let now = self.now();
         let running = self.members[member].as_mut().ok_or(PublishError::Stopped)?;
-        assert!(!running.is_paused, "member {member} is paused");
+        assert!(running.suspension.is_none(), "member {member} is suspended");
         let published = running.swarm.publish(now, payload, Order::Fifo);
         if let Ok(sequence) = published {
             self.ledger.on_published(
@@ -217,7 +252,7 @@ impl SwarmSim {
     ///
     /// # Panics
     ///
-    /// Panics if the member has crashed or is paused.
+    /// Panics if the member has crashed or is suspended.
     pub fn command<T>(
         &mut self,
         member: usize,
@@ -225,7 +260,7 @@ impl SwarmSim {
     ) -> T {
         let now = self.now();
         let running = self.process(member);
-        assert!(!running.is_paused, "member {member} is paused");
+        assert!(running.suspension.is_none(), "member {member} is suspended");
         let result = command(&mut running.swarm, now);
         self.drain(member);
         result
@@ -287,7 +322,7 @@ impl SwarmSim {
         let mut is_live = vec![false; self.members.len()];
         self.members().for_each(|(number, _)| is_live[number] = true);
         let of_member = |(_, swarm): (usize, &Swarm<u32>)| {
-            let live = swarm.contacts().filter(|contact| is_live[*contact.address() as usize]);
+            let live = swarm.contacts().filter(|contact| is_live[member_at(*contact.address())]);
             let known: Vec<u64> = live.map(|contact| contact.position()).collect();
             subtrees(swarm.position(), &positions) - subtrees(swarm.position(), &known)
         };

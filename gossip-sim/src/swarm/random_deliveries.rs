@@ -7,15 +7,20 @@ use std::time::Duration;
 use gossip_core::NodeId;
 use gossip_core::swarm::{Config, Event, Local};
 
-use super::{Machine, SwarmSim};
+use super::{Machine, Nat, SEEDS, SwarmSim, member_at};
 use crate::network::Parcel;
+use crate::random::Random;
 use crate::random_deliveries::{Change, Gap, Members, Plan, Report, run};
 use crate::{DeliveryCounts, Network};
 
+/// The random stream of the networks, which no member uses.
+const NETWORKS: u64 = u64::MAX - 41;
+
 /// Does as [`crate::random_deliveries`], for a swarm.
 ///
-/// Events name the generation here, so a later one excuses no gap. Sleep is a pause, and the member that cannot be
-/// reached is behind a NAT. In place of zones, some runs validate all messages (`judge` in the API) and accept them.
+/// Events name the generation here, so a later one excuses no gap. In two of three runs the members other
+/// than the seeds are behind NATs of either kind. Where a node would become unreachable or reachable again, they change
+/// networks. In place of zones, some runs validate all messages (`judge` in the API) and accept them.
 ///
 /// `describe` describes the member with a number: [`local`](super::local), or a function that also gives it an identity
 /// to sign with.
@@ -34,6 +39,7 @@ struct Peers {
     events: Receiver<(usize, Event<u32>)>,
     /// The member and the number of its restarts, by id and life.
     generations: HashMap<(NodeId, u32), (usize, usize)>,
+    networks: Random,
 }
 
 impl Peers {
@@ -44,9 +50,12 @@ impl Peers {
         });
         let (sender, events) = channel();
         let sim = SwarmSim::new(plan.seed, Network::lan(), config);
-        let mut peers = Self { sim, events, generations: HashMap::new() };
+        let mut networks = Random::new(plan.seed, NETWORKS);
+        let has_nats = networks.below(3) > 0;
+        let mut peers = Self { sim, events, generations: HashMap::new(), networks };
         for member in 0..plan.members {
-            peers.sim.start_as(describe(member).key_ring(plan.keyring()), Machine::default());
+            let nat = peers.draw_nat().filter(|_| has_nats && member >= SEEDS);
+            peers.sim.add(describe(member).key_ring(plan.keyring()), Machine::default(), nat);
             peers.note_generation(member);
         }
         peers.sim.run_for(Duration::from_secs(15));
@@ -56,6 +65,12 @@ impl Peers {
         }
         peers.sim.on_event(move |member, event| _ = sender.send((member, event.clone())));
         peers
+    }
+
+    fn draw_nat(&mut self) -> Option<Nat> {
+        let timeout = Duration::from_secs([25, 30, 120][self.networks.below(3) as usize]);
+        let kinds = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC), Some(Nat::SYMMETRIC)];
+        kinds[self.networks.below(4) as usize].map(|nat| nat.timeout(timeout))
     }
 
     fn note_generation(&mut self, member: usize) {
@@ -92,12 +107,16 @@ impl Members for Peers {
                 self.sim.restart(member);
                 self.note_generation(member);
             }
-            Change::Pause(member) | Change::Sleep(member) => self.sim.pause(member),
+            Change::Pause(member) => self.sim.pause(member),
+            Change::Sleep(member) => self.sim.sleep(member),
             Change::Resume(member) => self.sim.resume(member),
             Change::Cut(side) => self.sim.split(move |member| side.contains(&member)),
             Change::Heal => self.sim.heal(),
-            Change::Reachable(member, is_reachable) => {
-                self.sim.process(member).machine.is_behind_nat = !is_reachable;
+            // Others know a seed by its address.
+            Change::Reachable(..SEEDS, _) => {}
+            Change::Reachable(member, _) => {
+                let nat = self.draw_nat();
+                self.sim.change_network(member, nat);
             }
         }
     }
@@ -113,8 +132,14 @@ impl Members for Peers {
 
     fn is_in_touch(&self, member: usize, peer: usize) -> bool {
         let Some(running) = &self.sim.members[member] else { return false };
-        running.hears(self.sim.now, peer as u32)
-            && running.swarm.contacts().any(|contact| *contact.address() == peer as u32)
+        let (now, attachments) = (self.sim.now, &self.sim.attachments);
+        let leads_there = |to: u32| {
+            let from = attachments[member].address_for(now, to);
+            from.is_some_and(|from| attachments[peer].address_for(now, from) == Some(to))
+        };
+        let mut addresses = running.swarm.contacts().map(|contact| *contact.address());
+        running.suspension.is_none()
+            && addresses.any(|address| member_at(address) == peer && leads_there(address))
             && !self.sim.links.is_cut(peer, member, Parcel::Datagram(0))
     }
 }

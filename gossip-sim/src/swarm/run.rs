@@ -2,7 +2,8 @@
 
 use gossip_core::swarm::{Event, Verdict};
 
-use super::SwarmSim;
+use super::machine::Suspension;
+use super::{SwarmSim, member_at};
 use crate::network::micros;
 
 pub(super) enum Entry {
@@ -48,25 +49,30 @@ impl SwarmSim {
                 Some(member)
             }
             Entry::Datagram { from, to, mut bytes, passed } => {
+                let member = member_at(to);
                 if passed == Stage::Network {
-                    let at = self.links.accesses.receive(self.now, to as usize, bytes.len())?;
+                    self.attachments
+                        .get(member)?
+                        .address_for(self.now, from)
+                        .filter(|it| *it == to)?;
+                    let at = self.links.accesses.receive(self.now, member, bytes.len())?;
                     if at > self.now {
                         let queued = Entry::Datagram { from, to, bytes, passed: Stage::Downlink };
                         self.timeline.push(at, queued);
                         return None;
                     }
                 }
-                let running = self
-                    .members
-                    .get_mut(to as usize)?
-                    .as_mut()
-                    .filter(|running| running.hears(self.now, from))?;
+                let running = self.members[member].as_mut()?;
                 if passed != Stage::Lag && !running.machine.lag.is_zero() {
                     let late = Entry::Datagram { from, to, bytes, passed: Stage::Lag };
                     self.timeline.push(self.now + micros(running.machine.lag), late);
                     return None;
                 }
-                running.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| to as usize)
+                if let Some(suspension) = &mut running.suspension {
+                    suspension.receive(from, bytes);
+                    return None;
+                }
+                running.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| member)
             }
         }
     }
@@ -78,13 +84,17 @@ impl SwarmSim {
         while let Some(running) = &mut self.members[member]
             && let Some(transmit) = running.swarm.poll_transmit(now, &mut self.buffer)
         {
-            let (from, to, bytes) = (member as u32, transmit.to, transmit.bytes);
-            running.on_sent(self.now, to);
-            let receiver = self.members.get(to as usize);
-            let is_absent = || receiver.and_then(Option::as_ref).is_none_or(|it| it.is_paused);
+            let (to, bytes) = (transmit.to, transmit.bytes);
+            let from = self.attachments[member].send(self.now, to);
+            let is_absent = || {
+                let receiver = self.members.get(member_at(to)).and_then(Option::as_ref);
+                receiver.is_none_or(|it| matches!(it.suspension, Some(Suspension::Sleep)))
+            };
             let departure = self.links.accesses.send(self.now, member, bytes.len(), is_absent);
             let Some(departure) = departure else { continue };
-            let Some(passage) = self.links.send(member, to as usize, bytes.len()) else { continue };
+            let Some(passage) = self.links.send(member, member_at(to), bytes.len()) else {
+                continue;
+            };
             for delay in [passage.delay].into_iter().chain(passage.double) {
                 let datagram =
                     Entry::Datagram { from, to, bytes: bytes.into(), passed: Stage::Network };

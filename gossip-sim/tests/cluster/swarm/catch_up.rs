@@ -24,9 +24,9 @@ fn expired_messages_keep_no_kept_one_out() {
 }
 
 #[test]
-fn member_that_was_paused_for_minutes_reports_what_it_missed() {
+fn member_that_slept_for_minutes_reports_what_it_missed() {
     let mut sim = swarm(5, Config::default());
-    sim.pause(4);
+    sim.sleep(4);
     (0..3).for_each(|publisher| _ = sim.publish(publisher, b"news").unwrap());
     sim.run_for(300 * SECOND);
     sim.resume(4);

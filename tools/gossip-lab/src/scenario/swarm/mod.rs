@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::{Args, value_parser};
 use gossip_core::swarm::Config;
 use gossip_sim::raw::{Chance, Random};
-use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
+use gossip_sim::swarm::{Machine, Nat, SEEDS, SwarmSim};
 use gossip_sim::{Latency, Network};
 use serde::Serialize;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region};
@@ -52,9 +52,12 @@ pub struct Swarm {
     /// Share of the members that crash each minute, while as many join. It begins a minute before the messages.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub churn: f64,
-    /// Share of the members behind an address translation.
+    /// Share of the members behind a cone NAT, among those without a symmetric one.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub nat: f64,
+    /// Share of the members behind a symmetric NAT. The three seeds are public.
+    #[arg(long, default_value_t = 0.0, value_parser = probability)]
+    pub symmetric_nat: f64,
     /// Share of the members that answer after 300 ms. `p99_s` leaves out their own deliveries.
     #[arg(long, default_value_t = 0.0, value_parser = probability)]
     pub slow: f64,
@@ -253,12 +256,16 @@ impl Run {
     }
 
     fn join(&mut self) {
-        let Swarm { nat, hostile, slow, .. } = self.options;
+        let Swarm { nat, symmetric_nat, hostile, slow, .. } = self.options;
         let [is_behind_nat, is_hostile, is_slow] =
             [nat, hostile, slow].map(|share| self.random.happens(Chance::new(share)));
         let machine =
             Machine { is_behind_nat, is_hostile, lag: Duration::from_millis(300) * is_slow.into() };
-        self.mortals.push((self.sim.start(machine), machine));
+        let member = match self.random.happens(Chance::new(symmetric_nat)) {
+            true => self.sim.start_behind(Nat::SYMMETRIC, machine),
+            false => self.sim.start(machine),
+        };
+        self.mortals.push((member, machine));
     }
 
     fn crash(&mut self) {

@@ -1,0 +1,124 @@
+//! The addresses of a machine, and the NAT in front of it.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use crate::network::micros;
+
+/// An address has the number of its member in so many low bits. The others stand for an IP address and a port.
+const MEMBER_BITS: u32 = 20;
+
+/// Returns the number of the member that has, or had, an address.
+#[must_use]
+pub fn member_at(address: u32) -> usize {
+    (address % (1 << MEMBER_BITS)) as usize
+}
+
+/// A NAT. It lets in only what comes from an address to which its member has sent lately.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Nat {
+    /// Whether each destination gets another port, so that hole punching fails.
+    pub is_symmetric: bool,
+    /// Time without an outgoing datagram after which a mapping expires. The next one has another port.
+    pub timeout: Duration,
+}
+
+impl Nat {
+    /// A home router: one port for all destinations, and a timeout of 30 s.
+    pub const CONE: Self = Self { is_symmetric: false, timeout: Duration::from_secs(30) };
+
+    /// A mobile network: a port for each destination, and a timeout of 30 s.
+    pub const SYMMETRIC: Self = Self { is_symmetric: true, ..Self::CONE };
+
+    /// Sets the timeout of mappings.
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+}
+
+/// How a machine is attached to the network. It outlasts restarts. Times are microseconds.
+pub(super) struct Attachment {
+    pub(super) nat: Option<Nat>,
+    /// The address that was assigned last. Without a symmetric NAT it is the only one.
+    address: u32,
+    /// By destination: the source address, and when it expires.
+    mappings: HashMap<u32, (u32, u64)>,
+    /// When the last of them expires.
+    expires: Option<u64>,
+}
+
+impl Attachment {
+    pub(super) fn new(member: usize, nat: Option<Nat>) -> Self {
+        assert!(member < 1 << MEMBER_BITS, "too many members have started");
+        Self { nat, address: member as u32, mappings: HashMap::new(), expires: None }
+    }
+
+    /// Moves to another network. The old addresses lead nowhere.
+    pub(super) fn change(&mut self, nat: Option<Nat>) {
+        (self.nat, self.expires) = (nat, None);
+        self.mappings.clear();
+        self.renumber();
+    }
+
+    fn renumber(&mut self) {
+        self.address = self.address.wrapping_add(1 << MEMBER_BITS);
+    }
+
+    /// Notes a datagram that leaves. Returns its source address.
+    pub(super) fn send(&mut self, now: u64, to: u32) -> u32 {
+        let Some(nat) = self.nat else { return self.address };
+        let mapped = self.mapped(now, to);
+        let is_idle = self.expires.is_some_and(|expires| expires <= now);
+        if mapped.is_none() && (nat.is_symmetric || is_idle) {
+            self.renumber();
+        }
+        let (from, expires) = (mapped.unwrap_or(self.address), now + micros(nat.timeout));
+        self.mappings.insert(to, (from, *self.expires.insert(expires)));
+        from
+    }
+
+    fn mapped(&self, now: u64, peer: u32) -> Option<u32> {
+        self.mappings.get(&peer).filter(|(_, expires)| now < *expires).map(|(own, _)| *own)
+    }
+
+    /// Returns the address at which datagrams from a peer get through, if any.
+    pub(super) fn address_for(&self, now: u64, peer: u32) -> Option<u32> {
+        self.nat.map_or(Some(self.address), |_| self.mapped(now, peer))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: u64 = 1_000_000;
+
+    #[test]
+    fn cone_keeps_its_port_while_any_mapping_lives() {
+        let mut cone = Attachment::new(7, Some(Nat::CONE));
+        assert_eq!(cone.address_for(0, 1), None);
+        assert_eq!([cone.send(0, 1), cone.send(20 * SECOND, 2)], [7, 7]);
+        assert_eq!([1, 2].map(|peer| cone.address_for(30 * SECOND, peer)), [None, Some(7)]);
+        assert_eq!(cone.send(40 * SECOND, 1), 7);
+        let rebound = cone.send(70 * SECOND, 1);
+        assert!(rebound != 7 && member_at(rebound) == 7);
+    }
+
+    #[test]
+    fn symmetric_nat_has_a_port_for_each_mapping() {
+        let mut nat = Attachment::new(7, Some(Nat::SYMMETRIC.timeout(Duration::from_secs(5))));
+        let [one, other] = [1, 2].map(|peer| nat.send(0, peer));
+        assert_ne!(one, other);
+        assert_eq!([nat.send(SECOND, 1), nat.address_for(SECOND, 2).unwrap()], [one, other]);
+        assert!(![one, other].contains(&nat.send(5 * SECOND, 2)));
+    }
+
+    #[test]
+    fn change_of_network_ends_the_old_address() {
+        let mut public = Attachment::new(7, None);
+        public.change(None);
+        assert!(public.address_for(0, 1).is_some_and(|it| it != 7 && it == public.send(0, 2)));
+    }
+}
