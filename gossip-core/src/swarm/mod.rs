@@ -54,6 +54,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
 pub use config::{Config, Local};
+use contacts::attempts::Attempts;
 pub use contacts::contact::Contact;
 use contacts::search::Search;
 use contacts::table::Table;
@@ -97,6 +98,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     proofs: Option<Box<Proofs>>,
     table: Table<A>,
     search: Search<A>,
+    attempts: Attempts<A>,
     upkeep: Upkeep<A>,
     journal: Journal<Name>,
     publisher: Publisher,
@@ -161,6 +163,7 @@ impl<A: Address> Swarm<A> {
             proofs,
             table: Table::new(name),
             search: Search::new(now),
+            attempts: Attempts::new(),
             upkeep: Upkeep::new(now, &config, &mut rng),
             rng,
             journal: Journal::new(now, name, format, config.broadcast.window, tables),
@@ -253,7 +256,7 @@ impl<A: Address> Swarm<A> {
         time::earliest([
             self.stops_at(),
             Some(self.upkeep.next_round),
-            self.search.next_timeout(),
+            self.attempts.next_timeout(),
             self.publisher.next_timeout,
             self.sender.next_timeout(),
             self.checks.next(),

@@ -54,7 +54,7 @@ impl<A: Address> Swarm<A> {
         }
         let interest = self.agree(&peer, ack.interest);
         let is_contact = interest != Interest::Refuses;
-        self.search.on_answer(&peer, ack.is_walk, is_contact);
+        self.attempts.on_answer(&peer, ack.is_walk, is_contact);
         if is_contact || !self.table.all().is_empty() {
             self.upkeep.on_answer(&peer.address);
         }

@@ -3,8 +3,10 @@
 //! A member keeps another one only while that one keeps it. So nobody stands in thousands of tables, and a member behind
 //! an address translation stands only in those of members that can reach it.
 
+pub(super) mod attempts;
 pub(super) mod contact;
 mod handshake;
+mod referrals;
 pub(super) mod search;
 pub(super) mod table;
 pub(super) mod upkeep;
