@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::fmt::{self, Debug, Display};
 
+use super::contacts::bans::AddressHash;
 use super::subtree::Name;
 use crate::NodeId;
 use crate::event_queue::Queued;
@@ -79,6 +80,8 @@ pub struct Ticket {
     pub(super) origin: Name,
     pub(super) base: u64,
     pub(super) from: Name,
+    /// Where it came from, unless that peer was gone by then.
+    pub(super) source: Option<AddressHash>,
     /// A secret hash of the payload. A message that had to make room may come again with another one.
     pub(super) digest: u64,
 }

@@ -55,6 +55,7 @@ use alloc::collections::VecDeque;
 
 pub use config::{Config, Local};
 use contacts::attempts::Attempts;
+use contacts::bans::Bans;
 pub use contacts::contact::Contact;
 use contacts::search::Search;
 use contacts::table::Table;
@@ -100,6 +101,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     search: Search<A>,
     attempts: Attempts<A>,
     upkeep: Upkeep<A>,
+    bans: Bans,
     journal: Journal<Name>,
     publisher: Publisher,
     sender: Sender<Name, Route>,
@@ -165,6 +167,7 @@ impl<A: Address> Swarm<A> {
             search: Search::new(now),
             attempts: Attempts::new(),
             upkeep: Upkeep::new(now, &config, &mut rng),
+            bans: Bans::default(),
             rng,
             journal: Journal::new(now, name, format, config.broadcast.window, tables),
             publisher: Publisher::default(),

@@ -91,7 +91,7 @@ impl<A: Address> Swarm<A> {
         let marks = self.seal.as_mut().and_then(|seal| {
             let receiver = Receiver {
                 member: name.map(|name| (name.short, name.life)),
-                place: token::hash(self.secret, u64::MAX, to),
+                place: token::hash(self.secret, token::SESSION, to),
                 announced: None,
                 // Members announce no keys, so each is taken to have the primary one.
                 answered: seal.keys().first().map(|primary| Form::Sealed(primary.key.id())),

@@ -10,6 +10,10 @@ use crate::{Address, Instant, MAX_ADDRESS};
 /// Time after which an answer proves nothing.
 const LIFETIME: Duration = Duration::from_secs(10);
 
+/// Numbers for the other [hashes](hash) of an address. No time is so large.
+pub(super) const SESSION: u64 = u64::MAX;
+pub(super) const BAN: u64 = u64::MAX - 1;
+
 /// The lower half of the time at which it was made, and a secret hash of that time and its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);

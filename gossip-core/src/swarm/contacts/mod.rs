@@ -4,6 +4,7 @@
 //! an address translation stands only in those of members that can reach it.
 
 pub(super) mod attempts;
+pub(super) mod bans;
 pub(super) mod contact;
 mod handshake;
 mod referrals;

@@ -33,42 +33,15 @@ const SEARCH_EVERY: usize = 16;
 const MAX_LOST: usize = 8;
 const MOURNING: Duration = Duration::from_secs(24 * 3_600);
 
-/// Number of bad messages after which a contact is banned, the numbers of strikes and bans that are remembered, and
-/// the time of both.
-const STRIKES: usize = 3;
-const MAX_BANNED: usize = 64;
-const BAN: Duration = Duration::from_secs(600);
-
 /// Number of messages for which the outbox of an idle member has room.
 const IDLE_OUTBOX: usize = 8;
-
-/// The last few addresses of some kind, each for a time.
-#[derive(Clone, Debug)]
-struct Recent<A, const MAX: usize>(Vec<(A, Instant)>);
-
-impl<A: Address, const MAX: usize> Recent<A, MAX> {
-    fn push(&mut self, address: A, until: Instant) {
-        self.0.truncate(MAX - 1);
-        self.0.insert(0, (address, until));
-    }
-
-    fn count(&self, address: &A) -> usize {
-        self.0.iter().filter(|(known, _)| known == address).count()
-    }
-
-    fn expire(&mut self, now: Instant) {
-        self.0.retain(|(_, until)| *until > now);
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Upkeep<A> {
     pub(crate) next_round: Instant,
     next_reconnect: Instant,
-    lost: Recent<A, MAX_LOST>,
-    /// By address, so that a contact does not shed them by parting.
-    strikes: Recent<A, MAX_BANNED>,
-    banned: Recent<A, MAX_BANNED>,
+    /// The last addresses that fell silent, the latest first, each with the time at which it did.
+    lost: Vec<(A, Instant)>,
 }
 
 impl<A: Address> Upkeep<A> {
@@ -76,18 +49,17 @@ impl<A: Address> Upkeep<A> {
         Self {
             next_round: now + rng.within(config.ping_interval),
             next_reconnect: now + rng.within(config.reconnect_interval),
-            lost: Recent(Vec::new()),
-            strikes: Recent(Vec::new()),
-            banned: Recent(Vec::new()),
+            lost: Vec::new(),
         }
     }
 
     pub(super) fn on_lost(&mut self, now: Instant, address: A) {
-        self.lost.push(address, now + MOURNING);
+        self.lost.truncate(MAX_LOST - 1);
+        self.lost.insert(0, (address, now));
     }
 
     pub(super) fn on_answer(&mut self, address: &A) {
-        self.lost.0.retain(|(lost, _)| lost != address);
+        self.lost.retain(|(lost, _)| lost != address);
     }
 }
 
@@ -99,7 +71,7 @@ impl<A: Address> Swarm<A> {
             return;
         }
         self.upkeep.next_round = now + self.state.config.ping_interval;
-        self.upkeep.banned.expire(now);
+        self.bans.expire(now);
         self.sender.sweep(now, self.journal.window.time);
         self.expire_messages();
         if self.journal.window.is_empty() {
@@ -196,29 +168,10 @@ impl<A: Address> Swarm<A> {
             return;
         }
         self.upkeep.next_reconnect = now + self.state.config.reconnect_interval;
-        self.upkeep.lost.expire(now);
-        let lost = &self.upkeep.lost.0;
+        self.upkeep.lost.retain(|(_, since)| now < *since + MOURNING);
+        let lost = &self.upkeep.lost;
         if let Some((address, _)) = lost.get(self.rng.below(lost.len())) {
             self.walk_from(address.clone());
         }
-    }
-
-    /// Counts a bad message against the contact that brought it.
-    pub(crate) fn strike(&mut self, name: Name) {
-        let Some(contact) = self.table.get(name) else { return };
-        let strikes = &mut self.upkeep.strikes;
-        strikes.expire(self.state.now);
-        strikes.push(contact.address().clone(), self.state.now + BAN);
-        if strikes.count(contact.address()) >= STRIKES {
-            self.upkeep.banned.push(contact.address().clone(), self.state.now + BAN);
-            self.state.stats.contacts.banned += 1;
-            self.send(name, Draft::Bye { has_left: false });
-            self.part(name, Parting::Banned);
-        }
-    }
-
-    /// Returns whether a contact could be at an address.
-    pub(crate) fn may_meet(&self, address: &A) -> bool {
-        address.is_assignable() && self.upkeep.banned.count(address) == 0
     }
 }

@@ -25,9 +25,8 @@ impl<A: Address> Swarm<A> {
     /// [`hold`](crate::BroadcastConfig::hold), and then follow a gap.
     pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
         self.advance(now);
-        let Ticket { origin, base, from, .. } = ticket;
-        if self.is_stopped()
-            || self.pending(from, origin, base).is_none_or(|(valid, _)| valid != ticket)
+        let Ticket { origin, base, source, digest, .. } = ticket;
+        if self.is_stopped() || self.pending(origin, base).is_none_or(|(valid, _)| valid != digest)
         {
             return false;
         }
@@ -46,8 +45,8 @@ impl<A: Address> Swarm<A> {
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
                 // An honest contact may have completed the false fragments of another one.
-                if !is_pieced {
-                    self.strike(from);
+                if let Some(source) = source.filter(|_| !is_pieced) {
+                    self.strike(source);
                 }
             }
         }
@@ -68,15 +67,17 @@ impl<A: Address> Swarm<A> {
         if let Some(origin) = self.journal.window.get_mut(&origin) {
             origin.note_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);
         }
-        if let Some((ticket, message)) = self.pending(from, origin, base) {
+        if let Some((digest, message)) = self.pending(origin, base) {
+            let ticket = Ticket { origin, base, from, source: self.source_of(from), digest };
             self.state.emit(Event::Pending { ticket, message });
         }
     }
 
-    fn pending(&self, from: Name, origin: Name, base: u64) -> Option<(Ticket, Message)> {
+    /// Returns a pending message, and the digest of its payload.
+    fn pending(&self, origin: Name, base: u64) -> Option<(u64, Message)> {
         let known = self.journal.window.get(&origin)?;
         let whole = known.pending(self.state.now, base)?;
         let digest = self.secret.hash(&whole.payload);
-        Some((Ticket { origin, base, from, digest }, state::message(&known.author, whole)))
+        Some((digest, state::message(&known.author, whole)))
     }
 }

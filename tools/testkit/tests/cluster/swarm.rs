@@ -153,6 +153,24 @@ fn verdicts_in_any_order_keep_the_order_of_messages() {
 }
 
 #[test]
+fn goodbye_before_the_validation_evades_no_ban() {
+    let config = Config::default().with(|it| (it.judge, it.leave_timeout) = (true, Duration::ZERO));
+    let mut net = Net::pair(&config);
+    (0..5).for_each(|_| _ = net.members[1].1.publish(net.now, b"spam", Order::None).unwrap());
+    net.members[1].1.leave(net.now);
+    while net.carry(1).is_some() {}
+    net.members[1].0.clear();
+    assert_eq!(net.contacts(0), []);
+    for event in net.events(0) {
+        if let Event::Pending { ticket, .. } = event {
+            assert!(net.members[0].1.judge(net.now, ticket, Verdict::Reject));
+        }
+    }
+    net.start(&[at(0, 1)], config);
+    assert_eq!((net.contacts(0), net.members[0].1.stats().contacts.banned), (vec![], 1));
+}
+
+#[test]
 fn queue_of_events_holds_all_that_one_verdict_releases() {
     let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
     let mut tickets = Vec::new();

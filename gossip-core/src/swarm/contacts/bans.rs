@@ -1,0 +1,88 @@
+//! Bans of peers that bring bad messages.
+//!
+//! They go by address, which a pending message remembers. So a peer does not escape by leaving before the validation.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::swarm::event::Parting;
+use crate::swarm::output::Draft;
+use crate::swarm::subtree::Name;
+use crate::swarm::{Swarm, token};
+use crate::{Address, Instant};
+
+/// Number of bad messages after which an address is banned, the numbers of strikes and bans that are remembered, and
+/// the time of both.
+const STRIKES: usize = 3;
+const REMEMBERED: usize = 64;
+const BAN: Duration = Duration::from_secs(600);
+
+/// A secret hash of an address. Unlike the address it fits into a [`Ticket`](crate::swarm::Ticket).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct AddressHash(u64);
+
+/// Addresses with the times at which their entries expire, the latest first.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Bans {
+    strikes: Vec<(AddressHash, Instant)>,
+    banned: Vec<(AddressHash, Instant)>,
+}
+
+impl Bans {
+    pub(super) fn expire(&mut self, now: Instant) {
+        for list in [&mut self.strikes, &mut self.banned] {
+            list.retain(|(_, until)| *until > now);
+        }
+    }
+
+    fn contains(&self, address: AddressHash) -> bool {
+        self.banned.iter().any(|(banned, _)| *banned == address)
+    }
+
+    /// Counts a bad message. Returns whether its source is banned from now on.
+    fn strike(&mut self, now: Instant, source: AddressHash) -> bool {
+        let add = |list: &mut Vec<_>| {
+            list.truncate(REMEMBERED - 1);
+            list.insert(0, (source, now + BAN));
+        };
+        if self.contains(source) {
+            return false;
+        }
+        add(&mut self.strikes);
+        let is_banned = self.strikes.iter().filter(|(it, _)| *it == source).count() >= STRIKES;
+        if is_banned {
+            add(&mut self.banned);
+        }
+        is_banned
+    }
+}
+
+impl<A: Address> Swarm<A> {
+    fn hash_of(&self, address: &A) -> AddressHash {
+        AddressHash(token::hash(self.secret, token::BAN, address))
+    }
+
+    /// Returns what a strike needs to know of a peer.
+    pub(crate) fn source_of(&self, peer: Name) -> Option<AddressHash> {
+        self.table.get(peer).map(|contact| self.hash_of(contact.address()))
+    }
+
+    /// Counts a bad message against the address that it came from.
+    pub(crate) fn strike(&mut self, source: AddressHash) {
+        if !self.bans.strike(self.state.now, source) {
+            return;
+        }
+        self.state.stats.contacts.banned += 1;
+        let peer = self.table.all().iter().find(|it| self.hash_of(it.address()) == source);
+        if let Some(name) = peer.map(|contact| contact.name) {
+            self.send(name, Draft::Bye { has_left: false });
+            self.part(name, Parting::Banned);
+        }
+    }
+
+    /// Returns whether a contact could be at an address.
+    pub(crate) fn may_meet(&self, address: &A) -> bool {
+        address.is_assignable()
+            && (self.bans.banned.is_empty() || !self.bans.contains(self.hash_of(address)))
+    }
+}
