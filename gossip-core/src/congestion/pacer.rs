@@ -20,6 +20,15 @@ impl Pacer {
         (self.paid_at, self.remainder) = (after(self.paid_at.max(now), work / rate), work % rate);
     }
 
+    /// Spends bytes unless they come more than a `burst` ahead of the rate. Returns whether it did.
+    pub(crate) fn admit(&mut self, now: Instant, bytes: u64, rate: u64, burst: Duration) -> bool {
+        let is_admitted = self.ready_at(burst) <= now;
+        if is_admitted {
+            self.spend(now, bytes, rate);
+        }
+        is_admitted
+    }
+
     /// Forgets the debt beyond a time. It was counted at a rate that has turned out to be too low.
     pub(super) fn cap(&mut self, latest: Instant) {
         self.paid_at = self.paid_at.min(latest);

@@ -161,11 +161,7 @@ impl<T: Copy> Path<T> {
     /// Counts `bytes` that the peer has asked for against its `rate`. Returns whether it may have them.
     pub(super) fn admit_answer(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
         let is_loaded = self.queue.bytes > MAX_ANSWERS + ANSWER_WINDOWS * self.window.size;
-        let is_admitted = !is_loaded && self.answers.ready_at(ANSWER_BURST) <= now;
-        if is_admitted {
-            self.answers.spend(now, bytes, rate.into());
-        }
-        is_admitted
+        !is_loaded && self.answers.admit(now, bytes, rate.into(), ANSWER_BURST)
     }
 
     /// Returns how ill the peer is suited for a duty.

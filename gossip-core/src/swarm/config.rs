@@ -74,11 +74,19 @@ pub struct Config {
     /// `broadcast.window_bytes` counts at most, so that there is time for repair. A payload must leave within half of
     /// `broadcast.window`, so a slow pace lowers its limit. Default: 1 MiB.
     pub bytes_per_second: u32,
+    /// Bytes per second that this member accepts of one origin, counted as `bytes_per_second` is, after a burst of one
+    /// `broadcast.window`; at least 4 KiB. The excess arrives later, or becomes a gap. Default: `None`, which is 4 MiB or
+    /// half of `broadcast.window_bytes`, whichever is more.
+    pub max_origin_rate: Option<u32>,
+    /// The same for all copies from one peer, after a burst of one second. One peer may bring the messages of all
+    /// origins. Default: `None`, which is eight times the default for an origin.
+    pub max_peer_rate: Option<u32>,
     /// Whether the messages of others wait for a [verdict](super::Swarm::judge) of the application before they travel
     /// on. Default: `false`.
     pub judge: bool,
     /// Sizes of messages, and the window in which they are kept. An origin does not learn who has its messages, so it
-    /// keeps them as it keeps those of others. Default: as for a node.
+    /// keeps them as it keeps those of others. A payload of another member above `max_payload` becomes a gap. Default:
+    /// as for a node.
     pub broadcast: BroadcastConfig,
     /// Bounds of the output queues. Default: as for a node, but 160,000 events.
     pub queues: QueuesConfig,
@@ -95,6 +103,8 @@ impl Default for Config {
             reconnect_interval: Duration::from_secs(10),
             leave_timeout,
             bytes_per_second: 1 << 20,
+            max_origin_rate: None,
+            max_peer_rate: None,
             judge: false,
             broadcast,
             queues: QueuesConfig { max_events: 160_000, ..queues },
@@ -113,6 +123,19 @@ impl Config {
     /// Returns the bytes per second that a member publishes at most.
     pub(super) fn pace(&self) -> u32 {
         (self.broadcast.window_bytes / 4).min(self.bytes_per_second as usize) as u32
+    }
+
+    pub(super) fn origin_rate(&self) -> u64 {
+        self.max_origin_rate.map_or(self.default_origin_rate(), u64::from)
+    }
+
+    pub(super) fn peer_rate(&self) -> u64 {
+        self.max_peer_rate.map_or(8 * self.default_origin_rate(), u64::from)
+    }
+
+    /// Returns at least twice what a member with this window, or the default one, can publish.
+    fn default_origin_rate(&self) -> u64 {
+        (self.broadcast.window_bytes as u64 / 2).max(4 << 20)
     }
 
     /// Checks that every field is within its bounds.
@@ -134,6 +157,8 @@ impl Config {
         )?;
         check(self.leave_timeout, Duration::ZERO..=60 * MINUTE, "leave_timeout", "0 to 1 h")?;
         check(self.bytes_per_second, 1 << 12..=1 << 30, "bytes_per_second", "4 KiB to 1 GiB")?;
+        check(self.origin_rate(), 1 << 12..=u64::MAX, "max_origin_rate", "at least 4 KiB")?;
+        check(self.peer_rate(), 1 << 12..=u64::MAX, "max_peer_rate", "at least 4 KiB")?;
         self.broadcast.validate()?;
         self.queues.validate()
     }

@@ -63,6 +63,7 @@ use contacts::upkeep::Upkeep;
 pub use event::{ContactEvent, Event, Message, Parting, Ticket};
 use messages::check::Checks;
 use messages::delegate::{Pins, Route};
+use messages::limits::PeerRates;
 pub use messages::publish::PublishError;
 use messages::publish::Publisher;
 pub use messages::verdict::Verdict;
@@ -108,6 +109,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     pins: Pins,
     acks: RecentAcks<Name>,
     checks: Checks,
+    peer_rates: PeerRates,
     outbox: VecDeque<Outgoing<A>>,
     phase: Phase,
 }
@@ -175,6 +177,7 @@ impl<A: Address> Swarm<A> {
             pins: Pins::new(),
             acks: RecentAcks::new(),
             checks: Checks::new(tables),
+            peer_rates: PeerRates::with_hasher(tables),
             outbox: VecDeque::new(),
             phase: Phase::Running,
             state: State::new(now, config, author),

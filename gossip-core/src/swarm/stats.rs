@@ -75,5 +75,11 @@ counters! {
         rejected,
         /// Copies of origins that this member does not admit.
         not_admitted,
+        /// Messages and fragments of payloads above `broadcast.max_payload`.
+        too_large,
+        /// Copies beyond `max_origin_rate`.
+        over_origin_rate,
+        /// Copies beyond `max_peer_rate`.
+        over_peer_rate,
     }
 }

@@ -189,6 +189,12 @@ impl SwarmSim {
         self.links.end_cuts();
     }
 
+    /// Sets the configuration of the members that start or restart from now on.
+    pub fn set_config(&mut self, config: Config) {
+        self.buffer.resize(self.buffer.len().max(config.datagram_budget), 0);
+        self.config = config;
+    }
+
     /// Changes the quality of the network.
     pub fn set_network(&mut self, network: Network) {
         self.links.set_network(network);

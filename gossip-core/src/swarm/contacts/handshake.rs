@@ -123,6 +123,7 @@ impl<A: Address> Swarm<A> {
             seal.datagrams.unpin(name.position());
         }
         self.sender.on_gone(name);
+        self.peer_rates.remove(&name);
         let address = contact.address().clone();
         // A member that has moved is refused by all, until they find its old address silent.
         if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {

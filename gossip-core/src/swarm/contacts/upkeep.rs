@@ -91,6 +91,8 @@ impl<A: Address> Swarm<A> {
         self.journal.window.shrink();
         (self.pins, self.acks) = (Pins::new(), RecentAcks::new());
         self.checks.shrink();
+        self.peer_rates.retain(|_, rate| rate.ready_at(Duration::ZERO) > self.state.now);
+        self.peer_rates.shrink_to_fit();
         self.journal.wants.shrink();
     }
 

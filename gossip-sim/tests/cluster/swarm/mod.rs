@@ -2,6 +2,7 @@
 
 mod catch_up;
 mod congestion;
+mod limits;
 mod verdicts;
 
 use std::sync::mpsc::{Receiver, channel};

@@ -1,0 +1,60 @@
+//! What a member accepts of others: the size of a payload, and the rates of each origin and each peer.
+
+use core::time::Duration;
+
+use hashbrown::HashMap;
+
+use super::publish::TOLL;
+use crate::Address;
+use crate::broadcast::message::Copy;
+use crate::congestion::Pacer;
+use crate::hash::Key;
+use crate::journal::kept::Kept;
+use crate::swarm::Swarm;
+use crate::swarm::subtree::Name;
+
+/// The burst of a peer's rate limit. That of an origin is a window, since a member may fetch as much at once.
+const PEER_BURST: Duration = Duration::from_secs(1);
+
+/// The rate limits of the peers that have sent copies lately.
+pub(crate) type PeerRates = HashMap<Name, Pacer, Key>;
+
+/// Returns the bytes for which a copy counts, as in the rate limit of its publisher.
+fn cost(copy: &Copy<'_>) -> u64 {
+    (copy.payload.len() + TOLL) as u64
+}
+
+impl<A: Address> Swarm<A> {
+    /// Counts a copy against its sender. Returns whether it is within the rate limit.
+    pub(super) fn admit_from_peer(&mut self, peer: Name, copy: &Copy<'_>) -> bool {
+        let (now, rate) = (self.state.now, self.state.config.peer_rate());
+        let is_admitted =
+            self.peer_rates.entry(peer).or_default().admit(now, cost(copy), rate, PEER_BURST);
+        self.state.stats.screening.over_peer_rate += u64::from(!is_admitted);
+        is_admitted
+    }
+
+    /// Counts an authentic copy against its origin, if it is new. Returns whether it is within the rate limit.
+    pub(super) fn admit_from_origin(&mut self, copy: &Copy<'_>) -> bool {
+        let (now, rate) = (self.state.now, self.state.config.origin_rate());
+        let burst = self.journal.window.time;
+        let is_admitted = self.journal.window.get_mut(&copy.origin).is_none_or(|origin| {
+            origin.seen.contains(copy.sequence) || origin.rate.admit(now, cost(copy), rate, burst)
+        });
+        self.state.stats.screening.over_origin_rate += u64::from(!is_admitted);
+        is_admitted
+    }
+
+    /// Returns whether a new message, or the payload of a new fragment, exceeds `max_payload`.
+    ///
+    /// All fragments but the last have one size, so any of them shows that. The sum decides close cases and lies.
+    pub(super) fn is_too_large(&self, origin: Name, kept: &Kept) -> bool {
+        let len = kept.payload.len();
+        let least = match kept.fragment {
+            Some(it) if it.index + 1 < it.count => len.saturating_mul(it.count as usize - 1) + 1,
+            _ => len,
+        };
+        let others = self.journal.window.get(&origin).and_then(|it| it.all_but_one(kept.base()));
+        least.max(len + others.unwrap_or(0)) > self.state.config.broadcast.max_payload
+    }
+}
