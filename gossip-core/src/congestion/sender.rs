@@ -294,6 +294,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.schedule(index);
     }
 
+    /// Notes that one end of a path has a new address. A longer route must not be taken for a queue.
+    pub(crate) fn on_new_route(&mut self, peer: P) {
+        if let Ok(index) = self.find(peer) {
+            self.paths[index].1.rtt.min = None;
+        }
+    }
+
     /// Notes that the host no longer talks to a peer. The duties that wait for it return.
     pub(crate) fn on_gone(&mut self, peer: P) {
         if let Ok(index) = self.find(peer) {

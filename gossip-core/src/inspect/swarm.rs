@@ -8,7 +8,7 @@ use super::broadcast::{asks, copy, credentials, have, heads};
 use super::fields::Fields;
 use crate::broadcast::message::OriginName;
 use crate::journal::legacy::Summary;
-use crate::swarm::wire::{self, Ack, Help, Message, Parcel, Peer, Ping, Receipt, Tail};
+use crate::swarm::wire::{self, Ack, Help, Message, NatInfo, Parcel, Peer, Ping, Receipt, Tail};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {
@@ -31,8 +31,14 @@ pub(super) fn name(kind: u8) -> Option<&'static str> {
 
 pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>) {
     match message {
-        Message::Ping(it) => ping(fields, it),
-        Message::Ack(it) => ack(fields, it),
+        Message::Ping(it, nat) => {
+            ping(fields, it);
+            nat.into_iter().for_each(|nat| nat_info(fields, nat));
+        }
+        Message::Ack(it, nat) => {
+            ack(fields, it);
+            nat.into_iter().for_each(|nat| nat_info(fields, nat));
+        }
         Message::Bye { has_left } => fields.flag("left", has_left),
         Message::Referral(Peer { name, address }) | Message::Punch(Peer { name, address }) => {
             member(fields, "member", name);
@@ -88,6 +94,12 @@ fn ack(fields: &mut Fields<'_>, Ack { from, echo, interest, is_walk, token: own 
     if let Some(own) = own {
         token(fields, "token", own.0);
     }
+}
+
+fn nat_info(fields: &mut Fields<'_>, NatInfo { is_leaf, is_hub, is_contact, seen, key }: NatInfo) {
+    fields.fixed("flags", 1, format_args!("leaf: {is_leaf}, hub: {is_hub}, peer: {is_contact}"));
+    fields.fixed("fingerprint of the receiver's address", 2, format_args!("{:04x}", seen.0));
+    fields.fixed("migration key", 4, format_args!("{:08x}", u32::from_le_bytes(key)));
 }
 
 fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {

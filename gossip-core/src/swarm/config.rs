@@ -57,14 +57,17 @@ pub struct Config {
     /// Largest datagram to send, in bytes; 512 to 65,000. A member cannot pass on what others published with a larger
     /// one. Default: 1,200.
     pub datagram_budget: usize,
-    /// Time between two pings, which also find the messages that a member has missed; 10 ms to 1 min. A contact that
-    /// leaves eight in a row unanswered is dropped. Default: 500 ms.
+    /// Time between two pings while a member keeps messages; 10 ms to 1 min. These pings find the messages that it has
+    /// missed. A contact that leaves eight in a row unanswered is dropped. Default: 500 ms.
     pub ping_interval: Duration,
-    /// Silence of a contact after which it is pinged out of turn; `ping_interval` to 10 min. Keep it well below the
-    /// time after which address translations forget a peer. Default: 20 s.
+    /// Time between two pings to the same contact while the swarm is idle; `ping_interval` to 10 min. Keep it well below
+    /// the timeout of NAT mappings. A public member sends five pings in this time at most. Default: 20 s.
     pub keep_alive: Duration,
-    /// Time between two attempts to reach a lost contact; `ping_interval` to 1 h. These attempts heal splits. Default:
-    /// 10 s.
+    /// Number of [leaves](super::Swarm::is_leaf) that this member serves as a hub; 0 to 4,096. It uploads each message
+    /// once for each of them. Default: 1,024.
+    pub max_leaves: usize,
+    /// Time between two attempts to reach a lost contact; `ping_interval` to 1 h. These attempts heal splits. One that
+    /// may have missed a kept message is called sooner. Default: 10 s.
     pub reconnect_interval: Duration,
     /// Longest time that leaving may take; 0 to 1 h. A large payload must be able to leave within it, at the pace of
     /// `bytes_per_second`. Default: 5 s.
@@ -100,6 +103,7 @@ impl Default for Config {
             datagram_budget,
             ping_interval: Duration::from_millis(500),
             keep_alive: Duration::from_secs(20),
+            max_leaves: 1_024,
             reconnect_interval: Duration::from_secs(10),
             leave_timeout,
             bytes_per_second: 1 << 20,
@@ -155,6 +159,7 @@ impl Config {
             "reconnect_interval",
             "ping_interval to 1 h",
         )?;
+        check(self.max_leaves, 0..=4_096, "max_leaves", "0 to 4,096")?;
         check(self.leave_timeout, Duration::ZERO..=60 * MINUTE, "leave_timeout", "0 to 1 h")?;
         check(self.bytes_per_second, 1 << 12..=1 << 30, "bytes_per_second", "4 KiB to 1 GiB")?;
         check(self.origin_rate(), 1 << 12..=u64::MAX, "max_origin_rate", "at least 4 KiB")?;

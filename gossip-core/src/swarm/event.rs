@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 use core::fmt::{self, Debug, Display};
 
-use super::contacts::bans::AddressHash;
 use super::subtree::Name;
+use super::token::AddressHash;
 use crate::NodeId;
 use crate::event_queue::Queued;
 use crate::text::Bytes;
@@ -110,6 +110,12 @@ pub enum ContactEvent<A> {
         /// Where its datagrams come from.
         address: A,
     },
+    /// This member is a [leaf](super::Swarm::is_leaf) without a hub, and a member that it reaches has no
+    /// [room](super::Config::max_leaves) for it. It tries others, and this one again later.
+    Full {
+        /// Where that member is.
+        address: A,
+    },
 }
 
 /// The reason why a member is no contact any more.
@@ -125,6 +131,8 @@ pub enum Parting {
     Spare,
     /// It brought three messages that were rejected or forged, and is refused for ten minutes.
     Banned,
+    /// It has changed its address, at which it is a contact from the next event on.
+    Moved,
 }
 
 impl<A> Queued for Event<A> {
@@ -166,6 +174,9 @@ impl<A: Debug> Display for Event<A> {
             Self::Contact(ContactEvent::LargeDatagramsLost { address }) => {
                 write!(f, "large datagrams do not reach {address:?}; the path MTU may be too small")
             }
+            Self::Contact(ContactEvent::Full { address }) => {
+                write!(f, "{address:?} has no room for more members behind symmetric NAT")
+            }
             Self::Ready => f.write_str("we can publish"),
             Self::Isolated => f.write_str("we have lost the last contact"),
             Self::Reconnected => f.write_str("we have a contact again"),
@@ -182,6 +193,7 @@ impl Display for Parting {
             Self::Left => "it has left or restarted",
             Self::Spare => "one of us has enough others, or refuses the other",
             Self::Banned => "it brought bad messages",
+            Self::Moved => "it has a new address",
         })
     }
 }

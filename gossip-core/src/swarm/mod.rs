@@ -3,7 +3,8 @@
 //! Each member has a random *name* of 32 digits of two bits. Those that share its first digits and differ in the next
 //! one are a *subtree*, and it keeps four *contacts* in each subtree that has members. To publish, it hands the message
 //! to one contact in each subtree, with the *duty* for all members there, and that contact does the same further down.
-//! So each member gets one copy, from the first message on, and there is no tree to learn or to mend.
+//! So each member gets one copy, from the first message on, and there is no tree to learn or to mend. A member
+//! behind a symmetric NAT stays outside as a [leaf](Swarm::is_leaf), to which a public member pushes all messages.
 //!
 //! A [`Swarm`] is driven like a [`Node`](crate::Node), with datagrams alone:
 //!
@@ -57,6 +58,7 @@ pub use config::{Config, Local};
 use contacts::attempts::Attempts;
 use contacts::bans::Bans;
 pub use contacts::contact::Contact;
+use contacts::nat::Nat;
 use contacts::search::Search;
 use contacts::table::Table;
 use contacts::upkeep::Upkeep;
@@ -99,6 +101,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     seal: Option<Box<Seal>>,
     proofs: Option<Box<Proofs>>,
     table: Table<A>,
+    nat: Nat,
     search: Search<A>,
     attempts: Attempts<A>,
     upkeep: Upkeep<A>,
@@ -165,7 +168,8 @@ impl<A: Address> Swarm<A> {
             secret,
             seal: seal::of(local.key_ring, &seed, &process, tables)?,
             proofs,
-            table: Table::new(name),
+            table: Table::new(name, config.max_leaves),
+            nat: Nat::new(now),
             search: Search::new(now),
             attempts: Attempts::new(),
             upkeep: Upkeep::new(now, &config, &mut rng),
@@ -205,7 +209,7 @@ impl<A: Address> Swarm<A> {
 
     /// Iterates over the contacts, by position.
     pub fn contacts(&self) -> impl ExactSizeIterator<Item = &Contact<A>> {
-        self.table.all().iter()
+        self.table.by_position()
     }
 
     /// Returns the counters of this member.
@@ -297,7 +301,7 @@ impl<A: Address> Swarm<A> {
 
     fn stop(&mut self) {
         self.phase = Phase::Stopped;
-        while let Some(contact) = self.table.pop() {
+        for contact in self.table.take_all() {
             self.send_to(contact.peer(), Draft::Bye { has_left: true });
         }
         self.state.emit(Event::Left);

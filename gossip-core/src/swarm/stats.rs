@@ -59,6 +59,8 @@ counters! {
         gained,
         /// Contacts that fell silent.
         lost,
+        /// Changes of address of contacts.
+        moved,
         /// Contacts that were banned.
         banned,
         /// Members that others named and this one did not ping, because it has pinged too many.

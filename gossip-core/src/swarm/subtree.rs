@@ -17,6 +17,9 @@ impl Subtree {
     /// The whole swarm.
     pub(super) const ALL: Self = Self(u8::MAX);
 
+    /// The leaves of a member, which are outside the tree.
+    pub(super) const LEAVES: Self = Self(u8::MAX - 1);
+
     /// Returns the number of digits that its members have in common: the first level of their duty.
     #[inline]
     pub(super) fn depth(self) -> u8 {
@@ -41,6 +44,12 @@ impl Name {
     #[inline]
     pub(super) fn kinship(self, other: Self) -> u8 {
         ((self.position() ^ other.position()).leading_zeros() / 2) as u8
+    }
+
+    /// Returns Kademlia's distance, which is the less the closer two members are related.
+    #[inline]
+    pub(super) fn distance(self, other: Self) -> u64 {
+        self.position() ^ other.position()
     }
 
     /// Returns the subtree in which this member sees another one.

@@ -12,7 +12,18 @@ const LIFETIME: Duration = Duration::from_secs(10);
 
 /// Numbers for the other [hashes](hash) of an address. No time is so large.
 pub(super) const SESSION: u64 = u64::MAX;
-pub(super) const BAN: u64 = u64::MAX - 1;
+const BAN: u64 = u64::MAX - 1;
+pub(super) const MIGRATION: u64 = u64::MAX - 2;
+
+/// A secret hash of an address. Unlike the address it fits into a [`Ticket`](super::Ticket).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct AddressHash(u64);
+
+impl AddressHash {
+    pub(super) fn new(secret: Key, address: &impl Address) -> Self {
+        Self(hash(secret, BAN, address))
+    }
+}
 
 /// The lower half of the time at which it was made, and a secret hash of that time and its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

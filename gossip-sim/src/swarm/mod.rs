@@ -319,17 +319,23 @@ impl SwarmSim {
         self.ledger.reach(&readers)
     }
 
-    /// Returns the number of subtrees, of all members together, that have members and no live contact. Where there is
-    /// none, the swarm is whole, and a message reaches everybody without repair.
+    /// Returns the number of subtrees, of all members together, that have members and no live contact, and of the
+    /// [leaves](Swarm::is_leaf) without a live hub. Where there is none, the swarm is whole, and a message reaches
+    /// everybody without repair.
     #[must_use]
     pub fn blind_spots(&self) -> usize {
-        let mut positions: Vec<u64> = self.members().map(|(_, swarm)| swarm.position()).collect();
+        let tree = || self.members().filter(|(_, swarm)| !swarm.is_leaf());
+        let mut positions: Vec<u64> = tree().map(|(_, swarm)| swarm.position()).collect();
         positions.sort_unstable();
-        let mut is_live = vec![false; self.members.len()];
-        self.members().for_each(|(number, _)| is_live[number] = true);
+        let mut is_in_tree = vec![false; self.members.len()];
+        tree().for_each(|(number, _)| is_in_tree[number] = true);
         let of_member = |(_, swarm): (usize, &Swarm<u32>)| {
-            let live = swarm.contacts().filter(|contact| is_live[member_at(*contact.address())]);
+            let live =
+                swarm.contacts().filter(|it| is_in_tree[member_at(*it.address())] && !it.is_leaf());
             let known: Vec<u64> = live.map(|contact| contact.position()).collect();
+            if swarm.is_leaf() {
+                return usize::from(known.is_empty());
+            }
             subtrees(swarm.position(), &positions) - subtrees(swarm.position(), &known)
         };
         self.members().map(of_member).sum()

@@ -21,8 +21,14 @@ const MAX_ATTEMPTS: usize = 64;
 /// Number of pings in a round that others can ask for.
 const MAX_PUNCHES: u8 = 32;
 
-/// Time for which a failed attempt is not repeated.
-const REST: Duration = Duration::from_secs(1);
+/// Time for which a failed attempt is not repeated. It doubles with each few failures, up to about four minutes, and
+/// falls to a quarter with each success.
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+const FAILURES_PER_DOUBLING: u8 = 4;
+const MAX_DOUBLINGS: u8 = 8;
+
+/// Number of members that a leaf tries at once.
+const HUBS_AT_ONCE: usize = 8;
 
 /// A member that was referred to, and is no contact yet.
 #[derive(Clone, Debug)]
@@ -33,12 +39,17 @@ struct Attempt<A> {
     errand: Errand,
     /// The pings sent. More than `TRIES` say that the attempt has failed.
     tries: u8,
+    /// When the next ping is due, or when the backoff ends.
     due: Instant,
 }
 
 impl<A> Attempt<A> {
     fn is_open(&self) -> bool {
         self.tries <= TRIES
+    }
+
+    fn close(&mut self, until: Instant) {
+        (self.tries, self.due) = (u8::MAX, until);
     }
 }
 
@@ -47,34 +58,38 @@ pub(crate) struct Attempts<A> {
     list: Vec<Attempt<A>>,
     /// The pings of this round that others asked for.
     punches: u8,
+    /// The failures that no success has made up for.
+    failures: u8,
 }
 
 impl<A: Address> Attempts<A> {
     pub(crate) fn new() -> Self {
-        Self { list: Vec::new(), punches: 0 }
+        Self { list: Vec::new(), punches: 0, failures: 0 }
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         self.list.iter().filter(|attempt| attempt.is_open()).map(|attempt| attempt.due).min()
     }
 
-    /// Ends the attempt to reach a member that has answered, unless a walk still waits for its referrals.
-    pub(super) fn on_answer(&mut self, peer: &Peer<A>, is_walk: bool, is_contact: bool) {
-        let is_answered = |attempt: &Attempt<A>| {
-            attempt.peer.address == peer.address && (is_walk || attempt.errand != Errand::Walk)
-        };
-        match self.list.iter().position(is_answered) {
-            Some(place) if (is_contact || is_walk) && self.list[place].peer == *peer => {
-                self.list.swap_remove(place);
-            }
-            Some(place) => self.list[place].tries = u8::MAX,
-            None => {}
-        }
+    pub(super) fn on_success(&mut self) {
+        self.failures = self.failures.saturating_sub(2 * FAILURES_PER_DOUBLING);
+    }
+
+    fn fail(&mut self, now: Instant, place: usize) {
+        let backoff = MIN_BACKOFF * (1 << (self.failures / FAILURES_PER_DOUBLING));
+        self.list[place].close(now + backoff);
+        self.failures = (self.failures + 1).min(MAX_DOUBLINGS * FAILURES_PER_DOUBLING);
+    }
+
+    /// Forgets all failures, which say nothing about another network.
+    pub(super) fn reset(&mut self) {
+        self.list.retain(Attempt::is_open);
+        self.failures = 0;
     }
 
     /// Begins a round.
     pub(super) fn sweep(&mut self, now: Instant, is_restless: bool) {
-        self.list.retain(|attempt| attempt.is_open() || attempt.due + REST > now);
+        self.list.retain(|attempt| attempt.is_open() || attempt.due > now);
         // The room of a join is given back. That for a few stays, since some members never have all that they want.
         if is_restless || self.list.capacity() > REFERRALS {
             self.list.shrink_to_fit();
@@ -84,22 +99,45 @@ impl<A: Address> Attempts<A> {
 }
 
 impl<A: Address> Swarm<A> {
+    /// Ends the attempt to reach a member that has answered, unless a walk still waits for its referrals.
+    pub(super) fn end_attempt(&mut self, peer: &Peer<A>, is_walk: bool, is_of_use: bool) {
+        let (now, attempts) = (self.state.now, &mut self.attempts);
+        let is_answered = |attempt: &Attempt<A>| {
+            attempt.peer.address == peer.address && (is_walk || attempt.errand != Errand::Walk)
+        };
+        match attempts.list.iter().position(is_answered) {
+            Some(place) if is_of_use && attempts.list[place].peer == *peer => {
+                attempts.list.swap_remove(place);
+            }
+            Some(place) if !attempts.list[place].is_open() => {}
+            Some(place) if self.table.is_leaf => attempts.fail(now, place),
+            // A refusal in the tree ends as soon as either of the two loses a contact.
+            Some(place) => attempts.list[place].close(now + MIN_BACKOFF),
+            None => {}
+        }
+    }
+
     /// Pings a member that another one refers to, if it is wanted or the next step of a walk.
     pub(crate) fn on_referral(&mut self, peer: Peer<A>, referrer: Peer<A>, is_walk: bool) {
         let is_step = is_walk && self.name.kinship(peer.name) > self.name.kinship(referrer.name);
-        if self.table.get(peer.name).is_some() {
-            if is_step {
-                self.send(peer.name, Draft::Ping(Errand::Walk));
+        let is_stale = match self.table.get(peer.name) {
+            Some(contact) if contact.is_stale => true,
+            // An idle member hears from its contacts in their turn.
+            Some(_) if is_step && self.is_active() => {
+                return self.send(peer.name, Draft::Ping(Errand::Walk));
             }
+            Some(_) => return,
+            None => false,
+        };
+        let is_tried = self.attempts.list.iter().any(|it| it.peer.address == peer.address);
+        if peer.name == self.name || is_tried || !self.may_meet(&peer.address) {
             return;
         }
-        let is_tried =
-            || self.attempts.list.iter().any(|attempt| attempt.peer.address == peer.address);
-        if peer.name == self.name
-            || !(is_step || self.wants(&peer))
-            || is_tried()
-            || !self.may_meet(&peer.address)
-        {
+        if !(is_step || is_stale || self.wants(&peer)) {
+            // Its ping would show that this member is public.
+            if !self.table.is_leaf && self.nat.take_dial_back(self.state.now, &peer.address) {
+                self.send_to(referrer, Draft::PunchRequest(peer.name));
+            }
             return;
         }
         // A quarter of the room is for what the table cannot do without.
@@ -110,7 +148,7 @@ impl<A: Address> Swarm<A> {
         }
         // The few members of a subtree may all be full. At rest one refusal must not lead to the next.
         let errand = match self.search.restless {
-            _ if is_step => Errand::Walk,
+            _ if is_step || self.table.is_leaf => Errand::Walk,
             0 => Errand::Probe,
             _ => Errand::Search,
         };
@@ -123,17 +161,21 @@ impl<A: Address> Swarm<A> {
 
     /// Returns whether a member is wanted, beside those of its subtree that have yet to answer.
     fn wants(&self, peer: &Peer<A>) -> bool {
-        let subtree = self.name.subtree_of(peer.name);
         let open = self.attempts.list.iter().filter(|attempt| attempt.is_open());
-        let rivals = open.filter(|attempt| self.name.subtree_of(attempt.peer.name) == subtree);
-        let room = WANTED.saturating_sub(self.table.within(subtree).len()).max(1);
-        self.table.interest(peer) >= Interest::Wants && rivals.count() < room
+        let has_room = if self.table.is_leaf {
+            open.count() < HUBS_AT_ONCE
+        } else {
+            let subtree = self.name.subtree_of(peer.name);
+            let rivals = open.filter(|attempt| self.name.subtree_of(attempt.peer.name) == subtree);
+            rivals.count() < WANTED.saturating_sub(self.table.within(subtree).len()).max(1)
+        };
+        has_room && self.table.interest(peer, false) >= Interest::Wants
     }
 
-    /// Pings again the members that have not answered. They may be behind an address translation, so their referrers
+    /// Pings again the members that have not answered. They may be behind a NAT, so their referrers
     /// ask them to ping as well.
     pub(crate) fn repeat_attempts(&mut self) {
-        let now = self.state.now;
+        let (now, mut has_failed) = (self.state.now, false);
         for place in 0..self.attempts.list.len() {
             let attempt = &mut self.attempts.list[place];
             if !attempt.is_open() || attempt.due > now {
@@ -145,7 +187,13 @@ impl<A: Address> Swarm<A> {
                 let Attempt { peer, referrer, errand, .. } = attempt.clone();
                 self.send_to(referrer, Draft::PunchRequest(peer.name));
                 self.send_to(peer, Draft::Ping(errand));
+            } else {
+                self.attempts.fail(now, place);
+                has_failed = true;
             }
+        }
+        if has_failed {
+            self.review_place(true);
         }
     }
 
@@ -153,12 +201,16 @@ impl<A: Address> Swarm<A> {
         self.send(to, Draft::Punch(Box::new(caller)));
     }
 
-    pub(crate) fn on_punch(&mut self, caller: Peer<A>) {
+    /// Pings a member that cannot reach this one. While this one may be the obstacle, it sees whether an answer comes.
+    pub(crate) fn on_punch(&mut self, caller: Peer<A>, referrer: Peer<A>) {
         if self.attempts.punches == MAX_PUNCHES {
             self.state.stats.contacts.not_tried += 1;
         } else if self.may_meet(&caller.address) {
             self.attempts.punches += 1;
-            self.send_to(caller, Draft::Ping(Errand::Probe));
+            self.send_to(caller.clone(), Draft::Ping(Errand::Probe));
+            if !self.table.is_leaf && !self.is_reachable() {
+                self.on_referral(caller, referrer, false);
+            }
         }
     }
 }

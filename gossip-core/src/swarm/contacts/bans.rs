@@ -5,10 +5,11 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::swarm::Swarm;
 use crate::swarm::event::Parting;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::Name;
-use crate::swarm::{Swarm, token};
+use crate::swarm::token::AddressHash;
 use crate::{Address, Instant};
 
 /// Number of bad messages after which an address is banned, the numbers of strikes and bans that are remembered, and
@@ -16,10 +17,6 @@ use crate::{Address, Instant};
 const STRIKES: usize = 3;
 const REMEMBERED: usize = 64;
 const BAN: Duration = Duration::from_secs(600);
-
-/// A secret hash of an address. Unlike the address it fits into a [`Ticket`](crate::swarm::Ticket).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct AddressHash(u64);
 
 /// Addresses with the times at which their entries expire, the latest first.
 #[derive(Clone, Debug, Default)]
@@ -59,7 +56,7 @@ impl Bans {
 
 impl<A: Address> Swarm<A> {
     fn hash_of(&self, address: &A) -> AddressHash {
-        AddressHash(token::hash(self.secret, token::BAN, address))
+        AddressHash::new(self.secret, address)
     }
 
     /// Returns what a strike needs to know of a peer.

@@ -4,11 +4,31 @@ use core::time::Duration;
 
 use crate::rtt::PackedRtt;
 use crate::swarm::subtree::Name;
-use crate::swarm::wire::Peer;
+use crate::swarm::wire::{Fingerprint, NatInfo, Peer};
 
 /// Bounds of the wait for an answer.
 pub(crate) const MIN_PATIENCE: Duration = Duration::from_millis(10);
 const MAX_PATIENCE: Duration = Duration::from_secs(3);
+
+/// What a contact is to this member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Regular,
+    /// It is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.
+    Guest,
+    /// A leaf that gets all messages from this member.
+    Leaf,
+    /// A leaf that gets them from another hub, and only their names from this one.
+    Standby,
+}
+
+/// What a member keeps of the [`NatInfo`] of a contact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct NatState {
+    pub(super) is_hub: bool,
+    pub(super) seen: Fingerprint,
+    pub(super) key: [u8; 4],
+}
 
 /// A member to which this one talks directly.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,18 +36,22 @@ pub struct Contact<A> {
     pub(crate) name: Name,
     address: A,
     rtt: PackedRtt,
-    /// Rounds of upkeep, pings and overdue copies since it was last heard.
-    pub(super) quiet_rounds: u8,
+    /// Rounds of upkeep since datagrams last went both ways.
+    pub(super) quiet_rounds: u16,
+    /// Pings and overdue copies since it was last heard.
     pub(super) pings: u8,
     pub(crate) missed_copies: u8,
-    /// Whether it is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.
-    pub(crate) is_guest: bool,
+    pub(crate) role: Role,
+    /// What it last said about NAT, unless it is of an older release.
+    pub(super) nat: Option<NatState>,
+    /// Whether it has yet to answer after this member's address may have changed.
+    pub(super) is_stale: bool,
     /// Whether it compares heads, once its first summary has shown that.
     pub(crate) has_heads: Option<bool>,
 }
 
 impl<A: Clone> Contact<A> {
-    pub(super) fn new(Peer { name, address }: Peer<A>) -> Self {
+    pub(super) fn new(Peer { name, address }: Peer<A>, role: Role) -> Self {
         let rtt = PackedRtt::default();
         Self {
             name,
@@ -36,7 +60,9 @@ impl<A: Clone> Contact<A> {
             quiet_rounds: 0,
             pings: 0,
             missed_copies: 0,
-            is_guest: false,
+            role,
+            nat: None,
+            is_stale: false,
             has_heads: None,
         }
     }
@@ -54,6 +80,16 @@ impl<A: Clone> Contact<A> {
     /// Returns the smoothed round-trip time, to a tenth of a millisecond.
     pub fn round_trip(&self) -> Duration {
         self.rtt.get().smooth().unwrap_or_default()
+    }
+
+    /// Returns whether it is a [leaf](crate::Swarm::is_leaf), with this member as one of its hubs.
+    pub fn is_leaf(&self) -> bool {
+        matches!(self.role, Role::Leaf | Role::Standby)
+    }
+
+    /// Returns whether it says that it is public, and has room for leaves.
+    pub(super) fn is_hub(&self) -> bool {
+        self.nat.is_some_and(|nat| nat.is_hub)
     }
 
     pub(crate) fn peer(&self) -> Peer<A> {
@@ -76,6 +112,11 @@ impl<A: Clone> Contact<A> {
         self.pings > 3
     }
 
+    /// Returns whether a ping or an ack has the key that it gave this member.
+    pub(super) fn is_proven_by(&self, nat: Option<NatInfo>) -> bool {
+        self.nat.zip(nat).is_some_and(|(known, shown)| known.key == shown.key)
+    }
+
     /// Notes a round trip. One that is far shorter than the mean shows that this has measured a pause.
     pub(super) fn on_round_trip(&mut self, round_trip: Duration) {
         if self.round_trip() > 16 * round_trip.max(MIN_PATIENCE) {
@@ -85,6 +126,18 @@ impl<A: Clone> Contact<A> {
     }
 
     pub(crate) fn on_heard(&mut self) {
-        (self.quiet_rounds, self.pings, self.missed_copies) = (0, 0, 0);
+        (self.pings, self.missed_copies) = (0, 0);
+    }
+
+    /// Notes a question or an answer. Only outgoing datagrams keep a NAT's mapping, so other ones do not count.
+    pub(crate) fn on_exchange(&mut self) {
+        self.quiet_rounds = 0;
+    }
+
+    /// Moves it to a new address, and returns the old one.
+    pub(super) fn move_to(&mut self, address: A) -> A {
+        self.on_heard();
+        self.rtt = PackedRtt::default();
+        core::mem::replace(&mut self.address, address)
     }
 }

@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 use super::table::{NEEDED, WANTED};
 use crate::swarm::Swarm;
 use crate::swarm::output::{Draft, Errand};
-use crate::swarm::subtree::Subtree;
+use crate::swarm::subtree::{Name, Subtree};
 use crate::{Address, Instant};
 
 /// Number of seeds that a member without contacts pings at once.
@@ -25,6 +25,12 @@ pub(super) const RESTLESS_ROUNDS: u8 = 6;
 const MIN_PAUSE: u32 = 8;
 const MAX_PAUSE: u32 = 128;
 
+/// The rounds between two walks of a leaf at rest, or of one that has found all hubs full.
+const LEAF_PAUSE: u32 = 512;
+
+/// Number of pings of a member at rest of which one asks for more contacts.
+const SEARCH_EVERY: usize = 16;
+
 #[derive(Clone, Debug)]
 pub(crate) struct Search<A> {
     seeds: Box<[A]>,
@@ -33,11 +39,22 @@ pub(crate) struct Search<A> {
     walks: u32,
     /// The number of rounds in which the member still asks its relatives.
     pub(super) restless: u8,
+    /// Whether the next ping to a contact begins a walk. An idle member sends no extra one for that.
+    owes_walk: bool,
+    /// Whether a full hub has refused this member since it last had a contact.
+    pub(super) is_turned_away: bool,
 }
 
 impl<A: Address> Search<A> {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { seeds: Box::default(), next_walk: now, walks: 0, restless: 0 }
+        Self {
+            seeds: Box::default(),
+            next_walk: now,
+            walks: 0,
+            restless: 0,
+            owes_walk: false,
+            is_turned_away: false,
+        }
     }
 }
 
@@ -70,8 +87,12 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Begins a walk at a random contact, or each fourth time at a seed: the swarm may have grown in two places.
-    fn walk(&mut self) {
-        let pause = (2 * self.table.all().len() as u32).clamp(MIN_PAUSE, MAX_PAUSE);
+    pub(super) fn walk(&mut self) {
+        let contacts = self.table.all().len() as u32;
+        let pause = match self.table.is_leaf && (contacts > 0 || self.search.is_turned_away) {
+            true => LEAF_PAUSE,
+            false => (2 * contacts).clamp(MIN_PAUSE, MAX_PAUSE),
+        };
         let pause = pause.min(2_u32.saturating_pow(self.search.walks / 2));
         self.search.next_walk = self.state.now + self.state.config.ping_interval * pause;
         self.search.walks = self.search.walks.saturating_add(1);
@@ -80,8 +101,33 @@ impl<A: Address> Swarm<A> {
             Some(_) if !self.search.seeds.is_empty() && self.rng.below(4) == 0 => {
                 self.walk_from_seeds(1, &[]);
             }
-            Some(contact) => self.send(contact, Draft::Ping(Errand::Walk)),
+            Some(contact) => self.walk_from_contact(contact),
         }
+    }
+
+    fn walk_from_contact(&mut self, contact: Name) {
+        if self.is_active() {
+            self.send(contact, Draft::Ping(Errand::Walk));
+        } else {
+            self.search.owes_walk = true;
+        }
+    }
+
+    /// Returns what a ping asks for that a contact gets in its turn.
+    pub(super) fn next_errand(&mut self) -> Errand {
+        if core::mem::take(&mut self.search.owes_walk) {
+            Errand::Walk
+        } else if !self.table.is_leaf && self.rng.below(SEARCH_EVERY) == 0 {
+            Errand::Search
+        } else {
+            Errand::Probe
+        }
+    }
+
+    /// Searches as a newcomer does.
+    pub(super) fn restart_search(&mut self) {
+        (self.search.walks, self.search.next_walk) = (0, self.state.now);
+        self.search.restless = RESTLESS_ROUNDS;
     }
 
     fn walk_from_seeds(&mut self, count: usize, except: &[A]) {
@@ -94,8 +140,10 @@ impl<A: Address> Swarm<A> {
 
     /// Begins a walk at whoever is at an address.
     pub(super) fn walk_from(&mut self, address: A) {
-        let name = self.table.at(&address);
-        self.enqueue(address, name, Draft::Ping(Errand::Walk));
+        match self.table.at(&address) {
+            Some(contact) => self.walk_from_contact(contact),
+            None => self.enqueue(address, None, Draft::Ping(Errand::Walk)),
+        }
     }
 
     /// Asks for referrals a contact that sees a subtree as well, or is as close to it as any.
@@ -114,7 +162,7 @@ impl<A: Address> Swarm<A> {
             self.search.restless =
                 self.search.restless.max(if left < NEEDED { RESTLESS_ROUNDS } else { 2 });
         }
-        if self.table.below(subtree.level()).is_empty() {
+        if self.table.is_leaf || self.table.below(subtree.level()).is_empty() {
             (self.search.walks, self.search.next_walk) = (0, self.state.now);
         }
     }

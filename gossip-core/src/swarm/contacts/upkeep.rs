@@ -1,6 +1,9 @@
 //! The rounds in which a member pings its contacts, drops the silent ones and calls those that it has lost.
 //!
 //! Silence is counted in rounds, not in time. So a member that was suspended blames nobody.
+//!
+//! An *active* member pings a contact in each round, and so finds the messages that either has missed. An idle one only
+//! keeps the mappings of its NAT alive, or checks a contact now and then if it is public.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -16,18 +19,22 @@ use crate::swarm::config::Config;
 use crate::swarm::event::Parting;
 use crate::swarm::messages::delegate::Pins;
 use crate::swarm::output::{Draft, Errand};
+use crate::swarm::state::State;
 use crate::swarm::subtree::Name;
 use crate::{Address, Instant};
 
 /// Number of pings without an answer after which a contact is dropped. At 20 % loss that befalls a live one once in
 /// 3,500 probes.
-const MAX_PINGS: u8 = 8;
+pub(super) const MAX_PINGS: u8 = 8;
 
-/// Number of contacts that are pinged in a round for being quiet.
-const MAX_QUIET: usize = 4;
+/// Number of rounds for which a member is active after its start, and after a sign of trouble.
+const ALERT_ROUNDS: u8 = 16;
 
-/// Number of pings of a member at rest of which one asks for more contacts.
-const SEARCH_EVERY: usize = 16;
+/// Number of contacts that an idle public member pings within a `keep_alive` at most.
+const IDLE_PINGS: u32 = 5;
+
+/// The rounds between two calls to contacts that may have missed a message that is still kept.
+const EAGER_RECONNECT: u32 = 4;
 
 /// Number of lost contacts that a member calls, and for how long.
 const MAX_LOST: usize = 8;
@@ -40,6 +47,13 @@ const IDLE_OUTBOX: usize = 8;
 pub(crate) struct Upkeep<A> {
     pub(crate) next_round: Instant,
     next_reconnect: Instant,
+    last_reconnect: Instant,
+    /// When a datagram last came from a contact.
+    pub(crate) last_heard: Instant,
+    /// When an idle member next checks a contact that needs no keep-alive.
+    next_check: Instant,
+    /// The number of rounds for which the member is active in any case.
+    alert_rounds: u8,
     /// The last addresses that fell silent, the latest first, each with the time at which it did.
     lost: Vec<(A, Instant)>,
 }
@@ -49,8 +63,16 @@ impl<A: Address> Upkeep<A> {
         Self {
             next_round: now + rng.within(config.ping_interval),
             next_reconnect: now + rng.within(config.reconnect_interval),
+            last_reconnect: now,
+            last_heard: now,
+            next_check: now,
+            alert_rounds: ALERT_ROUNDS,
             lost: Vec::new(),
         }
+    }
+
+    pub(crate) fn alert(&mut self) {
+        self.alert_rounds = ALERT_ROUNDS;
     }
 
     pub(super) fn on_lost(&mut self, now: Instant, address: A) {
@@ -70,7 +92,9 @@ impl<A: Address> Swarm<A> {
         if self.upkeep.next_round > now {
             return;
         }
-        self.upkeep.next_round = now + self.state.config.ping_interval;
+        let interval = self.state.config.ping_interval;
+        let due = core::mem::replace(&mut self.upkeep.next_round, now + interval);
+        self.upkeep.alert_rounds = self.upkeep.alert_rounds.saturating_sub(1);
         self.bans.expire(now);
         self.sender.sweep(now, self.journal.window.time);
         self.expire_messages();
@@ -78,10 +102,22 @@ impl<A: Address> Swarm<A> {
             self.free_memory();
         }
         self.drop_silent();
-        self.ping_contacts();
+        if now >= due + interval * MAX_PINGS.into() {
+            // This member was suspended for long enough to be dropped, and may be elsewhere by now.
+            self.revalidate();
+        } else {
+            self.ping_contacts();
+        }
+        self.review_place(false);
         self.find_patience();
         self.search();
         self.reconnect();
+    }
+
+    /// Returns whether messages or contacts may be missing, here or at a contact.
+    pub(super) fn is_active(&self) -> bool {
+        let has_messages = !self.journal.window.is_empty() || self.journal.wants.next().is_some();
+        has_messages || self.upkeep.alert_rounds > 0 || self.search.restless > 0
     }
 
     /// Gives back what the last burst has taken.
@@ -104,40 +140,62 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Pings the contacts that owe an answer, and those that have been quiet for longest.
+    /// Pings the contacts that owe an answer or need a keep-alive, and perhaps the one that has been quiet for longest.
     fn ping_contacts(&mut self) {
+        let silent = self.table.tree().iter().filter(|contact| contact.is_silent()).count();
+        if silent > 0 {
+            self.upkeep.alert();
+        }
         // Where several fall silent together, many more are gone.
-        let is_alarmed = self.table.all().iter().filter(|contact| contact.is_silent()).count() >= 3;
+        let is_alarmed = silent >= 3;
         for place in 0..self.table.all().len() {
             let contact = &mut self.table.all_mut()[place];
             contact.quiet_rounds = contact.quiet_rounds.saturating_add(1);
-            let is_doubted = is_alarmed && contact.quiet_rounds > 2 * MAX_PINGS;
-            if contact.pings > 0 || contact.missed_copies > 0 || is_doubted {
+            let contact = &self.table.all()[place];
+            let is_doubted = is_alarmed && contact.quiet_rounds > (2 * MAX_PINGS).into();
+            if contact.pings > 0 || contact.missed_copies > 0 || contact.is_stale || is_doubted {
                 self.ping(place, Errand::Probe);
+            } else if self.is_overdue(contact) && !self.nat.is_public_to(contact) {
+                let errand = self.next_errand();
+                self.ping(place, errand);
             }
         }
-        let Config { ping_interval, keep_alive, .. } = self.state.config;
-        for turn in 0..MAX_QUIET {
-            let others =
-                self.table.all().iter().enumerate().filter(|(_, contact)| contact.pings == 0);
-            let Some((place, quiet)) = others.max_by_key(|(_, contact)| contact.quiet_rounds)
-            else {
-                return;
-            };
-            let is_overdue = quiet.quiet_rounds == u8::MAX
-                || ping_interval * quiet.quiet_rounds.into() >= keep_alive;
-            if turn > 0 && !is_overdue {
-                return;
-            }
-            let errand =
-                if self.rng.below(SEARCH_EVERY) == 0 { Errand::Search } else { Errand::Probe };
+        let Some((place, quietest)) = self.quietest(|_| true) else { return };
+        let (now, is_active, is_hub) = (self.state.now, self.is_active(), quietest.is_hub());
+        if is_active || self.is_overdue(quietest) && self.upkeep.next_check <= now {
+            self.upkeep.next_check = now + self.state.config.keep_alive / IDLE_PINGS;
+            let errand = self.next_errand();
             self.ping(place, errand);
+        }
+        // A member that hears nothing may have a new address, which gets through no NAT.
+        let is_deaf = self.upkeep.last_heard + self.state.config.ping_interval / 2 < now;
+        if is_active
+            && is_deaf
+            && !is_hub
+            && let Some((place, _)) = self.quietest(Contact::is_hub)
+        {
+            self.ping(place, Errand::Probe);
         }
     }
 
-    fn ping(&mut self, place: usize, errand: Errand) {
+    /// Returns, with its place, the contact of some kind that owes no answer and has been quiet for longest.
+    fn quietest(&self, is_of_kind: impl Fn(&Contact<A>) -> bool) -> Option<(usize, &Contact<A>)> {
+        let contacts = self.table.all().iter().enumerate();
+        let candidates = contacts.filter(|(_, contact)| contact.pings == 0 && is_of_kind(contact));
+        candidates.max_by_key(|(_, contact)| contact.quiet_rounds)
+    }
+
+    /// Returns whether a contact has been quiet for a `keep_alive`. One of the two is early, so that their pings do not
+    /// cross.
+    fn is_overdue(&self, contact: &Contact<A>) -> bool {
+        let Config { ping_interval, keep_alive, .. } = self.state.config;
+        let lead = keep_alive / 16 * u32::from(self.name.position() < contact.position());
+        ping_interval * contact.quiet_rounds.into() + lead >= keep_alive
+    }
+
+    pub(super) fn ping(&mut self, place: usize, errand: Errand) {
         let contact = &mut self.table.all_mut()[place];
-        contact.pings += 1;
+        contact.pings = contact.pings.saturating_add(1);
         let peer = contact.peer();
         self.send_to(peer, Draft::Ping(errand));
     }
@@ -165,15 +223,23 @@ impl<A: Address> Swarm<A> {
 
     /// Begins a walk at one of the lost contacts, which may be in the other part of a split swarm.
     fn reconnect(&mut self) {
-        let now = self.state.now;
-        if self.upkeep.next_reconnect > now {
-            return;
+        let State { now, ref config, .. } = self.state;
+        let Upkeep { lost, next_reconnect, last_reconnect, .. } = &mut self.upkeep;
+        let mut candidates = 0;
+        if *next_reconnect <= now {
+            *next_reconnect = now + config.reconnect_interval;
+            lost.retain(|(_, since)| now < *since + MOURNING);
+            candidates = lost.len();
+        } else if *last_reconnect + config.ping_interval * EAGER_RECONNECT <= now
+            && !self.journal.window.is_empty()
+        {
+            // An idle member does not notice a short outage, or that it was dropped.
+            candidates = lost.partition_point(|(_, since)| now < *since + config.broadcast.window);
         }
-        self.upkeep.next_reconnect = now + self.state.config.reconnect_interval;
-        self.upkeep.lost.retain(|(_, since)| now < *since + MOURNING);
-        let lost = &self.upkeep.lost;
-        if let Some((address, _)) = lost.get(self.rng.below(lost.len())) {
-            self.walk_from(address.clone());
+        if candidates > 0 {
+            *last_reconnect = now;
+            let address = lost[self.rng.below(candidates)].0.clone();
+            self.walk_from(address);
         }
     }
 }

@@ -8,6 +8,7 @@ use super::delegate::{Delegation, packet_id, single};
 use crate::Address;
 use crate::congestion::RecentAcks;
 use crate::swarm::Swarm;
+use crate::swarm::contacts::contact::Contact;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::{LEVELS, Name, Subtree};
 use crate::swarm::wire::{Parcel, Receipt, Tail};
@@ -32,6 +33,7 @@ impl<A: Address> Swarm<A> {
             tail.earlier.iter_mut().zip(distances).for_each(|(slot, distance)| *slot = distance);
             self.acks.push(now, to, id);
         }
+        self.table.get_mut(to).into_iter().for_each(Contact::on_exchange);
         self.send(to, Draft::Receipt(Receipt { echo, level, origin, sequence, tail }));
     }
 
@@ -39,6 +41,7 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn on_receipt(&mut self, from: Name, receipt: Receipt, round_trip: Duration) {
         let Receipt { level, origin, sequence, tail, .. } = receipt;
         self.measure(from, round_trip);
+        self.table.get_mut(from).into_iter().for_each(Contact::on_exchange);
         let distances = [0].into_iter().chain(tail.earlier.into_iter().filter(|it| *it != 0));
         let sequences = distances.map(|distance| sequence.wrapping_sub(i64::from(distance) as u64));
         // The ack of an earlier delegate counts as well.

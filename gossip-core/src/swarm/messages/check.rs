@@ -32,7 +32,7 @@ impl<A: Address> Swarm<A> {
         self.state.settling() + self.journal.lag.get(self.state.now)
     }
 
-    fn plan(&mut self, delegation: Delegation, told: Option<Name>, at: Instant) {
+    pub(super) fn plan(&mut self, delegation: Delegation, told: Option<Name>, at: Instant) {
         let Delegation { origin, sequence, subtree } = delegation;
         if let Some(check) = self.checks.get_mut(&(origin, subtree)) {
             check.next = check.next.max(Some((sequence, told)));
@@ -61,6 +61,13 @@ impl<A: Address> Swarm<A> {
         while let Some(((origin, subtree), check)) = self.checks.pop(now) {
             let Check { sequence, told, next } = check;
             let delegation = Delegation { origin, sequence, subtree };
+            if subtree == Subtree::LEAVES {
+                self.name_to_leaves(origin, sequence);
+                if let Some((sequence, told)) = next {
+                    self.plan(Delegation { sequence, ..delegation }, told, later);
+                }
+                continue;
+            }
             let turn = self.rng.below(1 << 16) as u64;
             let Some(to) = self.choose(delegation, (turn, false), told).map(|contact| contact.name)
             else {

@@ -7,7 +7,7 @@ use alloc::collections::VecDeque;
 use crate::broadcast::message::Part;
 use crate::congestion::{Estimate, Loss, Packet, PacketId};
 use crate::journal::kept::Kept;
-use crate::swarm::contacts::contact::{Contact, MIN_PATIENCE};
+use crate::swarm::contacts::contact::{Contact, MIN_PATIENCE, Role};
 use crate::swarm::contacts::table::WANTED;
 use crate::swarm::event::{ContactEvent, Event};
 use crate::swarm::output::Draft;
@@ -147,7 +147,7 @@ impl<A: Address> Swarm<A> {
             let faults = u32::from(contact.debts())
                 + 2 * u32::from(is_slow)
                 + u32::from(Some(contact.name) == last);
-            (faults, cost, contact.is_guest, contact.round_trip() > 2 * nearest)
+            (faults, cost, contact.role == Role::Guest, contact.round_trip() > 2 * nearest)
         };
         let first = (turn + u64::from(delegation.origin.life)) % contacts.len() as u64;
         let (before, behind) = contacts.split_at(first as usize);

@@ -9,6 +9,7 @@
 mod ack;
 pub(super) mod check;
 pub(super) mod delegate;
+mod leaves;
 pub(super) mod limits;
 pub(super) mod publish;
 mod receive;

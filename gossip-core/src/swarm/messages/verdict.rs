@@ -25,7 +25,7 @@ impl<A: Address> Swarm<A> {
     /// [`hold`](crate::BroadcastConfig::hold), and then follow a gap.
     pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
         self.advance(now);
-        let Ticket { origin, base, source, digest, .. } = ticket;
+        let Ticket { origin, base, from, source, digest } = ticket;
         if self.is_stopped() || self.pending(origin, base).is_none_or(|(valid, _)| valid != digest)
         {
             return false;
@@ -39,7 +39,7 @@ impl<A: Address> Swarm<A> {
         let Some(parts) = parts.flatten() else { return false };
         match verdict {
             Verdict::Accept => {
-                parts.into_iter().for_each(|sequence| self.let_through(origin, sequence));
+                parts.into_iter().for_each(|sequence| self.let_through(origin, sequence, from));
             }
             Verdict::Ignore => self.state.stats.screening.ignored += 1,
             Verdict::Reject => {
@@ -55,10 +55,11 @@ impl<A: Address> Swarm<A> {
         true
     }
 
-    fn let_through(&mut self, origin: Name, sequence: u64) {
+    fn let_through(&mut self, origin: Name, sequence: u64, from: Name) {
         let kept = self.journal.window.get_mut(&origin).and_then(|origin| origin.get_mut(sequence));
         if let Some(duty) = kept.map(|kept| kept.duty.lift()) {
             self.carry_out(origin, sequence, duty);
+            self.serve_leaves(origin, sequence, from);
         }
     }
 

@@ -17,6 +17,7 @@ const SWARM: &str = "vectors";
 const LIFE: u32 = 0xa4a3_a2a1;
 const TOKEN: Token = Token(0x8877_6655_4433_2211);
 const SALT: u8 = 0x2a;
+const KEY: [u8; 4] = [0xb1, 0xb2, 0xb3, 0xb4];
 
 macro_rules! vector {
     ($name:literal) => {
@@ -30,6 +31,10 @@ fn alice() -> Author {
 
 fn bob() -> Author {
     Author::new(NodeId(*b"bob, 16 bytes..."), (0, LIFE), None)
+}
+
+fn bob_as_seen() -> Fingerprint {
+    Fingerprint::of(&"192.0.2.2:7946".parse::<SocketAddr>().unwrap())
 }
 
 /// Asserts that a body is written as the vector, and that the vector reads as `message`.
@@ -46,14 +51,20 @@ fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, Soc
 fn vector_ping() {
     let (from, interest) = (name(alice().byline()), Interest::Wants);
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
-    check(vector!("ping"), PING, &ping, Message::Ping(ping));
+    check(vector!("ping"), PING, &ping, Message::Ping(ping, None));
+    let nat =
+        NatInfo { is_leaf: true, is_hub: false, is_contact: true, seen: bob_as_seen(), key: KEY };
+    check(vector!("ping_nat"), PING, &(ping, nat), Message::Ping(ping, Some(nat)));
 }
 
 #[test]
 fn vector_ack() {
     let (from, token) = (name(alice().byline()), Some(Token(TOKEN.0.swap_bytes())));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
-    check(vector!("ack"), ACK, &ack, Message::Ack(ack));
+    check(vector!("ack"), ACK, &ack, Message::Ack(ack, None));
+    let nat =
+        NatInfo { is_leaf: false, is_hub: true, is_contact: false, seen: bob_as_seen(), key: KEY };
+    check(vector!("ack_nat"), ACK, &(ack, nat), Message::Ack(ack, Some(nat)));
 }
 
 #[test]

@@ -2,7 +2,10 @@
 
 mod catch_up;
 mod congestion;
+mod idle;
+mod leaves;
 mod limits;
+mod migration;
 mod verdicts;
 
 use std::sync::mpsc::{Receiver, channel};
@@ -11,7 +14,7 @@ use std::time::Duration;
 use gossip_core::swarm::{Config, Event, Local, PublishError, Stats, Verdict};
 use gossip_core::{Admission, Identity, NodeId, Order, SealKey, Suite};
 use gossip_sim::raw::Random;
-use gossip_sim::swarm::{Machine, SEEDS, SwarmSim};
+use gossip_sim::swarm::{Machine, Nat, SEEDS, SwarmSim};
 use gossip_sim::{Latency, Network};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -31,6 +34,13 @@ fn swarm_of(
     sim.run_for(10 * SECOND);
     assert_eq!(sim.blind_spots(), 0);
     sim
+}
+
+fn start(sim: &mut SwarmSim, nat: Option<Nat>) -> usize {
+    match nat {
+        Some(nat) => sim.start_behind(nat, Machine::default()),
+        None => sim.start(Machine::default()),
+    }
 }
 
 fn total(sim: &SwarmSim, counter: impl Fn(&Stats) -> u64) -> u64 {
@@ -120,7 +130,8 @@ fn isolated_member_says_so_and_catches_up_with_many_origins() {
     let mut sim = swarm(100, Config::default());
     let events = events_of(&mut sim, 99);
     sim.split(|member| member == 99);
-    sim.run_for(15 * SECOND);
+    // An idle member notices by its keep-alive.
+    sim.run_for(Config::default().keep_alive + 10 * SECOND);
     assert_eq!(sim.publish(99, b"hello"), Err(PublishError::NoContact));
     (0..99).for_each(|member| _ = sim.publish(member, b"hello").unwrap());
     sim.run_for(SECOND);
@@ -335,16 +346,6 @@ fn burst_does_not_push_itself_out_of_a_small_window() {
     assert_eq!(total(&sim, |stats| stats.broadcast.learned), taken.max(1) as u64);
 }
 
-#[test]
-fn swarm_comes_to_rest() {
-    let mut sim = swarm(100, Config::default());
-    sim.run_for(60 * SECOND);
-    let before = total(&sim, |stats| stats.datagrams.sent);
-    sim.run_for(10 * SECOND);
-    let sent = total(&sim, |stats| stats.datagrams.sent) - before;
-    assert!(sent < 100 * 10 * 5, "{sent}");
-}
-
 /// Runs a swarm through random faults. Its seeds publish, and stay.
 fn random_faults(seed: u64) -> SwarmSim {
     let mut random = Random::new(seed, 9);
@@ -360,9 +361,12 @@ fn random_faults(seed: u64) -> SwarmSim {
         }
     });
     let mut last = (0..SEEDS + 1 + below(20)).fold(0, |_, _| sim.start(Machine::default()));
+    let nats = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC)];
     for _ in 0..60 {
-        match below(13) {
-            0 => sim.crash(SEEDS + below(last + 1 - SEEDS)),
+        let other = SEEDS + below(last + 1 - SEEDS);
+        let mut suspended = None;
+        match below(17) {
+            0 => sim.crash(other),
             1 => {
                 last = sim.start(Machine {
                     is_behind_nat: below(2) == 0,
@@ -379,9 +383,16 @@ fn random_faults(seed: u64) -> SwarmSim {
             6 if sim.members().any(|(member, _)| member == last) => {
                 sim.command(last, |swarm, now| swarm.leave(now));
             }
+            7 => last = start(&mut sim, Some(Nat::SYMMETRIC)),
+            8 | 9 => sim.change_network(other, nats[below(3)]),
+            10 if sim.members().any(|(member, _)| member == other) => {
+                [SwarmSim::pause, SwarmSim::sleep][below(2)](&mut sim, other);
+                suspended = Some(other);
+            }
             _ => _ = sim.publish(below(SEEDS), &payload([0, 50, 50, 3_000, 30_000][below(5)])),
         }
-        sim.run_for(Duration::from_millis(1 << below(15)));
+        sim.run_for(Duration::from_millis(1 << below(15 + 3 * usize::from(suspended.is_some()))));
+        suspended.into_iter().for_each(|member| sim.resume(member));
     }
     sim.heal();
     sim.set_network(network);

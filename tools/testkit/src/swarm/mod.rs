@@ -176,6 +176,9 @@ fn check_contacts(swarm: &Swarm<u32>) {
     assert!(addresses.is_sorted_by(u32::lt), "two contacts have one address");
     assert!(names.is_sorted_by(u64::lt) && !names.contains(&swarm.position()));
     let kinship = |one: u64, other: u64| (one ^ other).leading_zeros() / 2;
+    let (leaves, tree): (Vec<_>, Vec<_>) = swarm.contacts().partition(|contact| contact.is_leaf());
+    assert!(leaves.len() <= swarm.config().max_leaves, "too many leaves");
+    let names: Vec<u64> = tree.iter().map(|contact| contact.position()).collect();
     let mut subtrees =
         names.chunk_by(|one, other| kinship(*one, *other) > kinship(*one, swarm.position()));
     assert!(subtrees.all(|subtree| subtree.len() <= PER_SUBTREE), "too many contacts");

@@ -25,6 +25,9 @@ pub struct Swarm {
     /// Milliseconds within which all members start.
     #[arg(long, default_value_t = 10_000)]
     pub start_ms: u32,
+    /// Seconds for which the swarm is idle before the messages. The idle figures are those of the last 60.
+    #[arg(long, default_value_t = 180, value_parser = value_parser!(u32).range(60..))]
+    pub idle: u32,
     /// Number of messages.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..))]
     pub messages: u32,
@@ -110,6 +113,9 @@ struct Figures {
 #[derive(Serialize)]
 struct Idle {
     contacts: f64,
+    /// The number of leaves, and the most that one hub has.
+    leaves: usize,
+    most_leaves: usize,
     datagrams_idle: f64,
     bytes_idle: f64,
     heap_per_member: f64,
@@ -274,8 +280,9 @@ impl Run {
     }
 
     fn rest(&mut self) -> Idle {
-        const SPAN: u32 = 4;
-        self.sim.run_for(30 * SECOND);
+        // Several keep-alives.
+        const SPAN: u32 = 60;
+        self.sim.run_for(self.options.idle.saturating_sub(SPAN) * SECOND);
         let totals = Totals::of(&self.sim);
         self.sim.run_for(SPAN * SECOND);
         let [datagrams_idle, bytes_idle, ..] =
@@ -292,7 +299,11 @@ impl Run {
             (0..self.options.nodes).map(|member| self.sim.command(member, heap)).sum();
         let [contacts, heap_per_member] =
             [contacts, heap].map(|total| total as f64 / self.options.nodes as f64);
-        Idle { contacts, datagrams_idle, bytes_idle, heap_per_member }
+        let swarms = || self.sim.members().map(|(_, swarm)| swarm);
+        let leaves = swarms().filter(|swarm| swarm.is_leaf()).count();
+        let loads = swarms().map(|swarm| swarm.contacts().filter(|it| it.is_leaf()).count());
+        let most_leaves = loads.max().unwrap_or(0);
+        Idle { contacts, leaves, most_leaves, datagrams_idle, bytes_idle, heap_per_member }
     }
 
     fn split(&mut self) -> Option<f64> {

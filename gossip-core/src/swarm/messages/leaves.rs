@@ -1,0 +1,55 @@
+//! Messages for leaves, which are outside the tree. One hub pushes each message to a leaf, and the others name it a
+//! little later, in case that one has failed.
+
+use super::delegate::{Delegation, packet_id, single};
+use crate::Address;
+use crate::swarm::Swarm;
+use crate::swarm::contacts::contact::{Contact, Role};
+use crate::swarm::output::Draft;
+use crate::swarm::subtree::{LEVELS, Name, Subtree};
+
+/// The level of a copy for a leaf. It is the deepest one that is no answer to a request.
+pub(super) const LEAF_LEVEL: u8 = LEVELS - 1;
+
+impl<A: Address> Swarm<A> {
+    /// Passes on a new message that came `from` a contact, or from this member.
+    pub(super) fn serve_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
+        let now = self.state.now;
+        let kept = self.table.leaves().first().and_then(|_| self.kept(origin, sequence));
+        let Some(mut packet) = kept.map(|kept| single(now, origin, kept)) else { return };
+        packet.id.level = LEAF_LEVEL;
+        let is_served =
+            |leaf: &&Contact<A>| leaf.role == Role::Leaf && ![origin, from].contains(&leaf.name);
+        // A publisher waits for its own copies. Without a tree, those are the copies for its fastest leaf.
+        let fastest = (origin == self.name && self.table.tree().is_empty()).then(|| {
+            let leaves = self.table.leaves().iter().filter(is_served).map(|leaf| leaf.name);
+            leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk))
+        });
+        for place in 0..self.table.leaves().len() {
+            let Some(to) = Some(&self.table.leaves()[place]).filter(is_served).map(|it| it.name)
+            else {
+                continue;
+            };
+            packet.is_own = fastest == Some(Some(to));
+            self.state.stats.broadcast.not_passed_on += u64::from(!self.push(to, packet));
+        }
+        let delegation = Delegation { origin, sequence, subtree: Subtree::LEAVES };
+        self.plan(delegation, Some(from), now + self.settling());
+    }
+
+    /// Names a message to the leaves that should have it from other hubs.
+    pub(super) fn name_to_leaves(&mut self, origin: Name, sequence: u64) {
+        for place in 0..self.table.leaves().len() {
+            let leaf = &self.table.leaves()[place];
+            if leaf.role == Role::Standby && leaf.name != origin {
+                self.send_to(leaf.peer(), Draft::Have { origin, sequence, level: LEVELS });
+            }
+        }
+    }
+
+    /// Returns whether a leaf has yet to acknowledge a message.
+    pub(super) fn is_owed_to_leaf(&self, origin: Name, sequence: u64) -> bool {
+        let id = packet_id(origin, sequence, LEAF_LEVEL);
+        self.table.leaves().iter().any(|leaf| self.sender.is_open(leaf.name, id))
+    }
+}
