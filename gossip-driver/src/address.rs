@@ -1,11 +1,12 @@
 //! The addresses at which other nodes can reach one.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use gossip_core::{Address, Instant};
 
 use crate::AddressError;
+use crate::sockets::route::default_source;
 
 /// The constructor of an error.
 type Refusal = fn(SocketAddr) -> AddressError;
@@ -96,17 +97,11 @@ impl OwnAddress {
     }
 
     /// Returns the address of this host from which the node sends to another one, if there is a way.
-    /// Connecting such a socket sends nothing.
     fn source(&self, to: SocketAddr) -> Option<SocketAddr> {
-        let any: IpAddr = match to {
-            SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-            SocketAddr::V6(_) if self.bound.is_ipv4() => return None,
-            SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-        };
-        let socket = UdpSocket::bind((any, 0)).ok()?;
-        socket.connect(to).ok()?;
-        let ip = socket.local_addr().ok()?.ip();
-        advertisable(SocketAddr::new(ip, self.bound.port())).ok()
+        if to.is_ipv6() && self.bound.is_ipv4() {
+            return None;
+        }
+        advertisable(SocketAddr::new(default_source(to)?, self.bound.port())).ok()
     }
 }
 

@@ -4,6 +4,7 @@ pub(crate) mod backoff;
 mod batch;
 pub(crate) mod datagrams;
 mod offload;
+pub(crate) mod route;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
