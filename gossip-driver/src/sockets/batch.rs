@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use super::sources::Source;
 use crate::Engine;
 
 /// Bytes of a train at most: it passes the system as one IP packet. Linux takes 64 datagrams in one, which is a whole
@@ -21,6 +22,7 @@ pub(crate) struct Batch {
 
 #[derive(Clone, Copy, Debug)]
 struct Place {
+    from: Option<Source>,
     to: SocketAddr,
     start: usize,
     len: usize,
@@ -29,7 +31,9 @@ struct Place {
 /// Datagrams for one address, one behind the other. All have the same size, but the last may be shorter. A system can
 /// carry them as one packet, and cut that as late as possible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Train<'b> {
+pub(crate) struct Train<'b> {
+    /// The source address, unless the system chooses it.
+    pub(super) from: Option<Source>,
     pub(super) to: SocketAddr,
     pub(super) bytes: &'b [u8],
     pub(super) size: usize,
@@ -41,11 +45,13 @@ impl Batch {
         Self { bytes: vec![0; MAX_TRAIN + budget], budget, datagrams: Vec::new(), sent: 0 }
     }
 
-    /// Replaces the content by up to `limit` datagrams, which `poll` writes. Returns whether it may have more.
+    /// Replaces the content by up to `limit` datagrams, which `poll` writes, each with the `source` for its receiver.
+    /// Returns whether `poll` may have more.
     pub(super) fn fill(
         &mut self,
         limit: usize,
         mut poll: impl FnMut(&mut [u8]) -> Option<(usize, SocketAddr)>,
+        mut source: impl FnMut(SocketAddr) -> Option<Source>,
     ) -> bool {
         self.datagrams.clear();
         self.sent = 0;
@@ -54,7 +60,7 @@ impl Batch {
             let Some((len, to)) = poll(&mut self.bytes[start..][..self.budget]) else {
                 return false;
             };
-            self.datagrams.push(Place { to, start, len });
+            self.datagrams.push(Place { from: source(to), to, start, len });
             start += len;
         }
         true
@@ -74,7 +80,7 @@ impl Batch {
     pub(super) fn trains(&self, longest: usize) -> impl Iterator<Item = Train<'_>> {
         let mut rest = &self.datagrams[self.sent..];
         std::iter::from_fn(move || {
-            let Place { to, start, len: size } = *rest.first()?;
+            let Place { from, to, start, len: size } = *rest.first()?;
             let follows = |pair: &&[Place]| {
                 let (before, next) = (pair[0], pair[1]);
                 let fits = next.len <= size && next.start + next.len - start <= MAX_TRAIN;
@@ -83,7 +89,7 @@ impl Batch {
             let count = 1 + rest.windows(2).take(longest - 1).take_while(follows).count();
             let last = rest[count - 1];
             rest = &rest[count..];
-            Some(Train { to, bytes: &self.bytes[start..last.start + last.len], size, count })
+            Some(Train { from, to, bytes: &self.bytes[start..last.start + last.len], size, count })
         })
     }
 }
@@ -96,12 +102,21 @@ pub(super) mod tests {
 
     /// Returns a batch of datagrams with these receivers and sizes. Each consists of its number.
     pub(in crate::sockets) fn batch(datagrams: &[(SocketAddr, usize)]) -> Batch {
+        batch_from(datagrams, |_| None)
+    }
+
+    /// Does as [`batch`], with the `source` for each receiver.
+    pub(in crate::sockets) fn batch_from(
+        datagrams: &[(SocketAddr, usize)],
+        source: impl FnMut(SocketAddr) -> Option<Source>,
+    ) -> Batch {
         let (mut batch, mut datagrams) = (Batch::new(Engine::MAX_DATAGRAM), (0..).zip(datagrams));
-        batch.fill(Engine::BATCH, |buf| {
+        let poll = |buf: &mut [u8]| {
             let (number, &(to, len)) = datagrams.next()?;
             buf[..len].fill(number);
             Some((len, to))
-        });
+        };
+        batch.fill(Engine::BATCH, poll, source);
         batch
     }
 
@@ -129,7 +144,7 @@ pub(super) mod tests {
             let expected: Vec<_> = taken.map(|(number, &(to, len))| (to, vec![number; len])).collect();
             batch.advance(sent);
             let mut cut = Vec::new();
-            for Train { to, bytes, size, count } in batch.trains(Engine::BATCH) {
+            for Train { to, bytes, size, count, .. } in batch.trains(Engine::BATCH) {
                 prop_assert!(bytes.len() <= MAX_TRAIN && bytes.len().div_ceil(size) == count);
                 cut.extend(bytes.chunks(size).map(|datagram| (to, datagram.to_vec())));
             }

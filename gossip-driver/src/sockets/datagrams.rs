@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 
 use socket2::{SockRef, Socket};
 
-use super::batch::Batch;
+use super::batch::{Batch, Train};
 use super::offload::{Arrival, Offload};
+use super::route::default_source;
+use super::sources::Sources;
 use crate::{Backoff, Driven, Engine};
 
 /// Pause after which a datagram is tried again that the socket had no room for.
@@ -22,7 +24,8 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// beside the time after which their receivers ask again.
 const GATHERING: Duration = Duration::from_millis(1);
 
-/// The way of datagrams between a node and its socket, for an adapter. On Linux many share one system call.
+/// The way of datagrams between a node and its socket, for an adapter. On Linux many share one system call, and
+/// a socket that is bound to all addresses of its host replies from the one that was called.
 ///
 /// The socket must not block, and is never waited for. Datagrams for machines that are off can fill it for
 /// seconds: then a batch is kept, reading goes on, and sending is tried again after each pause. And
@@ -33,6 +36,7 @@ pub struct Datagrams<E = Engine> {
     offload: Offload,
     received: Vec<u8>,
     batch: Batch,
+    sources: Sources,
     /// The size of the next batch. It is small after the socket was full: nothing overtakes a batch, not even a ping.
     limit: usize,
     /// The wait of the first datagram in the batch, if the socket had no room for it.
@@ -56,6 +60,7 @@ impl<E: Driven> Datagrams<E> {
             offload: Offload::enable(&socket.into()),
             received: vec![0; Engine::MAX_DATAGRAM],
             batch: Batch::new(engine.datagram_budget()),
+            sources: Sources::new(engine.link().instant(), default_source),
             limit: Engine::BATCH,
             held: None,
             reading: Backoff::new(),
@@ -65,6 +70,7 @@ impl<E: Driven> Datagrams<E> {
     /// Sends up to a [batch](Engine::BATCH) of datagrams. Returns whether there may be more, so that the driver
     /// must call it again without waiting for anything.
     pub fn send<'s>(&mut self, socket: impl Into<SockRef<'s>>) -> bool {
+        self.update_sources();
         self.send_by(sender(self.offload, &socket.into()))
     }
 
@@ -82,25 +88,29 @@ impl<E: Driven> Datagrams<E> {
         if !self.is_reading() {
             return true;
         }
+        self.update_sources();
         let (offload, socket) = (self.offload, socket.into());
         let read = |buf: &mut [u8]| {
-            let single = |(len, from)| Arrival { from, len, size: len };
+            let single = |(len, from)| Arrival { from, to: None, len, size: len };
             offload.receive(&socket, buf).unwrap_or_else(|| recv_from(buf).map(single))
         };
         self.receive_by(limit, read, || sender(offload, &socket))
     }
 
-    fn send_by(&mut self, mut send: impl FnMut(&Batch) -> io::Result<usize>) -> bool {
-        let link = self.engine.link();
-        if self.held.is_some_and(|held| held.next > link.instant()) {
+    fn send_by(&mut self, mut send: impl FnMut(&Batch) -> io::Result<Sent>) -> bool {
+        if self.held.is_some_and(|held| held.next > self.engine.link().instant()) {
             return false;
         }
-        let poll = |buf: &mut [u8]| self.engine.poll_datagram(buf);
-        let has_more = self.held.is_some() || self.batch.fill(self.limit, poll);
+        let has_more = self.held.is_some() || self.fill();
+        let link = self.engine.link();
         while self.batch.len() > 0 {
             let held = self.held.take();
             match send(&self.batch) {
-                Ok(count) => self.batch.advance(count),
+                Ok(Sent::Datagrams(count)) => self.batch.advance(count),
+                Ok(Sent::WithoutSource { to }) => {
+                    self.sources.forget(to);
+                    self.batch.advance(1);
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     let now = link.instant();
                     link.sockets.full.fetch_add(held.is_none().into(), Ordering::Relaxed);
@@ -118,7 +128,28 @@ impl<E: Driven> Datagrams<E> {
         has_more
     }
 
-    fn receive_by<S: FnMut(&Batch) -> io::Result<usize>>(
+    /// Takes the next batch from the engine. Returns whether that may have more.
+    fn fill(&mut self) -> bool {
+        let poll = |buf: &mut [u8]| self.engine.poll_datagram(buf);
+        let has_more = self.batch.fill(self.limit, poll, |to| self.sources.choose(to));
+        if !has_more {
+            self.sources.drained();
+        }
+        has_more
+    }
+
+    /// Gives the sources the time, and the address of a node. A socket with one address has no use for them.
+    fn update_sources(&mut self) {
+        let link = self.engine.link();
+        if link.local_addr.ip().is_unspecified() {
+            self.sources.expire(link.instant());
+            if let Some(node) = self.engine.as_node() {
+                self.sources.advertise(node.read(|node| node.local().address().ip()));
+            }
+        }
+    }
+
+    fn receive_by<S: FnMut(&Batch) -> io::Result<Sent>>(
         &mut self,
         limit: usize,
         mut read: impl FnMut(&mut [u8]) -> io::Result<Arrival>,
@@ -126,7 +157,7 @@ impl<E: Driven> Datagrams<E> {
     ) -> bool {
         let (mut count, mut due) = (0, self.engine.link().instant() + GATHERING);
         let has_more = loop {
-            let Arrival { from, len, size } = match read(&mut self.received) {
+            let Arrival { from, to, len, size } = match read(&mut self.received) {
                 Ok(arrival) => arrival,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break false,
                 Err(error) => {
@@ -135,6 +166,9 @@ impl<E: Driven> Datagrams<E> {
                 }
             };
             self.reading.worked();
+            if let Some(local) = to {
+                self.sources.arrived(from, local);
+            }
             // An empty datagram counts, too.
             for start in (0..len.max(1)).step_by(size.max(1)) {
                 self.engine.handle_datagram(from, &mut self.received[start..len.min(start + size)]);
@@ -179,22 +213,39 @@ impl<E: Driven> Datagrams<E> {
     }
 }
 
-/// Returns a function that sends the first datagrams of a batch, and returns their number. Its error is that of the
-/// first one.
+/// What has left of a batch.
+#[derive(Debug, PartialEq, Eq)]
+enum Sent {
+    /// This number of its first datagrams.
+    Datagrams(usize),
+    /// Its first datagram, but only from a source that the system chose.
+    WithoutSource { to: SocketAddr },
+}
+
+/// Returns a function that sends the first datagrams of a batch. Its error is that of the first one.
 ///
 /// A system may refuse together what it takes singly: a train on a path with a smaller MTU, or through IPsec. So after
 /// any such error the datagrams of this batch leave one by one.
-fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result<usize> {
+fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result<Sent> {
+    let is_refusal = |error: &io::Error| error.kind() != ErrorKind::WouldBlock;
     let mut is_refused = false;
     move |batch| {
-        if batch.len() > 1 && !is_refused {
+        let Some(first) = batch.trains(1).next() else { return Ok(Sent::Datagrams(0)) };
+        // The call for one datagram would allocate for its source.
+        if (batch.len() > 1 || first.from.is_some()) && !is_refused {
             match offload.send(socket, batch) {
-                Err(error) if error.kind() != ErrorKind::WouldBlock => is_refused = true,
-                outcome => return outcome,
+                Err(error) if is_refusal(&error) => is_refused = true,
+                outcome => return outcome.map(Sent::Datagrams),
             }
         }
-        let Some(first) = batch.trains(1).next() else { return Ok(0) };
-        socket.send_to(first.bytes, &first.to.into()).map(|_| 1)
+        match offload.send_one(socket, first) {
+            // The host may have lost the address or its route. The error for that varies by family and kernel.
+            Err(error) if is_refusal(&error) && first.from.is_some() => {
+                offload.send_one(socket, Train { from: None, ..first })?;
+                Ok(Sent::WithoutSource { to: first.to })
+            }
+            outcome => outcome.map(Sent::Datagrams),
+        }
     }
 }
 

@@ -5,6 +5,7 @@ mod batch;
 pub(crate) mod datagrams;
 mod offload;
 pub(crate) mod route;
+mod sources;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};

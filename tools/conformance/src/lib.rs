@@ -19,6 +19,7 @@ mod pages;
 pub mod scenarios;
 #[cfg_attr(not(unix), path = "no_signals.rs")]
 mod signals;
+mod sources;
 pub mod swarms;
 mod wait;
 

@@ -1,3 +1,6 @@
+#[cfg(target_os = "linux")]
+mod sources;
+
 use std::cell::{Cell, RefCell};
 use std::net::UdpSocket;
 
@@ -16,7 +19,7 @@ fn joining() -> (Prepared, Datagrams) {
     (prepared, datagrams)
 }
 
-fn full(_: &Batch) -> io::Result<usize> {
+fn full(_: &Batch) -> io::Result<Sent> {
     Err(ErrorKind::WouldBlock.into())
 }
 
@@ -26,7 +29,7 @@ fn flood(count: usize, before: impl Fn()) -> impl FnMut(&mut [u8]) -> io::Result
     move |_| {
         left.next().ok_or(ErrorKind::WouldBlock)?;
         before();
-        Ok(Arrival { from: SEEDS[0].parse().unwrap(), len: 1, size: 1 })
+        Ok(Arrival { from: SEEDS[0].parse().unwrap(), to: None, len: 1, size: 1 })
     }
 }
 
@@ -45,7 +48,7 @@ fn full_socket_is_read_and_loses_nothing() {
     let mut sent = Vec::new();
     while datagrams.send_by(|batch| {
         sent.extend(batch.trains(1).map(|train| train.to.to_string()));
-        Ok(batch.len())
+        Ok(Sent::Datagrams(batch.len()))
     }) {}
     sent.sort_unstable();
     assert_eq!(datagrams.deadline(), None);
@@ -61,7 +64,7 @@ fn batches_begin_small_after_a_full_socket() {
     let mut sizes = Vec::new();
     while datagrams.send_by(|batch| {
         sizes.push(batch.len());
-        Ok(batch.len())
+        Ok(Sent::Datagrams(batch.len()))
     }) {}
     assert_eq!(sizes, [3, 2, 4, 8, 1]);
 }
@@ -83,7 +86,7 @@ fn sender_without_end_lets_the_driver_go_on() {
     assert!(datagrams.send_by(|_| {
         sent += 1;
         drop(node.handle.join(SEEDS));
-        Ok(1)
+        Ok(Sent::Datagrams(1))
     }));
     assert_eq!(sent, Engine::BATCH);
 }
@@ -98,7 +101,7 @@ fn answers_do_not_wait_for_the_end_of_a_slow_flood() {
     };
     let send = |batch: &Batch| {
         sent_after.borrow_mut().push(read.get());
-        Ok(batch.len())
+        Ok(Sent::Datagrams(batch.len()))
     };
     datagrams.receive_by(Engine::BATCH, flood(10, slow), || send);
     assert_eq!(sent_after.into_inner(), [1]);
@@ -106,10 +109,15 @@ fn answers_do_not_wait_for_the_end_of_a_slow_flood() {
 
 /// Sends a batch to the address. Returns the number of times that it took.
 fn send_all(socket: &UdpSocket, datagrams: &[(SocketAddr, usize)]) -> usize {
-    let (socket, mut batch, mut calls) = (SockRef::from(socket), batch(datagrams), 0);
+    send_batch(socket, batch(datagrams))
+}
+
+fn send_batch(socket: &UdpSocket, mut batch: Batch) -> usize {
+    let (socket, mut calls) = (SockRef::from(socket), 0);
     let mut send = sender(Offload::enable(&socket), &socket);
     while batch.len() > 0 {
-        batch.advance(send(&batch).unwrap_or(1));
+        let count = if let Ok(Sent::Datagrams(count)) = send(&batch) { count } else { 1 };
+        batch.advance(count);
         calls += 1;
     }
     calls

@@ -5,7 +5,7 @@ use std::io;
 use socket2::Socket;
 
 use super::Arrival;
-use crate::sockets::batch::Batch;
+use crate::sockets::batch::{Batch, Train};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Offload(());
@@ -17,6 +17,10 @@ impl Offload {
 
     pub(crate) fn send(self, _: &Socket, _: &Batch) -> io::Result<usize> {
         Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub(crate) fn send_one(self, socket: &Socket, datagram: Train<'_>) -> io::Result<usize> {
+        socket.send_to(datagram.bytes, &datagram.to.into()).map(|_| 1)
     }
 
     pub(crate) fn receive(self, _: &Socket, _: &mut [u8]) -> Option<io::Result<Arrival>> {

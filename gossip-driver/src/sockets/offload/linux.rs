@@ -6,31 +6,42 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 
+use nix::cmsg_space;
+use nix::libc::{in_pktinfo, in6_pktinfo};
 use nix::sys::socket::sockopt::{UdpGroSegment, UdpGsoSegment};
 use nix::sys::socket::{
     ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, getsockopt,
-    recvmsg, sendmmsg, setsockopt,
+    recvmsg, sendmmsg, sendmsg, setsockopt,
 };
+use smallvec::SmallVec;
 use socket2::Socket;
 
 use super::Arrival;
+use super::pktinfo::{self, PacketInfo};
 use crate::Engine;
 use crate::sockets::batch::{Batch, Train};
 
 /// Number of trains that one call takes.
 const TRAINS: usize = 16;
 
+type Headers = MultiHeaders<SockaddrStorage>;
+
 thread_local! {
-    /// The headers for single datagrams, and those for longer trains. They hold pointers, so they cannot move to another
-    /// thread with a task.
-    static HEADERS: RefCell<[MultiHeaders<SockaddrStorage>; 2]> = RefCell::new(
-        [None, Some(nix::cmsg_space!(u16))].map(|room| MultiHeaders::preallocate(TRAINS, room)),
+    /// The headers for each set of control messages, whose room must fit exactly: by the kind of source, then without
+    /// and with a segment size. They hold pointers, so they cannot move to another thread with a task.
+    static HEADERS: RefCell<[[Headers; 2]; 3]> = RefCell::new(
+        [
+            [None, Some(cmsg_space!(u16))],
+            [Some(cmsg_space!(in_pktinfo)), Some(cmsg_space!(in_pktinfo, u16))],
+            [Some(cmsg_space!(in6_pktinfo)), Some(cmsg_space!(in6_pktinfo, u16))],
+        ]
+        .map(|rooms| rooms.map(|room| Headers::preallocate(TRAINS, room))),
     );
 }
 
-/// Room for the size of the datagrams of a train, aligned as `cmsg(3)` demands.
+/// Room for the size of the datagrams of a train and for both kinds of local address, aligned as `cmsg(3)` demands.
 #[repr(align(8))]
-struct Control([u8; 32]);
+struct Control([u8; 128]);
 
 /// What the system does for a socket.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,6 +50,8 @@ pub(crate) struct Offload {
     cuts: bool,
     /// Whether trains arrive in one piece.
     joins: bool,
+    /// Whether it reports the local address of each datagram.
+    has_pktinfo: bool,
 }
 
 impl Offload {
@@ -46,6 +59,7 @@ impl Offload {
         Self {
             cuts: getsockopt(socket, UdpGsoSegment).is_ok(),
             joins: setsockopt(socket, UdpGroSegment, &true).is_ok(),
+            has_pktinfo: pktinfo::enable(socket),
         }
     }
 
@@ -54,27 +68,46 @@ impl Offload {
         send(socket, batch.trains(if self.cuts { Engine::BATCH } else { 1 }))
     }
 
+    /// Sends one datagram, with a call that works where batches are refused. Returns 1.
+    pub(crate) fn send_one(self, socket: &Socket, datagram: Train<'_>) -> io::Result<usize> {
+        let Some(info) = datagram.from.map(PacketInfo::new) else {
+            return socket.send_to(datagram.bytes, &datagram.to.into()).map(|_| 1);
+        };
+        let (slices, to) = ([IoSlice::new(datagram.bytes)], SockaddrStorage::from(datagram.to));
+        sendmsg(socket.as_raw_fd(), &slices, &[info.message()], MsgFlags::empty(), Some(&to))?;
+        Ok(1)
+    }
+
     /// Reads a datagram or a whole train. Returns `None` if an ordinary call does as well.
     pub(crate) fn receive(self, socket: &Socket, buf: &mut [u8]) -> Option<io::Result<Arrival>> {
-        self.joins.then(|| receive(socket, buf))
+        (self.joins || self.has_pktinfo).then(|| receive(socket, buf))
     }
 }
 
-/// Sends the first trains, as far as they are cut alike. Returns the number of datagrams that left.
+/// Sends the first trains, as far as they are cut alike and have one source, because `nix` gives all of them the same
+/// control messages. Returns the number of datagrams that left.
 fn send<'b>(socket: &Socket, trains: impl Iterator<Item = Train<'b>>) -> io::Result<usize> {
     let cut = |train: &Train<'_>| (train.count > 1).then_some(train.size as u16);
     let mut trains = trains.peekable();
-    let size = trains.peek().and_then(cut);
+    let (size, from) = trains.peek().map_or((None, None), |first| (cut(first), first.from));
     let (mut slices, mut addresses) = ([[IoSlice::new(&[])]; TRAINS], [None; TRAINS]);
     let (mut counts, mut len) = ([0; TRAINS], 0);
-    for train in trains.take_while(|train| cut(train) == size).take(TRAINS) {
+    for train in trains.take_while(|train| cut(train) == size && train.from == from).take(TRAINS) {
         slices[len] = [IoSlice::new(train.bytes)];
         addresses[len] = Some(SockaddrStorage::from(train.to));
         counts[len] = train.count;
         len += 1;
     }
-    let control = size.as_ref().map(ControlMessage::UdpGsoSegments);
-    let sent = HEADERS.with_borrow_mut(|headers| {
+    let info = from.map(PacketInfo::new);
+    let mut control = SmallVec::<[_; 2]>::new();
+    control.extend(info.as_ref().map(PacketInfo::message));
+    control.extend(size.as_ref().map(ControlMessage::UdpGsoSegments));
+    let sent = HEADERS.with_borrow_mut(|[plain, v4, v6]| {
+        let headers = match info {
+            None => plain,
+            Some(PacketInfo::V4(_)) => v4,
+            Some(PacketInfo::V6(_)) => v6,
+        };
         let (fd, headers) = (socket.as_raw_fd(), &mut headers[usize::from(size.is_some())]);
         let (slices, addresses) = (&slices[..len], &addresses[..len]);
         sendmmsg(fd, headers, slices, addresses, control.as_slice(), MsgFlags::empty())
@@ -84,15 +117,18 @@ fn send<'b>(socket: &Socket, trains: impl Iterator<Item = Train<'b>>) -> io::Res
 }
 
 fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<Arrival> {
-    let (mut slices, mut control) = ([IoSliceMut::new(buf)], Control([0; 32]));
+    let (mut slices, mut control) = ([IoSliceMut::new(buf)], Control([0; 128]));
     let (fd, control) = (socket.as_raw_fd(), Some(&mut control.0[..]));
     let read = recvmsg::<SockaddrStorage>(fd, &mut slices, control, MsgFlags::empty())?;
-    let size = read.cmsgs()?.find_map(|message| match message {
-        ControlMessageOwned::UdpGroSegments(size) => usize::try_from(size).ok(),
-        _ => None,
-    });
+    let (mut size, mut to) = (None, None);
+    for message in read.cmsgs()? {
+        match message {
+            ControlMessageOwned::UdpGroSegments(bytes) => size = usize::try_from(bytes).ok(),
+            other => to = to.or(pktinfo::called(&other)),
+        }
+    }
     let from = read.address.as_ref().and_then(ip).ok_or(io::ErrorKind::InvalidData)?;
-    Ok(Arrival { from, len: read.bytes, size: size.unwrap_or(read.bytes) })
+    Ok(Arrival { from, to, len: read.bytes, size: size.unwrap_or(read.bytes) })
 }
 
 fn ip(address: &SockaddrStorage) -> Option<SocketAddr> {

@@ -1,9 +1,11 @@
-//! The work that a system takes off the driver: many datagrams for one system call.
+//! The work that a system takes off the driver: many datagrams for one system call, and their local addresses.
 
 #[cfg(not(target_os = "linux"))]
 mod absent;
 #[cfg(target_os = "linux")]
 mod linux;
+#[cfg(target_os = "linux")]
+mod pktinfo;
 
 use std::net::SocketAddr;
 
@@ -12,10 +14,14 @@ pub(super) use absent::Offload;
 #[cfg(target_os = "linux")]
 pub(super) use linux::Offload;
 
+use super::sources::Source;
+
 /// What one call has read: a datagram, or a [train](super::batch::Train).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrival {
     pub(super) from: SocketAddr,
+    /// The local address, if the socket has several and the system reports it.
+    pub(super) to: Option<Source>,
     pub(super) len: usize,
     /// Bytes of each datagram but the last.
     pub(super) size: usize,

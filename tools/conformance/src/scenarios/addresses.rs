@@ -4,6 +4,7 @@ use gossip_core::{CommandError, Delivery};
 use gossip_driver::{AddressError, Error, SeedError, SetAddressError};
 
 use crate::{Adapter, Builder};
+use crate::sources::{first_datagram, replies_from_called_address, wildcards};
 use crate::wait::{done, joins, message, until};
 
 pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
@@ -61,6 +62,33 @@ pub(super) fn node_on_all_addresses_is_reached(adapter: Adapter) {
 
     let lost = adapter.bind("0.0.0.0:0").start();
     assert!(matches!(lost, Err(Error::Address(AddressError::Unspecified(_)))), "nobody finds it");
+}
+
+pub(super) fn node_replies_from_called_address(adapter: Adapter) {
+    let ping = first_datagram(|seed| adapter.node(1).seeds([seed]).start().unwrap());
+    for wildcard in wildcards() {
+        let seed = adapter.bind(wildcard).advertise("127.0.0.1:0").start().unwrap();
+        replies_from_called_address(seed.local_addr().port(), &ping);
+    }
+}
+
+/// A node drops payloads from another source than the advertised address, so a call elsewhere must not change it.
+pub(super) fn nodes_join_at_unadvertised_addresses(adapter: Adapter) {
+    for wildcard in wildcards() {
+        let [one, other] = [(); 2].map(|()| adapter.bind(wildcard).advertise("127.0.0.1:0").start().unwrap());
+        let pairs = [(&one, &other), (&other, &one)];
+        for (from, to) in pairs {
+            let outcomes = done(from.join([format!("127.0.0.2:{}", to.local_addr().port())]));
+            assert!(outcomes[0].result.is_ok(), "{outcomes:?}");
+        }
+        for (from, to) in pairs {
+            until(from, |node| node.live_peer_count() == 1);
+            until(to, |node| node.live_peer_count() == 1);
+            let mut events = to.events();
+            from.send(to.id(), b"by UDP", Delivery::Datagram).unwrap();
+            assert_eq!(message(&mut events), (from.id(), b"by UDP".to_vec()));
+        }
+    }
 }
 
 pub(super) fn taken_port_is_named_in_error(adapter: Adapter) {

@@ -22,6 +22,8 @@ scenarios! {
         dual_stack_socket_reaches_ipv4
         ipv6_cluster_works
         node_on_all_addresses_is_reached
+        node_replies_from_called_address
+        nodes_join_at_unadvertised_addresses
         taken_port_is_named_in_error
         unreachable_address_is_refused
         wrong_port_is_named_in_error

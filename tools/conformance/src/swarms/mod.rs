@@ -1,5 +1,6 @@
 //! The scenarios of swarms, and what they share.
 
+mod addresses;
 mod lives;
 mod messages;
 mod mixed;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use gossip_driver::swarm::{Builder, Config, Event, Events, Options, Swarm, Update};
 use gossip_driver::{Error, Warning};
 
+pub use self::addresses::*;
 pub use self::lives::*;
 pub use self::messages::*;
 pub use self::mixed::*;

@@ -67,6 +67,7 @@ tests! {
     names_work_like_addresses
     publisher_waits_for_contact
     publisher_waits_for_room
+    seed_sends_from_called_address
     siblings_share_socket
     signed_members_rotate_their_key
     slow_reader_learns_its_lag
