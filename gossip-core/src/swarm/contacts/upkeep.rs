@@ -27,7 +27,7 @@ use crate::{Address, Instant};
 /// 3,500 probes.
 pub(super) const MAX_PINGS: u8 = 8;
 
-/// Number of rounds for which a member is active after its start, and after a sign of trouble.
+/// Number of rounds for which a member is active after its start, a new head, or a sign of trouble.
 const ALERT_ROUNDS: u8 = 16;
 
 /// Number of contacts that an idle public member pings within a `keep_alive` at most.
@@ -54,6 +54,8 @@ pub(crate) struct Upkeep<A> {
     next_check: Instant,
     /// The number of rounds for which the member is active in any case.
     alert_rounds: u8,
+    /// The sum of the heads in the last round. A change is passed on even if no message is kept.
+    sum: u64,
     /// The last addresses that fell silent, the latest first, each with the time at which it did.
     lost: Vec<(A, Instant)>,
 }
@@ -67,11 +69,12 @@ impl<A: Address> Upkeep<A> {
             last_heard: now,
             next_check: now,
             alert_rounds: ALERT_ROUNDS,
+            sum: 0,
             lost: Vec::new(),
         }
     }
 
-    pub(crate) fn alert(&mut self) {
+    pub(super) fn alert(&mut self) {
         self.alert_rounds = ALERT_ROUNDS;
     }
 
@@ -95,6 +98,10 @@ impl<A: Address> Swarm<A> {
         let interval = self.state.config.ping_interval;
         let due = core::mem::replace(&mut self.upkeep.next_round, now + interval);
         self.upkeep.alert_rounds = self.upkeep.alert_rounds.saturating_sub(1);
+        let sum = self.journal.window.sum;
+        if core::mem::replace(&mut self.upkeep.sum, sum) != sum {
+            self.upkeep.alert();
+        }
         self.bans.expire(now);
         self.sender.sweep(now, self.journal.window.time);
         self.expire_messages();
@@ -116,8 +123,10 @@ impl<A: Address> Swarm<A> {
 
     /// Returns whether messages or contacts may be missing, here or at a contact.
     pub(super) fn is_active(&self) -> bool {
-        let has_messages = !self.journal.window.is_empty() || self.journal.wants.next().is_some();
-        has_messages || self.upkeep.alert_rounds > 0 || self.search.restless > 0
+        !self.journal.window.is_empty()
+            || self.journal.wants.next().is_some()
+            || self.upkeep.alert_rounds > 0
+            || self.search.restless > 0
     }
 
     /// Gives back what the last burst has taken.

@@ -411,6 +411,14 @@ fn laws_hold_under_random_faults_and_the_swarm_recovers() {
         (0..SEEDS).for_each(|origin| _ = sim.publish(origin, b"last").unwrap());
         let owed = sim.reach().missing - missing;
         assert_eq!(outcome(&mut sim, 5 * SECOND).0, delivered + owed, "seed {seed}");
+
+        sim.run_for(300 * SECOND);
+        let before = total(&sim, |stats| stats.datagrams.sent);
+        sim.run_for(100 * SECOND);
+        let sent = (total(&sim, |stats| stats.datagrams.sent) - before) as usize;
+        // Each member may also call a lost contact every ten seconds.
+        let allowed: usize = sim.members().map(|(_, it)| 10 * it.contacts().len() + 10).sum();
+        assert!(sent <= allowed, "seed {seed}: {sent} datagrams, of {allowed} for an idle swarm");
     }
 }
 
