@@ -45,6 +45,12 @@ pub enum Warning {
         /// The fault: [`Reject::Unsealed`], [`Reject::UnknownKey`] or [`Reject::Forged`].
         reason: Reject,
     },
+    /// This member of a swarm is behind a symmetric NAT, and the public members that it reaches have no
+    /// [room](crate::swarm::Config::max_leaves) for it. It keeps trying, every few minutes in the end.
+    NoRoom {
+        /// The addresses of those members.
+        hubs: Vec<SocketAddr>,
+    },
 }
 
 impl Display for Warning {
@@ -74,6 +80,11 @@ impl Display for Warning {
                 };
                 write!(f, "datagrams from {from} are refused: {reason}; {advice}")
             }
+            Self::NoRoom { hubs } => write!(
+                f,
+                "this member is behind a symmetric NAT, and the public members at {hubs:?} are full; \
+                 add a public member, or raise `max_leaves` on them"
+            ),
         }
     }
 }

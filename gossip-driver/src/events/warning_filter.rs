@@ -23,6 +23,9 @@ const QUIET: Duration = Duration::from_secs(60);
 pub(crate) struct WarningFilter {
     seeds: Recent<SocketAddr, JoinError>,
     names: Recent<String, String>,
+    /// The hubs that have had no room for a member of a swarm, and whether it has warned of that.
+    full: Recent<SocketAddr, ()>,
+    has_warned_of_room: bool,
     /// The sources of foreign datagrams with the kind of the reason, and the time of the warning.
     foreign: Recent<(SocketAddr, Discriminant<Reject>), Instant>,
     /// The time of the last accusation, and whether others held this node dead.
@@ -44,6 +47,23 @@ impl WarningFilter {
     /// Notes that the node knows another live member.
     pub(crate) fn has_peers(&mut self) {
         self.seeds.0.clear();
+        self.full.0.clear();
+        self.has_warned_of_room = false;
+    }
+
+    /// Notes that a hub has no room.
+    pub(crate) fn turned_away(&mut self, hub: SocketAddr) {
+        self.full.note(hub, ());
+    }
+
+    /// Returns the warning of a member of a swarm that has found no peer through its seeds, if it is news.
+    pub(crate) fn alone(&mut self, seeds: &[SocketAddr]) -> Option<Warning> {
+        if self.full.0.is_empty() {
+            let silent = seeds.iter().map(|seed| (*seed, Err(JoinError::NoAnswer)));
+            return self.join_failed(&silent.collect::<Vec<_>>());
+        }
+        let hubs = self.full.0.iter().map(|(hub, ())| *hub).collect();
+        (!std::mem::replace(&mut self.has_warned_of_room, true)).then_some(Warning::NoRoom { hubs })
     }
 
     /// Returns the warning about a name that does not resolve, if it is news.

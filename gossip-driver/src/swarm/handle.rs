@@ -166,6 +166,15 @@ impl Swarm {
         self.member().set_seeds(seeds)
     }
 
+    /// Tells this member that the network has changed, as from Wi-Fi to mobile. It checks all peers at once, and is
+    /// served at its new address within a few RTTs. A needless call costs one ping per peer.
+    ///
+    /// Without this hint an idle member is deaf for up to [`keep_alive`](super::Config::keep_alive), and then catches
+    /// up. Either way the socket must be bound to `0.0.0.0` or `[::]`. Each [sibling](Self::sibling) needs its own call.
+    pub fn network_changed(&self) {
+        self.member().command(|state, now| state.core.network_changed(now));
+    }
+
     /// Prepares a member of another swarm on the same socket. It starts at once, without a task or thread of its own.
     ///
     /// **It inherits no option**: give it its own seeds, keys and block list. Each member stops on its own, and the

@@ -4,6 +4,7 @@ mod addresses;
 mod lives;
 mod messages;
 mod mixed;
+mod nat;
 mod strangers;
 
 use std::time::Duration;
@@ -15,6 +16,7 @@ pub use self::addresses::*;
 pub use self::lives::*;
 pub use self::messages::*;
 pub use self::mixed::*;
+pub use self::nat::*;
 pub use self::strangers::*;
 use crate::wait::{LONG, done};
 

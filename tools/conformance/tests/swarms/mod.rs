@@ -61,8 +61,10 @@ macro_rules! tests {
 
 tests! {
     block_holds_until_it_is_lifted
+    hint_moves_a_member
     judge_decides
     last_handle_dropped_stops_member
+    leaf_warns_of_full_hubs
     leaver_has_last_words
     names_work_like_addresses
     publisher_waits_for_contact
