@@ -212,8 +212,9 @@ fn stored_swarms_keep_their_laws() {
             }
         });
     }
-    // The first two take floods, and the last one signatures. The tests of the heap have both.
-    counters.retain(|name, _| !["not_passed_on", "refused", "not_admitted"].contains(name));
+    // These take floods or signatures, which the tests of the heap and the simulator have.
+    let rare = ["not_passed_on", "refused", "over_origin_rate", "over_peer_rate", "not_admitted"];
+    counters.retain(|name, _| !rare.contains(name));
     assert!(counters.values().all(|count| *count > 0), "{counters:?}");
 }
 

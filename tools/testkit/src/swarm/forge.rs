@@ -26,6 +26,9 @@ pub mod kind {
 /// The highest interest.
 pub const NEEDS: u8 = 4;
 
+/// The flag of a leaf in its [`nat_info`].
+pub const LEAF: u8 = 1;
+
 /// The level of a copy without a duty.
 pub const NO_DUTY: u8 = 32;
 
@@ -72,6 +75,16 @@ pub fn ping(from: u64, interest: u8, is_walk: bool, filled: u64) -> Vec<u8> {
 pub fn ack(from: u64, echo: Token, interest: u8, is_walk: bool, asks: bool) -> Vec<u8> {
     let body = Body::default().name(from).raw(echo).raw([interest, is_walk.into(), asks.into()]);
     if asks { body.raw(Token::default()) } else { body }.message(kind::ACK)
+}
+
+/// Returns the tail of a ping or an ack. Its key is its fingerprint as well.
+pub fn nat_info(flags: u8, key: u8) -> [u8; 7] {
+    [flags, key, 0, key, 0, 0, 0]
+}
+
+/// Returns a message with more bytes at the end of its body.
+pub fn with_tail(message: &[u8], tail: &[u8]) -> Vec<u8> {
+    Body::default().raw(&message[2..]).raw(tail).message(message[0])
 }
 
 /// Returns a referral or a punch.

@@ -6,7 +6,7 @@ pub mod trust;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use forge::{NEEDS, ack, ping, token};
+use forge::{NEEDS, ack, ping, token, with_tail};
 use gossip_core::swarm::{Config, Event, Swarm};
 use gossip_core::{Instant, Reject};
 use trust::Trust;
@@ -158,11 +158,20 @@ impl Net {
 
     /// Goes through the handshake. Returns whether the mask is a contact of the member then.
     pub fn befriend(&mut self, mask: Mask, member: usize) -> bool {
+        self.befriend_with(mask, member, &[])
+    }
+
+    /// Does as [`befriend`](Self::befriend), with a tail behind the ping and the ack.
+    pub fn befriend_with(&mut self, mask: Mask, member: usize, tail: &[u8]) -> bool {
         let before = self.outside.len();
-        let _ = self.tell(mask, member, &ping(mask.name, NEEDS, false, u64::MAX));
+        let _ = self.tell(mask, member, &with_tail(&ping(mask.name, NEEDS, false, u64::MAX), tail));
         let answer = self.outside.get(before).map(|packet| self.trust.unseal(packet.bytes.clone()));
         if let Some(echo) = answer.and_then(|answer| messages(&answer).find_map(token)) {
-            let _ = self.tell(mask, member, &ack(mask.name, echo, NEEDS, false, false));
+            let _ = self.tell(
+                mask,
+                member,
+                &with_tail(&ack(mask.name, echo, NEEDS, false, false), tail),
+            );
         }
         self.members[member].contacts().any(|contact| *contact.address() == mask.address)
     }

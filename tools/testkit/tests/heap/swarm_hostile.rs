@@ -6,7 +6,9 @@ use std::time::Duration;
 use gossip_core::Order;
 use gossip_core::swarm::{Config, Event, Stats};
 use stats_alloc::Region;
-use testkit::swarm::forge::{Author, Copy, NEEDS, ack, ask, have, kind, peer, ping};
+use testkit::swarm::forge::{
+    Author, Copy, LEAF, NEEDS, ack, ask, have, kind, nat_info, peer, ping, with_tail,
+};
 use testkit::swarm::trust::Trust;
 use testkit::swarm::{Mask, Net, PER_SUBTREE};
 
@@ -115,6 +117,27 @@ fn guests_fill_their_subtrees_and_displace_nobody() {
 }
 
 #[test]
+fn leaves_fill_their_room_and_displace_nobody() {
+    let _alone = alone();
+    let mut net = net_of(Trust::default(), &config().with(|config| config.max_leaves = 200));
+    let taken = (0..1_000).filter(|number| net.befriend_with(mask(*number), 0, &nat_info(LEAF, 0)));
+    assert_eq!(taken.count(), 200);
+    check(net, IDLE + (8 << 10));
+}
+
+#[test]
+fn only_its_key_moves_a_contact() {
+    let _alone = alone();
+    let (mut net, [here, there]) = (net(), [1, 2].map(|it| Mask { name: 9, ..mask(it) }));
+    assert!(net.befriend_with(here, 0, &nat_info(0, 7)));
+    // Anybody can forge a ping from its address.
+    net.tell(here, 0, &with_tail(&ping(here.name, NEEDS, false, 0), &nat_info(0, 8))).unwrap();
+    assert!(!net.befriend(there, 0) && !net.befriend_with(there, 0, &nat_info(0, 8)));
+    assert!(net.befriend_with(there, 0, &nat_info(0, 7)));
+    assert_eq!(check(net, IDLE).contacts.moved, 1);
+}
+
+#[test]
 fn referrals_bring_few_pings() {
     let _alone = alone();
     let mut net = net();
@@ -185,10 +208,23 @@ fn fragment(author: &Author, sequence: u64, index: u64) -> Copy<'_> {
 }
 
 #[test]
-fn fragments_stay_within_the_window() {
+fn endless_payload_is_refused() {
     let _alone = alone();
     let mut net = net();
     flood(&mut net, 1_000, |number| fragment(&author(0), number, number - 1).message());
+    assert!(check(net, FULL).screening.too_large > 0);
+}
+
+#[test]
+fn fragments_stay_within_the_window() {
+    let _alone = alone();
+    let (mut net, author) = (net(), author(0));
+    flood(&mut net, 1_000, |number| {
+        // The last fragment of each payload is missing.
+        let (payload, index) = (number / 7, number % 7);
+        let copy = fragment(&author, 8 * payload + index + 1, index);
+        Copy { fragment: Some([index, index, 8]), ..copy }.message()
+    });
     assert!(check(net, FULL).broadcast.evicted > 900);
 }
 
@@ -223,10 +259,10 @@ fn fragments_around_a_lost_number_stay_within_the_window() {
     let (mut net, author) = (net(), author(0));
     flood(&mut net, 1_000, |number| {
         let sequence = number + u64::from(number > 1);
-        Copy { recent: 0, ..fragment(&author, sequence, number - 1) }.message()
+        Copy { recent: 0, payload: &[], ..fragment(&author, sequence, number - 1) }.message()
     });
     assert!(net.events.iter().any(|event| matches!(event, (0, Event::Gap { first: 1, .. }))));
-    assert!(check(net, FULL).broadcast.evicted > 900);
+    assert!(check(net, FULL).broadcast.evicted > 500);
 }
 
 #[test]

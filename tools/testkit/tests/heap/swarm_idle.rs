@@ -16,16 +16,21 @@ fn idle_members_allocate_nothing() {
     for (count, is_sealed) in [(32, false), (4, true)] {
         let trust = Trust { is_sealed, ..Trust::default() };
         let Net { mut members, mut now, .. } = Net::joined(count, trust, &Config::default());
-        rounds(&mut members, &mut now, 120);
+        rounds(&mut members, &mut now, 240);
+        let before: Vec<_> = members.iter().map(sent).collect();
         // The harness of the tests may allocate at any moment, but not in each span.
         let spans = [(); 2].map(|()| {
             let region = Region::new(HEAP);
-            rounds(&mut members, &mut now, 60);
+            rounds(&mut members, &mut now, 240);
             region.change().allocations + region.change().reallocations
         });
         assert!(spans.contains(&0), "{spans:?} allocations of {count} members");
-        assert!(members.iter().all(|member| member.stats().datagrams.sent > 240));
+        assert!(members.iter().zip(before).all(|(member, before)| sent(member) > before + 24));
     }
+}
+
+fn sent(member: &Swarm<u32>) -> u64 {
+    member.stats().datagrams.sent
 }
 
 /// Runs rounds of pings on a perfect network that allocates nothing itself.

@@ -89,6 +89,13 @@ impl Liar {
             5 => noise(choices),
             6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(14) as u8),
             7 | 8 => self.repeat(choices),
+            15 => {
+                // A mask takes the name of another one, whose key it may have.
+                let (tail, name) = (lie.nat_info(), lie.choices.pick(&self.names));
+                self.names[place] = name;
+                net.befriend_with(Mask { name, ..mask }, member, &tail);
+                return;
+            }
             _ => lie.messages(),
         };
         let doubts = |net: &Net| net.members[member].stats().datagrams.unsolicited;

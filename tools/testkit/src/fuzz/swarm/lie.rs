@@ -3,12 +3,16 @@
 use crate::choices::Choices;
 use crate::swarm::Net;
 use crate::swarm::forge::{
-    Author, Body, Copy, Token, ack, ask, have, kind, peer, ping, punch_request,
+    Author, Body, Copy, Token, ack, ask, have, kind, nat_info, peer, ping, punch_request, with_tail,
 };
 
 /// The first address of the liar, and its number as an author.
 pub(super) const FIRST_MASK: u32 = 8;
 const AUTHOR: u8 = 100;
+
+/// Choices beyond the kinds of messages.
+const PING_WITH_NAT: u8 = kind::PING + 18;
+const ACK_WITH_NAT: u8 = kind::PING + 19;
 
 pub(super) struct Lie<'a, 'b> {
     pub(super) net: &'a Net,
@@ -27,14 +31,9 @@ impl Lie<'_, '_> {
     fn message(&mut self) -> Vec<u8> {
         let (kind, body) = (kind::PING + self.choices.below(20) as u8, Body::default());
         match kind {
-            kind::PING => ping(self.name(), self.interest(), self.choices.flag(), self.number()),
-            kind::ACK => ack(
-                self.name(),
-                self.echo,
-                self.interest(),
-                self.choices.flag(),
-                self.choices.flag(),
-            ),
+            kind::PING | kind::ACK => self.greeting(kind),
+            PING_WITH_NAT => with_tail(&self.greeting(kind::PING), &self.nat_info()),
+            ACK_WITH_NAT => with_tail(&self.greeting(kind::ACK), &self.nat_info()),
             kind::BYE => body.raw([self.choices.below(3) as u8]).message(kind),
             kind::REFERRAL | kind::PUNCH => self.peers(kind),
             kind::PUNCH_REQUEST => punch_request(self.name(), self.name()),
@@ -61,6 +60,19 @@ impl Lie<'_, '_> {
             kind::HEADS => self.heads(),
             _ => self.copies(),
         }
+    }
+
+    /// Returns a ping or an ack.
+    fn greeting(&mut self, kind: u8) -> Vec<u8> {
+        let (name, interest, is_walk) = (self.name(), self.interest(), self.choices.flag());
+        match kind {
+            kind::PING => ping(name, interest, is_walk, self.number()),
+            _ => ack(name, self.echo, interest, is_walk, self.choices.flag()),
+        }
+    }
+
+    pub(super) fn nat_info(&mut self) -> [u8; 7] {
+        nat_info(self.choices.byte(), self.choices.below(4) as u8)
     }
 
     /// Returns a sum, buckets, the end of an answer, or a head.

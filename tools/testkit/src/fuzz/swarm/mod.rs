@@ -82,6 +82,7 @@ impl Run {
                 self.net.wake(member);
             }
             30 => self.restart(member, step),
+            _ if step % 2 == 1 => self.net.call(member, Swarm::network_changed),
             _ => self.net.call(member, Swarm::leave),
         }
     }
