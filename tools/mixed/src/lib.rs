@@ -1,9 +1,9 @@
-//! Clusters in the middle of an upgrade: the present core beside those of `6c89f0c` and `5bf2f5d`, signed and
-//! encrypted.
+//! Clusters and swarms in the middle of an upgrade: the present core beside those of `6c89f0c` and `5bf2f5d`.
 
 #![cfg(test)]
 
 mod cluster;
+mod swarm;
 
 use std::time::Duration;
 

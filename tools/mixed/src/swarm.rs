@@ -1,0 +1,169 @@
+//! Swarms of `5bf2f5d` and the present core, on a network with symmetric NAT that delivers after a millisecond.
+
+use std::collections::HashMap;
+
+/// A member of any release. Times are in milliseconds.
+trait Member {
+    fn publish(&mut self, now: u64);
+
+    fn receive(&mut self, now: u64, from: u32, datagram: &mut [u8]);
+
+    /// Handles a timeout that is due. Returns the datagrams to send, and the number of new messages.
+    fn poll(&mut self, now: u64) -> (Vec<(u32, Vec<u8>)>, usize);
+}
+
+/// Creates a member with an index, which joins through the members 0 and 1.
+type Release = fn(u8) -> Box<dyn Member>;
+
+macro_rules! release {
+    ($module:ident, $core:ident) => {
+        mod $module {
+            use $core::swarm::{Config, Event, Local};
+            use $core::{Instant, NodeId, Order, Swarm};
+
+            fn at(millis: u64) -> Instant {
+                Instant::from_micros(1_000 * millis)
+            }
+
+            impl super::Member for Swarm<u32> {
+                fn publish(&mut self, now: u64) {
+                    self.publish(at(now), b"hello", Order::Fifo).unwrap();
+                }
+
+                fn receive(&mut self, now: u64, from: u32, datagram: &mut [u8]) {
+                    self.handle_datagram(at(now), &from, datagram).unwrap();
+                }
+
+                fn poll(&mut self, now: u64) -> (Vec<(u32, Vec<u8>)>, usize) {
+                    if self.poll_timeout() <= Some(at(now)) {
+                        self.handle_timeout(at(now));
+                    }
+                    let buf = &mut [0; 1_200];
+                    let next =
+                        || self.poll_transmit(at(now), buf).map(|it| (it.to, it.bytes.to_vec()));
+                    let datagrams = std::iter::from_fn(next).collect();
+                    let events = std::iter::from_fn(|| self.poll_event());
+                    (datagrams, events.filter(|it| matches!(it, Event::Message(_))).count())
+                }
+            }
+
+            pub fn member(index: u8) -> Box<dyn super::Member> {
+                let local = Local::new(NodeId::from_u128(index.into()));
+                let mut swarm =
+                    Swarm::<u32>::new(at(0), local, Config::default(), [index; 32]).unwrap();
+                swarm.set_seeds(at(0), [0, 1]);
+                Box::new(swarm)
+            }
+        }
+    };
+}
+
+release!(old, second);
+release!(new, present);
+
+/// The lowest byte of an address is the index of its member.
+#[derive(Default)]
+struct Net {
+    now: u64,
+    members: Vec<Box<dyn Member>>,
+    /// The address of each member, or `None` behind a symmetric NAT.
+    addresses: Vec<Option<u32>>,
+    /// The source address of a member towards a destination.
+    mappings: HashMap<(usize, u32), u32>,
+    ports: u32,
+    heard: usize,
+    datagrams: usize,
+}
+
+impl Net {
+    fn of(count: u8, release: impl Fn(u8) -> Release, is_public: impl Fn(u8) -> bool) -> Self {
+        let members = (0..count).map(|index| release(index)(index)).collect();
+        let addresses = (0..count).map(|index| is_public(index).then_some(index.into())).collect();
+        Self { members, addresses, ..Self::default() }
+    }
+
+    fn run_for(&mut self, millis: u64) {
+        for _ in 0..millis {
+            let mut sent = Vec::new();
+            for index in 0..self.members.len() {
+                let (datagrams, heard) = self.members[index].poll(self.now);
+                self.heard += heard;
+                sent.extend(
+                    datagrams.into_iter().map(|(to, bytes)| (self.source(index, to), to, bytes)),
+                );
+            }
+            self.now += 1;
+            self.datagrams += sent.len();
+            for (from, to, mut bytes) in sent {
+                let index = usize::from(to as u8);
+                if self.addresses[index].or(self.mappings.get(&(index, from)).copied()) == Some(to)
+                {
+                    self.members[index].receive(self.now, from, &mut bytes);
+                }
+            }
+        }
+    }
+
+    fn source(&mut self, index: usize, to: u32) -> u32 {
+        self.addresses[index].unwrap_or_else(|| {
+            *self.mappings.entry((index, to)).or_insert_with(|| {
+                self.ports += 1;
+                self.ports << 8 | index as u32
+            })
+        })
+    }
+
+    /// Lets some members publish, and asserts that all members get all of that in time.
+    #[track_caller]
+    fn all_hear(&mut self, origins: &[usize], millis: u64) {
+        self.heard = 0;
+        origins.iter().for_each(|origin| self.members[*origin].publish(self.now));
+        self.run_for(millis);
+        assert_eq!(self.heard, origins.len() * self.members.len());
+    }
+}
+
+const MIXES: [fn(u8) -> Release; 3] = [
+    |index| [old::member, new::member][usize::from(index % 2)],
+    |index| if index == 0 { old::member } else { new::member },
+    |index| if index == 7 { new::member } else { old::member },
+];
+
+#[test]
+fn first_message_after_an_idle_time_needs_no_repair() {
+    for mix in MIXES {
+        let mut net = Net::of(20, mix, |_| true);
+        net.run_for(120_000);
+        net.all_hear(&[0, 7], 10);
+    }
+}
+
+#[test]
+fn members_behind_symmetric_nat_take_part_and_come_to_rest() {
+    for mix in MIXES {
+        let mut net = Net::of(20, mix, |index| index < 6);
+        net.run_for(60_000);
+        net.all_hear(&[0, 1, 6, 7], 10_000);
+
+        let mut before = Net::of(20, |_| old::member, |index| index < 6);
+        let [mixed, before] = [&mut net, &mut before].map(|net| {
+            net.run_for(120_000 - net.now);
+            net.datagrams = 0;
+            net.run_for(20_000);
+            net.datagrams
+        });
+        assert!(mixed <= before, "{mixed} datagrams, and {before} before the upgrade");
+    }
+}
+
+#[test]
+fn member_of_either_release_changes_its_address() {
+    for (mix, mover) in MIXES.into_iter().flat_map(|mix| [(mix, 6), (mix, 7)]) {
+        let mut net = Net::of(10, mix, |_| true);
+        net.run_for(60_000);
+        net.addresses[mover] = Some(1 << 8 | mover as u32);
+        net.all_hear(&[0], 28_000);
+        net.run_for(20_000);
+        net.all_hear(&[0, mover], 100);
+    }
+}
