@@ -96,10 +96,13 @@ fn ack(fields: &mut Fields<'_>, Ack { from, echo, interest, is_walk, token: own 
     }
 }
 
-fn nat_info(fields: &mut Fields<'_>, NatInfo { is_leaf, is_hub, is_contact, seen, key }: NatInfo) {
+fn nat_info(
+    fields: &mut Fields<'_>,
+    NatInfo { is_leaf, is_hub, is_contact, seen, cookie }: NatInfo,
+) {
     fields.fixed("flags", 1, format_args!("leaf: {is_leaf}, hub: {is_hub}, peer: {is_contact}"));
     fields.fixed("fingerprint of the receiver's address", 2, format_args!("{:04x}", seen.0));
-    fields.fixed("migration key", 4, format_args!("{:08x}", u32::from_le_bytes(key)));
+    fields.fixed("migration cookie", 4, format_args!("{:08x}", u32::from_le_bytes(cookie)));
 }
 
 fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {

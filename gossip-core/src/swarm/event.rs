@@ -131,7 +131,7 @@ pub enum Parting {
     Spare,
     /// It brought three messages that were rejected or forged, and is refused for ten minutes.
     Banned,
-    /// It has changed its address, at which it is a contact from the next event on.
+    /// It has changed its address, at which the next event reports it as a peer again.
     Moved,
 }
 

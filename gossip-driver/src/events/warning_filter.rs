@@ -52,7 +52,7 @@ impl WarningFilter {
     }
 
     /// Notes that a hub has no room.
-    pub(crate) fn turned_away(&mut self, hub: SocketAddr) {
+    pub(crate) fn refused_by(&mut self, hub: SocketAddr) {
         self.full.note(hub, ());
     }
 

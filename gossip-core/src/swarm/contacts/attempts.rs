@@ -193,7 +193,7 @@ impl<A: Address> Swarm<A> {
             }
         }
         if has_failed {
-            self.review_place(true);
+            self.update_leaf_status(true);
         }
     }
 

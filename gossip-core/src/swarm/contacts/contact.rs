@@ -18,7 +18,7 @@ pub(crate) enum Role {
     Guest,
     /// A leaf that gets all messages from this member.
     Leaf,
-    /// A leaf that gets them from another hub, and only their names from this one.
+    /// A leaf that gets them from another hub, and only announcements from this one.
     Standby,
 }
 
@@ -27,7 +27,7 @@ pub(crate) enum Role {
 pub(super) struct NatState {
     pub(super) is_hub: bool,
     pub(super) seen: Fingerprint,
-    pub(super) key: [u8; 4],
+    pub(super) cookie: [u8; 4],
 }
 
 /// A member to which this one talks directly.
@@ -112,9 +112,9 @@ impl<A: Clone> Contact<A> {
         self.pings > 3
     }
 
-    /// Returns whether a ping or an ack has the key that it gave this member.
+    /// Returns whether a ping or an ack has the cookie that it gave this member.
     pub(super) fn is_proven_by(&self, nat: Option<NatInfo>) -> bool {
-        self.nat.zip(nat).is_some_and(|(known, shown)| known.key == shown.key)
+        self.nat.zip(nat).is_some_and(|(known, shown)| known.cookie == shown.cookie)
     }
 
     /// Notes a round trip. One that is far shorter than the mean shows that this has measured a pause.

@@ -79,7 +79,7 @@ impl<A: Address> Swarm<A> {
         let is_alone = !is_contact && self.table.all().is_empty();
         let is_full = is_alone && self.table.is_leaf && nat.is_some();
         if is_full {
-            self.search.is_turned_away = true;
+            self.search.is_refused = true;
             self.state.emit(Event::Contact(ContactEvent::Full { address: peer.address.clone() }));
         }
         if is_full || !is_alone {
@@ -122,7 +122,7 @@ impl<A: Address> Swarm<A> {
 
     /// Returns this member's interest in another one if the two are to be contacts, and else `Refuses`.
     fn agree(&self, peer: &Peer<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
-        // Anybody can claim a name. If a member has moved without its key, its old address falls silent first.
+        // Anybody can claim a name. If a member has moved without its cookie, its old address falls silent first.
         let is_impostor = self
             .table
             .get(peer.name)
@@ -149,7 +149,7 @@ impl<A: Address> Swarm<A> {
             self.state.emit(Event::Reconnected);
         }
         let (name, is_leaf) = (contact.name, contact.is_leaf());
-        self.search.is_turned_away = false;
+        self.search.is_refused = false;
         self.attempts.on_success();
         self.table.insert(contact);
         if !is_leaf {

@@ -1,6 +1,6 @@
 //! Changes of address, of this member and of its contacts.
 //!
-//! A member gives each contact a key. When it turns up elsewhere, the key proves its name and a token its new address,
+//! A member gives each contact a cookie. When it turns up elsewhere, the cookie proves its name and a token its new address,
 //! and it stays a contact: that takes one and a half RTTs, as the migration of a QUIC connection does.
 
 use super::contact::NatState;
@@ -55,7 +55,7 @@ impl<A: Address> Swarm<A> {
         // Anybody can forge the source of a ping.
         if is_ack {
             contact.nat =
-                nat.map(|NatInfo { is_hub, seen, key, .. }| NatState { is_hub, seen, key });
+                nat.map(|NatInfo { is_hub, seen, cookie, .. }| NatState { is_hub, seen, cookie });
         } else if let Some((known, nat)) = contact.nat.as_mut().zip(nat) {
             (known.is_hub, known.seen) = (nat.is_hub, nat.seen);
         }
@@ -75,10 +75,10 @@ impl<A: Address> Swarm<A> {
                 self.revalidate();
             }
         }
-        self.review_place(false);
+        self.update_leaf_status(false);
     }
 
-    /// Moves a contact to the address from which it has sent a valid ack, if that has its key.
+    /// Moves a contact to the address from which it has sent a valid ack, if that has its cookie.
     pub(super) fn migrate(&mut self, peer: &Peer<A>, nat: Option<NatInfo>) {
         let Some(contact) = self.table.get_mut(peer.name).filter(|it| it.is_proven_by(nat)) else {
             return;

@@ -117,9 +117,9 @@ impl<A: Address> Swarm<A> {
     pub(super) fn nat_info(&self, to: &A, is_contact: bool) -> NatInfo {
         let is_leaf = self.table.is_leaf;
         let is_hub = !is_leaf && self.nat.public.is_some() && self.table.has_room_for_leaves();
-        // The key is of use only towards this address, so a stranger may have it.
-        let key = (token::hash(self.secret, token::MIGRATION, to) as u32).to_le_bytes();
-        NatInfo { is_leaf, is_hub, is_contact, seen: Fingerprint::of(to), key }
+        // The cookie is of use only towards this address, so a stranger may have it.
+        let cookie = (token::hash(self.secret, token::MIGRATION, to) as u32).to_le_bytes();
+        NatInfo { is_leaf, is_hub, is_contact, seen: Fingerprint::of(to), cookie }
     }
 
     /// Iterates over the addresses at which contacts see this member.
@@ -146,7 +146,7 @@ impl<A: Address> Swarm<A> {
     /// Enters or leaves the tree, after news of contacts or after an attempt that `has_failed`.
     ///
     /// Older releases serve no leaves, so a member with such a contact stays in the tree.
-    pub(super) fn review_place(&mut self, has_failed: bool) {
+    pub(super) fn update_leaf_status(&mut self, has_failed: bool) {
         let was_leaf = self.table.is_leaf;
         self.table.is_leaf = !self.is_reachable()
             && (was_leaf || has_failed || self.distinct_addresses() >= DISAGREEING)

@@ -42,7 +42,7 @@ pub(crate) struct Search<A> {
     /// Whether the next ping to a contact begins a walk. An idle member sends no extra one for that.
     owes_walk: bool,
     /// Whether a full hub has refused this member since it last had a contact.
-    pub(super) is_turned_away: bool,
+    pub(super) is_refused: bool,
 }
 
 impl<A: Address> Search<A> {
@@ -53,7 +53,7 @@ impl<A: Address> Search<A> {
             walks: 0,
             restless: 0,
             owes_walk: false,
-            is_turned_away: false,
+            is_refused: false,
         }
     }
 }
@@ -89,7 +89,7 @@ impl<A: Address> Swarm<A> {
     /// Begins a walk at a random contact, or each fourth time at a seed: the swarm may have grown in two places.
     pub(super) fn walk(&mut self) {
         let contacts = self.table.all().len() as u32;
-        let pause = match self.table.is_leaf && (contacts > 0 || self.search.is_turned_away) {
+        let pause = match self.table.is_leaf && (contacts > 0 || self.search.is_refused) {
             true => LEAF_PAUSE,
             false => (2 * contacts).clamp(MIN_PAUSE, MAX_PAUSE),
         };

@@ -115,7 +115,7 @@ impl<A: Address> Swarm<A> {
         } else {
             self.ping_contacts();
         }
-        self.review_place(false);
+        self.update_leaf_status(false);
         self.find_patience();
         self.search();
         self.reconnect();

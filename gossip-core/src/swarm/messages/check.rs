@@ -62,7 +62,7 @@ impl<A: Address> Swarm<A> {
             let Check { sequence, told, next } = check;
             let delegation = Delegation { origin, sequence, subtree };
             if subtree == Subtree::LEAVES {
-                self.name_to_leaves(origin, sequence);
+                self.announce_to_leaves(origin, sequence);
                 if let Some((sequence, told)) = next {
                     self.plan(Delegation { sequence, ..delegation }, told, later);
                 }

@@ -1,5 +1,5 @@
-//! Messages for leaves, which are outside the tree. One hub pushes each message to a leaf, and the others name it a
-//! little later, in case that one has failed.
+//! Messages for leaves, which are outside the tree. One hub pushes each message to a leaf, and the others announce it
+//! a little later, in case that one has failed.
 
 use super::delegate::{Delegation, packet_id, single};
 use crate::Address;
@@ -37,8 +37,8 @@ impl<A: Address> Swarm<A> {
         self.plan(delegation, Some(from), now + self.settling());
     }
 
-    /// Names a message to the leaves that should have it from other hubs.
-    pub(super) fn name_to_leaves(&mut self, origin: Name, sequence: u64) {
+    /// Announces a message to the leaves that should have it from other hubs.
+    pub(super) fn announce_to_leaves(&mut self, origin: Name, sequence: u64) {
         for place in 0..self.table.leaves().len() {
             let leaf = &self.table.leaves()[place];
             if leaf.role == Role::Standby && leaf.name != origin {

@@ -17,7 +17,7 @@ const SWARM: &str = "vectors";
 const LIFE: u32 = 0xa4a3_a2a1;
 const TOKEN: Token = Token(0x8877_6655_4433_2211);
 const SALT: u8 = 0x2a;
-const KEY: [u8; 4] = [0xb1, 0xb2, 0xb3, 0xb4];
+const COOKIE: [u8; 4] = [0xb1, 0xb2, 0xb3, 0xb4];
 
 macro_rules! vector {
     ($name:literal) => {
@@ -52,8 +52,13 @@ fn vector_ping() {
     let (from, interest) = (name(alice().byline()), Interest::Wants);
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
     check(vector!("ping"), PING, &ping, Message::Ping(ping, None));
-    let nat =
-        NatInfo { is_leaf: true, is_hub: false, is_contact: true, seen: bob_as_seen(), key: KEY };
+    let nat = NatInfo {
+        is_leaf: true,
+        is_hub: false,
+        is_contact: true,
+        seen: bob_as_seen(),
+        cookie: COOKIE,
+    };
     check(vector!("ping_nat"), PING, &(ping, nat), Message::Ping(ping, Some(nat)));
 }
 
@@ -62,8 +67,13 @@ fn vector_ack() {
     let (from, token) = (name(alice().byline()), Some(Token(TOKEN.0.swap_bytes())));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
     check(vector!("ack"), ACK, &ack, Message::Ack(ack, None));
-    let nat =
-        NatInfo { is_leaf: false, is_hub: true, is_contact: false, seen: bob_as_seen(), key: KEY };
+    let nat = NatInfo {
+        is_leaf: false,
+        is_hub: true,
+        is_contact: false,
+        seen: bob_as_seen(),
+        cookie: COOKIE,
+    };
     check(vector!("ack_nat"), ACK, &(ack, nat), Message::Ack(ack, Some(nat)));
 }
 

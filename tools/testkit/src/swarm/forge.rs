@@ -77,9 +77,9 @@ pub fn ack(from: u64, echo: Token, interest: u8, is_walk: bool, asks: bool) -> V
     if asks { body.raw(Token::default()) } else { body }.message(kind::ACK)
 }
 
-/// Returns the tail of a ping or an ack. Its key is its fingerprint as well.
-pub fn nat_info(flags: u8, key: u8) -> [u8; 7] {
-    [flags, key, 0, key, 0, 0, 0]
+/// Returns the tail of a ping or an ack. Its cookie is its fingerprint as well.
+pub fn nat_info(flags: u8, cookie: u8) -> [u8; 7] {
+    [flags, cookie, 0, cookie, 0, 0, 0]
 }
 
 /// Returns a message with more bytes at the end of its body.

@@ -126,7 +126,7 @@ fn leaves_fill_their_room_and_displace_nobody() {
 }
 
 #[test]
-fn only_its_key_moves_a_contact() {
+fn only_its_cookie_moves_a_peer() {
     let _alone = alone();
     let (mut net, [here, there]) = (net(), [1, 2].map(|it| Mask { name: 9, ..mask(it) }));
     assert!(net.befriend_with(here, 0, &nat_info(0, 7)));

@@ -90,7 +90,7 @@ impl Liar {
             6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(14) as u8),
             7 | 8 => self.repeat(choices),
             15 => {
-                // A mask takes the name of another one, whose key it may have.
+                // A mask takes the name of another one, whose cookie it may have.
                 let (tail, name) = (lie.nat_info(), lie.choices.pick(&self.names));
                 self.names[place] = name;
                 net.befriend_with(Mask { name, ..mask }, member, &tail);
