@@ -100,6 +100,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         index
     }
 
+    /// Returns whether half of the room for packets is taken.
+    pub(crate) fn is_half_full(&self) -> bool {
+        self.open.len() >= self.capacity / 2
+    }
+
     /// Queues a packet. Returns `false` if there is no room for it.
     pub(crate) fn push(
         &mut self,

@@ -60,8 +60,9 @@ pub struct Config {
     /// Time between two pings while a member keeps messages; 10 ms to 1 min. These pings find the messages that it has
     /// missed. A contact that leaves eight in a row unanswered is dropped. Default: 500 ms.
     pub ping_interval: Duration,
-    /// Time between two pings to the same contact while the swarm is idle; `ping_interval` to 10 min. Keep it well below
-    /// the timeout of NAT mappings. A public member sends five pings in this time at most. Default: 20 s.
+    /// Time between two pings to the same peer while the swarm is idle; `ping_interval` to 10 min. Keep it well below the
+    /// timeout of NAT mappings. Of the peers that see it at a public address, a member pings only five in this time.
+    /// Default: 20 s.
     pub keep_alive: Duration,
     /// Number of [leaves](super::Swarm::is_leaf) that this member serves as a hub; 0 to 4,096. It uploads each message
     /// once for each of them. Default: 1,024.

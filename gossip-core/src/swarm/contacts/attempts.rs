@@ -208,7 +208,7 @@ impl<A: Address> Swarm<A> {
         } else if self.may_meet(&caller.address) {
             self.attempts.punches += 1;
             self.send_to(caller.clone(), Draft::Ping(Errand::Probe));
-            if !self.table.is_leaf && !self.is_reachable() {
+            if !self.table.is_leaf && self.reachability() != Some(true) {
                 self.on_referral(caller, referrer, false);
             }
         }

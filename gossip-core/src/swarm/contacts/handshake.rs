@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use super::contact::{Contact, Role};
-use super::table::WANTED;
+use super::table::{HUBS, WANTED};
 use crate::Address;
 use crate::swarm::Swarm;
 use crate::swarm::event::{ContactEvent, Event, Parting};
@@ -174,8 +174,7 @@ impl<A: Address> Swarm<A> {
         if self.table.all().is_empty() {
             self.state.emit(Event::Isolated);
         }
-        // A leaf parts with a spare hub for a better one.
-        if !contact.is_leaf() && !(self.table.is_leaf && why == Parting::Spare) {
+        if !contact.is_leaf() && (!self.table.is_leaf || self.table.tree().len() < HUBS) {
             self.replace(self.name.subtree_of(name));
         }
     }

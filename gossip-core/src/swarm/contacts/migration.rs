@@ -17,11 +17,11 @@ use crate::{Address, Instant};
 const PING_BYTES: usize = 96;
 
 impl<A: Address> Swarm<A> {
-    /// Tells this member that its address may have changed, as from Wi-Fi to a mobile network. It pings all contacts
-    /// and its seeds at once, and is served again within a few RTTs.
+    /// Tells this member that its address may have changed, as from Wi-Fi to a mobile network. It pings its peers at
+    /// once, and is served again within a few RTTs.
     ///
-    /// Without this hint it finds out by its next datagram: within a [`ping_interval`](crate::swarm::Config::ping_interval)
-    /// while it keeps messages, and within a [`keep_alive`](crate::swarm::Config::keep_alive) while the swarm is idle.
+    /// Without this hint it finds out by its next ping: within a second or so while it keeps messages, and within a
+    /// [`keep_alive`](crate::swarm::Config::keep_alive) while the swarm is idle.
     pub fn network_changed(&mut self, now: Instant) {
         self.advance(now);
         if !self.is_stopped() {
@@ -30,19 +30,22 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Pings all contacts. Those behind a NAT will not answer at a new address, so it asks the others for referrals to
-    /// them, which lead to hole punching.
+    /// Pings all contacts in the tree. Those behind a NAT will not answer at a new address, so it asks the others for
+    /// referrals to them, which lead to hole punching.
     pub(super) fn revalidate(&mut self) {
-        let rounds = self.state.config.ping_interval * (MAX_PINGS / 2).into();
-        self.nat.next_revalidation = self.state.now + rounds;
+        let rounds = self.state.config.ping_interval * (2 * MAX_PINGS).into();
+        (self.nat.next_revalidation, self.nat.dropped_by) = (self.state.now + rounds, None);
+        self.nat.ask_anew();
         self.attempts.reset();
         self.upkeep.alert();
         self.restart_search();
-        for place in 0..self.table.all().len() {
+        for place in 0..self.table.tree().len() {
             let contact = &mut self.table.all_mut()[place];
             // Pings from an address that has gone do not count against it.
-            (contact.is_stale, contact.pings) = (true, 0);
-            self.ping(place, Errand::Search);
+            if !core::mem::replace(&mut contact.is_stale, true) {
+                contact.pings = 0;
+            }
+            self.ping_out_of_turn(place, Errand::Search);
         }
     }
 
@@ -50,32 +53,33 @@ impl<A: Address> Swarm<A> {
     pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
         let Some(contact) = self.table.get_mut(name) else { return };
         let (known, was_stale) = (contact.nat, core::mem::take(&mut contact.is_stale));
-        let could_drop = contact.quiet_rounds >= MAX_PINGS.into();
+        let (could_drop, is_leaf) = (contact.quiet_rounds >= MAX_PINGS.into(), contact.is_leaf());
         contact.on_exchange();
-        // Anybody can forge the source of a ping.
-        if is_ack {
-            contact.nat =
-                nat.map(|NatInfo { is_hub, seen, cookie, .. }| NatState { is_hub, seen, cookie });
-        } else if let Some((known, nat)) = contact.nat.as_mut().zip(nat) {
-            (known.is_hub, known.seen) = (nat.is_hub, nat.seen);
-        }
-        if let Some((known, nat)) = known.zip(nat) {
-            let (has_moved, is_dropped) = (known.seen != nat.seen, !nat.is_contact && could_drop);
+        if let Some(nat @ NatInfo { is_hub, seen, .. }) = nat {
+            // Anybody can forge the source of a ping.
+            let cookie = if is_ack { Some(nat.cookie) } else { known.map(|known| known.cookie) };
+            contact.nat = cookie.map(|cookie| NatState { is_hub, seen, cookie });
+            let has_moved = known.is_some_and(|known| known.seen != seen);
             if has_moved {
                 self.sender.on_new_route(name);
             }
-            // Another contact may have shown the move already.
-            if has_moved && self.nat.is_public_at(known.seen) || is_dropped && !was_stale {
-                self.nat.reset(self.state.now, !has_moved);
-            }
-            if (has_moved || is_dropped)
-                && !was_stale
-                && self.nat.next_revalidation <= self.state.now
-            {
-                self.revalidate();
+            // A contact whose ping arrives has dropped this member for reasons of its own.
+            let is_dropped = is_ack && could_drop && !nat.is_contact;
+            if (has_moved || is_dropped) && !is_leaf {
+                self.on_trouble(name, was_stale, has_moved);
             }
         }
         self.update_leaf_status(false);
+    }
+
+    /// Handles a contact that has dropped this member, or sees that it `has_moved`.
+    fn on_trouble(&mut self, name: Name, was_stale: bool, has_moved: bool) {
+        if !was_stale && self.nat.next_revalidation <= self.state.now {
+            self.revalidate();
+            self.nat.dropped_by = (!has_moved).then_some(name);
+        } else if !has_moved && self.nat.dropped_by.take_if(|first| *first != name).is_some() {
+            self.nat.doubt(self.state.now);
+        }
     }
 
     /// Moves a contact to the address from which it has sent a valid ack, if that has its cookie.

@@ -1,4 +1,4 @@
-//! What a member learns of its own NAT, and the place in the swarm that follows from it.
+//! What a member learns of its own NAT, and whether it is a leaf.
 //!
 //! Each ping and ack says at which address its sender sees the receiver, as STUN does.
 //!
@@ -12,6 +12,7 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::contact::Contact;
+use super::upkeep::MAX_PINGS;
 use crate::swarm::event::Parting;
 use crate::swarm::output::{Draft, Errand};
 use crate::swarm::subtree::Name;
@@ -19,13 +20,17 @@ use crate::swarm::wire::{Fingerprint, Interest, NatInfo};
 use crate::swarm::{Swarm, token};
 use crate::{Address, Instant};
 
-/// Number of addresses at which contacts see a member, from which on it may be a leaf. Two may be IPv4 and IPv6.
-const DISAGREEING: usize = 3;
+/// Number of contacts that show that a member is reachable if they agree on its address, and that it is not if they all
+/// differ. Two prove neither: a symmetric NAT may choose a port twice, and a host may have IPv4 and IPv6.
+const QUORUM: usize = 3;
+
+/// Number of rounds in which a new leaf trades hubs for closer ones. Later a stranger could displace honest ones.
+const CHOOSING_ROUNDS: u8 = 64;
 
 /// Number of members that a member asks to ping it, to find out whether it is public.
 const DIAL_BACKS: u8 = 3;
 
-/// Time for which a member does not count as public after a contact could not reach it. Its evidence may have been a
+/// Time for which a member does not count as public after two contacts could not reach it. Its evidence may have been a
 /// mapping of an earlier process, or of another swarm on the same socket.
 const DOUBT: Duration = Duration::from_secs(1_800);
 
@@ -37,10 +42,15 @@ pub(crate) struct Nat {
     /// A Bloom filter of the addresses that it has pinged, for which a NAT may be open.
     pinged: [u64; 8],
     dial_backs: u8,
+    /// The rounds for which a former leaf stays in the tree in any case. Each change pings all contacts, whose acks
+    /// must not bring the next one.
+    hold_off: u8,
     /// The hub that a leaf has last asked to push.
     primary: Option<Name>,
     /// When a contact may next make this member check all others.
     pub(super) next_revalidation: Instant,
+    /// The contact that caused the last revalidation, if it had dropped this member.
+    pub(super) dropped_by: Option<Name>,
 }
 
 impl Nat {
@@ -50,8 +60,10 @@ impl Nat {
             doubted_until: now,
             pinged: [0; 8],
             dial_backs: DIAL_BACKS,
+            hold_off: 0,
             primary: None,
             next_revalidation: now,
+            dropped_by: None,
         }
     }
 
@@ -72,7 +84,7 @@ impl Nat {
 
     /// Notes the ping of a stranger. One that takes this member for a contact has known an earlier process.
     pub(super) fn on_stranger(&mut self, now: Instant, from: &impl Address, nat: NatInfo) {
-        if !nat.is_contact && self.is_witness(now, from) {
+        if self.public.is_none() && !nat.is_contact && self.is_witness(now, from) {
             self.public = Some(nat.seen);
         }
     }
@@ -84,19 +96,25 @@ impl Nat {
         is_due
     }
 
-    pub(super) fn is_public_at(&self, address: Fingerprint) -> bool {
-        self.public == Some(address)
-    }
-
     pub(super) fn is_public_to<A>(&self, contact: &Contact<A>) -> bool {
-        contact.nat.is_some_and(|nat| self.is_public_at(nat.seen))
+        contact.nat.is_some_and(|nat| self.public == Some(nat.seen))
     }
 
-    /// Forgets that this member is public: it has another address, or was `unreachable` at the same one.
-    pub(super) fn reset(&mut self, now: Instant, is_unreachable: bool) {
-        if self.public.take().is_some() && is_unreachable {
+    /// Notes that this member was unreachable, although it took itself for public.
+    pub(super) fn doubt(&mut self, now: Instant) {
+        if self.public.is_some() {
             self.doubted_until = now + DOUBT;
+            self.reset();
         }
+    }
+
+    fn reset(&mut self) {
+        self.public = None;
+        self.ask_anew();
+    }
+
+    /// Prepares to find out whether this member is public, as it may be on another network.
+    pub(super) fn ask_anew(&mut self) {
         self.dial_backs = DIAL_BACKS;
         // A filter that is three quarters full leaves few witnesses.
         if self.pinged.iter().map(|word| word.count_ones()).sum::<u32>() > 8 * 48 {
@@ -107,7 +125,7 @@ impl Nat {
 
 impl<A: Address> Swarm<A> {
     /// Returns whether this member is a *leaf*: only public members can talk to it, as behind a symmetric NAT. It then
-    /// keeps up to three of them as its *hubs*, which publish for it and push all messages to it.
+    /// keeps about three of them as its *hubs*, which publish for it and push all messages to it.
     #[must_use]
     pub fn is_leaf(&self) -> bool {
         self.table.is_leaf
@@ -122,35 +140,57 @@ impl<A: Address> Swarm<A> {
         NatInfo { is_leaf, is_hub, is_contact, seen: Fingerprint::of(to), cookie }
     }
 
-    /// Iterates over the addresses at which contacts see this member.
-    fn addresses(&self) -> impl Iterator<Item = Fingerprint> {
-        let contacts = self.table.all().iter().filter(|contact| !contact.is_stale);
-        contacts.filter_map(|contact| Some(contact.nat?.seen))
-    }
-
-    fn distinct_addresses(&self) -> usize {
-        let mut distinct = SmallVec::<[Fingerprint; 8]>::new();
-        for address in self.addresses() {
-            distinct.extend((!distinct.contains(&address)).then_some(address));
+    /// Returns whether a member that hears of this one from a third can reach it, or `None` if the contacts that have
+    /// answered are too few to tell. Anybody can be a leaf many times over, so a hub does not ask its leaves.
+    pub(super) fn reachability(&self) -> Option<bool> {
+        let witnesses = if self.table.is_leaf { self.table.all() } else { self.table.tree() };
+        let fresh = witnesses.iter().filter(|contact| !contact.is_stale);
+        let mut addresses: SmallVec<[u16; 256]> =
+            fresh.filter_map(|contact| Some(contact.nat?.seen.0)).collect();
+        addresses.sort_unstable();
+        let groups = || addresses.chunk_by(u16::eq);
+        let distinct = groups().count();
+        if groups().any(|group| group.len() >= QUORUM) || addresses.len() >= 2 * distinct.max(1) {
+            Some(true)
+        } else if distinct >= QUORUM {
+            Some(false)
+        } else {
+            self.nat.public.map(|_| true)
         }
-        distinct.len()
     }
 
-    /// Returns whether a member that hears of this one from a third can reach it. One pair of contacts that agree among
-    /// others does not show that: a symmetric NAT may choose a port twice.
-    pub(super) fn is_reachable(&self) -> bool {
-        self.addresses().any(|address| self.nat.is_public_at(address))
-            || self.addresses().count() >= 2 * self.distinct_addresses().max(1)
+    /// Does a round's share: a public address that no contact reports any more is forgotten.
+    pub(super) fn review_nat(&mut self) {
+        let contacts = self.table.all();
+        if self.nat.public.is_some()
+            && !contacts.is_empty()
+            && !contacts.iter().any(|contact| self.nat.is_public_to(contact))
+        {
+            self.nat.reset();
+        }
+        self.nat.hold_off = self.nat.hold_off.saturating_sub(1);
+        self.table.choosing_rounds = self.table.choosing_rounds.saturating_sub(1);
+        self.update_leaf_status(false);
     }
 
-    /// Enters or leaves the tree, after news of contacts or after an attempt that `has_failed`.
+    /// Enters or leaves the tree, after a report of a contact or after an attempt that `has_failed`.
     ///
-    /// Older releases serve no leaves, so a member with such a contact stays in the tree.
+    /// A member leaves only once all contacts have had their say. Older releases serve no leaves, so a member with such
+    /// a contact stays in the tree.
     pub(super) fn update_leaf_status(&mut self, has_failed: bool) {
-        let was_leaf = self.table.is_leaf;
-        self.table.is_leaf = !self.is_reachable()
-            && (was_leaf || has_failed || self.distinct_addresses() >= DISAGREEING)
-            && self.table.all().iter().all(|contact| contact.nat.is_some());
+        let (was_leaf, tree) = (self.table.is_leaf, self.table.tree());
+        let is_unreachable = match self.reachability() {
+            Some(is_reachable) => !is_reachable,
+            None => was_leaf || has_failed && self.table.leaves().is_empty(),
+        };
+        self.table.is_leaf = is_unreachable
+            && self.nat.hold_off == 0
+            && tree.iter().all(|contact| contact.nat.is_some() && (was_leaf || !contact.is_stale));
+        match (was_leaf, self.table.is_leaf) {
+            (false, true) => self.table.choosing_rounds = CHOOSING_ROUNDS,
+            (true, false) => self.nat.hold_off = MAX_PINGS,
+            _ => {}
+        }
         if self.table.is_leaf {
             self.drop_spare_hubs();
         }
@@ -160,7 +200,7 @@ impl<A: Address> Swarm<A> {
         if has_moved || former != primary {
             for place in 0..self.table.all().len() {
                 if has_moved || [former, primary].contains(&Some(self.table.all()[place].name)) {
-                    self.ping(place, Errand::Probe);
+                    self.ping_out_of_turn(place, Errand::Probe);
                 }
             }
         }

@@ -18,7 +18,7 @@ pub(crate) const WANTED: usize = 4;
 const ACCEPTED: usize = 6;
 
 /// Number of hubs that a leaf keeps.
-const HUBS: usize = 3;
+pub(super) const HUBS: usize = 3;
 
 /// Number of contacts in a subtree that may share a subnet, where there are others.
 const PER_SUBNET: usize = 2;
@@ -38,6 +38,8 @@ pub(crate) struct Table<A> {
     own: Name,
     /// Whether this member is a leaf. Then its contacts in the tree are its hubs.
     pub(crate) is_leaf: bool,
+    /// The rounds for which a leaf still trades its hubs for closer ones.
+    pub(super) choosing_rounds: u8,
     max_leaves: usize,
     /// Those in the tree by position, and then the leaves by position.
     contacts: Vec<Contact<A>>,
@@ -46,7 +48,14 @@ pub(crate) struct Table<A> {
 
 impl<A: Address> Table<A> {
     pub(crate) fn new(own: Name, max_leaves: usize) -> Self {
-        Self { own, is_leaf: false, max_leaves, contacts: Vec::new(), in_tree: 0 }
+        Self {
+            own,
+            is_leaf: false,
+            choosing_rounds: 0,
+            max_leaves,
+            contacts: Vec::new(),
+            in_tree: 0,
+        }
     }
 
     pub(crate) fn all(&self) -> &[Contact<A>] {
@@ -185,7 +194,7 @@ impl<A: Address> Table<A> {
     fn interest_in_leaf(&self, name: Name) -> Interest {
         let others =
             self.leaves().len() - usize::from(self.get(name).is_some_and(Contact::is_leaf));
-        if others >= self.max_leaves {
+        if others >= self.max_leaves || self.is_leaf && others >= HUBS {
             Interest::Refuses
         } else if self.is_leaf {
             // Leaves that reach each other are about to learn that they need not be leaves.
@@ -197,12 +206,14 @@ impl<A: Address> Table<A> {
         }
     }
 
-    /// A leaf keeps its closest relatives, which spreads the leaves over all hubs.
+    /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free places.
     fn interest_in_hub(&self, peer: &Peer<A>) -> Interest {
+        let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         let distance = self.own.distance(peer.name);
-        let is_closer =
-            |hub: &&Contact<A>| self.own.distance(hub.name) < distance && !hub.is_silent();
-        match count_rivals(self.tree().iter().filter(is_closer), &peer.address, HUBS) {
+        let closer = hubs.clone().filter(|hub| self.own.distance(hub.name) < distance);
+        let is_late = self.choosing_rounds == 0 && self.get(peer.name).is_none();
+        match count_rivals(closer, &peer.address, HUBS) {
+            _ if is_late && count_rivals(hubs, &peer.address, HUBS) >= HUBS => Interest::Refuses,
             0 => Interest::Needs,
             1..HUBS => Interest::Wants,
             _ => Interest::Refuses,

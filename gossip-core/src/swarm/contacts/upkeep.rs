@@ -115,7 +115,7 @@ impl<A: Address> Swarm<A> {
         } else {
             self.ping_contacts();
         }
-        self.update_leaf_status(false);
+        self.review_nat();
         self.find_patience();
         self.search();
         self.reconnect();
@@ -151,6 +151,7 @@ impl<A: Address> Swarm<A> {
 
     /// Pings the contacts that owe an answer or need a keep-alive, and perhaps the one that has been quiet for longest.
     fn ping_contacts(&mut self) {
+        let Config { ping_interval, keep_alive, .. } = self.state.config;
         let silent = self.table.tree().iter().filter(|contact| contact.is_silent()).count();
         if silent > 0 {
             self.upkeep.alert();
@@ -161,7 +162,10 @@ impl<A: Address> Swarm<A> {
             let contact = &mut self.table.all_mut()[place];
             contact.quiet_rounds = contact.quiet_rounds.saturating_add(1);
             let contact = &self.table.all()[place];
-            let is_doubted = is_alarmed && contact.quiet_rounds > (2 * MAX_PINGS).into();
+            // A leaf sends keep-alives itself.
+            let is_doubted = is_alarmed && contact.quiet_rounds > (2 * MAX_PINGS).into()
+                || contact.is_leaf()
+                    && ping_interval * contact.quiet_rounds.into() > 2 * keep_alive;
             if contact.pings > 0 || contact.missed_copies > 0 || contact.is_stale || is_doubted {
                 self.ping(place, Errand::Probe);
             } else if self.is_overdue(contact) && !self.nat.is_public_to(contact) {
@@ -172,12 +176,12 @@ impl<A: Address> Swarm<A> {
         let Some((place, quietest)) = self.quietest(|_| true) else { return };
         let (now, is_active, is_hub) = (self.state.now, self.is_active(), quietest.is_hub());
         if is_active || self.is_overdue(quietest) && self.upkeep.next_check <= now {
-            self.upkeep.next_check = now + self.state.config.keep_alive / IDLE_PINGS;
+            self.upkeep.next_check = now + keep_alive / IDLE_PINGS;
             let errand = self.next_errand();
             self.ping(place, errand);
         }
         // A member that hears nothing may have a new address, which gets through no NAT.
-        let is_deaf = self.upkeep.last_heard + self.state.config.ping_interval / 2 < now;
+        let is_deaf = self.upkeep.last_heard + ping_interval / 2 < now;
         if is_active
             && is_deaf
             && !is_hub
@@ -202,7 +206,14 @@ impl<A: Address> Swarm<A> {
         ping_interval * contact.quiet_rounds.into() + lead >= keep_alive
     }
 
-    pub(super) fn ping(&mut self, place: usize, errand: Errand) {
+    /// Pings a contact between two rounds. Only rounds bring it closer to being dropped.
+    pub(super) fn ping_out_of_turn(&mut self, place: usize, errand: Errand) {
+        let contact = &mut self.table.all_mut()[place];
+        contact.pings = contact.pings.saturating_sub(1);
+        self.ping(place, errand);
+    }
+
+    fn ping(&mut self, place: usize, errand: Errand) {
         let contact = &mut self.table.all_mut()[place];
         contact.pings = contact.pings.saturating_add(1);
         let peer = contact.peer();

@@ -31,7 +31,9 @@ impl<A: Address> Swarm<A> {
                 continue;
             };
             packet.is_own = fastest == Some(Some(to));
-            self.state.stats.broadcast.not_passed_on += u64::from(!self.push(to, packet));
+            // Whole subtrees wait for the duties, whereas a leaf can ask.
+            let is_queued = !self.sender.is_half_full() && self.push(to, packet);
+            self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);
         }
         let delegation = Delegation { origin, sequence, subtree: Subtree::LEAVES };
         self.plan(delegation, Some(from), now + self.settling());

@@ -49,6 +49,24 @@ fn public_member_sends_40_bytes_a_second_at_most() {
 }
 
 #[test]
+fn outage_of_one_member_leaves_the_public_ones_quiet() {
+    for nat in [Nat::CONE, Nat::SYMMETRIC] {
+        let mut sim =
+            swarm_of(60, Config::default(), |sim, it| start(sim, (it == 59).then_some(nat)));
+        sim.run_for(120 * SECOND);
+        sim.split(|member| member == 59);
+        sim.run_for(28 * SECOND);
+        sim.heal();
+        sim.run_for(120 * SECOND);
+        let before: Vec<_> = sim.members().map(|(_, it)| it.stats().datagrams.sent).collect();
+        sim.run_for(100 * SECOND);
+        let sent = sim.members().map(|(member, it)| it.stats().datagrams.sent - before[member]);
+        let most = sent.take(59).skip(SEEDS).max();
+        assert!(most < Some(100) && sim.blind_spots() == 0, "{nat:?}: {most:?}");
+    }
+}
+
+#[test]
 fn message_reaches_all_survivors_of_a_crash_while_idle() {
     for (nat, since) in NATS.into_iter().flat_map(|nat| [0, 10, 100].map(|since| (nat, since))) {
         let nat = |member| nat.filter(|_| member >= 60);

@@ -113,6 +113,15 @@ fn leaves_fill_all_room_and_the_others_back_off_until_there_is_more() {
 }
 
 #[test]
+fn idle_hub_frees_the_places_of_leaves_that_have_vanished() {
+    let mut sim = with_leaves(SEEDS, 200, Config::default());
+    sim.run_for(60 * SECOND);
+    (SEEDS..SEEDS + 200).for_each(|leaf| sim.crash(leaf));
+    sim.run_for(50 * SECOND);
+    assert!(sim.members().all(|(_, hub)| hub.contacts().len() == SEEDS - 1));
+}
+
+#[test]
 fn last_payload_of_a_member_that_leaves_reaches_the_leaves() {
     for origin in [1, 7] {
         let mut sim = with_leaves(SEEDS, 10, Config::default());

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use gossip_core::Order;
-use gossip_core::swarm::{Config, Event, Stats};
+use gossip_core::swarm::{Config, Event, Stats, Swarm};
 use stats_alloc::Region;
 use testkit::swarm::forge::{
     Author, Copy, LEAF, NEEDS, ack, ask, have, kind, nat_info, peer, ping, with_tail,
@@ -135,6 +135,71 @@ fn only_its_cookie_moves_a_peer() {
     assert!(!net.befriend(there, 0) && !net.befriend_with(there, 0, &nat_info(0, 8)));
     assert!(net.befriend_with(there, 0, &nat_info(0, 7)));
     assert_eq!(check(net, IDLE).contacts.moved, 1);
+}
+
+#[test]
+fn false_addresses_drive_no_member_out_of_the_tree() {
+    let _alone = alone();
+    let mut net = Net::joined(5, Trust::default(), &config());
+    let own = net.members[0].position();
+    let honest = |net: &Net| net.members[0].contacts().filter(|it| *it.address() < 5).count();
+    for number in 0..60 {
+        let liar = Mask { name: own ^ 1 << number, ..mask(number) };
+        let tail = |seen| nat_info(LEAF * (number % 2) as u8, seen);
+        assert!(net.befriend_with(liar, 0, &tail(number as u8)));
+        // An attempt fails just after the liar has made the member doubt all contacts.
+        let _ = net.tell(liar, 0, &peer(kind::REFERRAL, !own ^ number, 5_000 + number as u32));
+        net.pass(Duration::from_millis(50));
+        net.tell(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &tail(200))).unwrap();
+        net.now = net.now + Duration::from_millis(20);
+        net.wake(0);
+        assert!(!net.members[0].is_leaf() && honest(&net) == 4, "after liar {number}");
+    }
+}
+
+#[test]
+fn false_moves_save_no_dead_peer() {
+    let _alone = alone();
+    let mut net = net();
+    let liar = mask(1);
+    assert!(net.befriend_with(liar, 0, &nat_info(0, 0)));
+    for seen in 1..20 {
+        net.tell(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &nat_info(0, seen)))
+            .unwrap();
+        net.call(0, Swarm::network_changed);
+        net.pass(Duration::from_secs(1));
+    }
+    assert!(net.members[0].contacts().all(|contact| *contact.address() != LIAR.address));
+}
+
+#[test]
+fn rights_end_with_a_refusal_in_the_same_datagram() {
+    let _alone = alone();
+    let mut net = net();
+    let messages = [ping(LIAR.name, 0, false, u64::MAX), Copy::new(&author(0), 1).message()];
+    net.tell(LIAR, 0, &messages.concat()).unwrap();
+    assert_eq!(check(net, IDLE).broadcast.learned, 0);
+}
+
+#[test]
+fn strangers_displace_no_hub_of_a_leaf() {
+    let _alone = alone();
+    let mut net = Net::joined(1, Trust::default(), &config());
+    let hubs = [1, 2, 3].map(mask);
+    for _ in 0..40 {
+        for (hub, seen) in hubs.into_iter().zip(1..) {
+            net.befriend_with(hub, 0, &nat_info(0, seen));
+        }
+        net.pass(Duration::from_secs(1));
+    }
+    let own = net.members[0].position();
+    for number in 4..10 {
+        let close = Mask { name: own ^ number, ..mask(number) };
+        assert!(
+            !net.befriend_with(close, 0, &nat_info(0, number as u8)) && !net.befriend(close, 0)
+        );
+    }
+    assert!(net.members[0].is_leaf() && net.members[0].contacts().len() == hubs.len());
 }
 
 #[test]
