@@ -71,13 +71,22 @@ impl<A: Address> Attempts<A> {
         self.list.iter().filter(|attempt| attempt.is_open()).map(|attempt| attempt.due).min()
     }
 
-    pub(super) fn on_success(&mut self) {
+    fn backoff(&self) -> Duration {
+        MIN_BACKOFF * (1 << (self.failures / FAILURES_PER_DOUBLING))
+    }
+
+    /// Shortens the backoff, also of the attempts that have failed: they take the room of new ones.
+    pub(super) fn on_success(&mut self, now: Instant) {
         self.failures = self.failures.saturating_sub(2 * FAILURES_PER_DOUBLING);
+        let latest = now + self.backoff();
+        for failed in self.list.iter_mut().filter(|attempt| !attempt.is_open()) {
+            failed.due = failed.due.min(latest);
+        }
     }
 
     fn fail(&mut self, now: Instant, place: usize) {
-        let backoff = MIN_BACKOFF * (1 << (self.failures / FAILURES_PER_DOUBLING));
-        self.list[place].close(now + backoff);
+        let until = now + self.backoff();
+        self.list[place].close(until);
         self.failures = (self.failures + 1).min(MAX_DOUBLINGS * FAILURES_PER_DOUBLING);
     }
 

@@ -150,7 +150,7 @@ impl<A: Address> Swarm<A> {
         }
         let (name, is_leaf) = (contact.name, contact.is_leaf());
         self.search.is_refused = false;
-        self.attempts.on_success();
+        self.attempts.on_success(self.state.now);
         self.table.insert(contact);
         if !is_leaf {
             self.introduce(name);
