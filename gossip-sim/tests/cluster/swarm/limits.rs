@@ -1,6 +1,6 @@
 //! Limits that bind the members of an open swarm, whatever their own configuration.
 
-use gossip_core::swarm::Config;
+use gossip_core::swarm::{Config, PublishError};
 use gossip_sim::swarm::{Machine, SwarmSim};
 
 use super::{SECOND, outcome, payload, swarm, total};
@@ -71,4 +71,16 @@ fn origin_is_held_to_its_rate_limit() {
 fn peer_is_held_to_its_rate_limit() {
     let accepted = flood(1, Config::default().with(|it| it.max_peer_rate = Some(10_000)));
     assert!((2_000..11_000).contains(&accepted), "{accepted}");
+}
+
+#[test]
+fn publisher_keeps_to_the_rate_limits_of_its_own_configuration() {
+    let by_origin = Config::default().with(|it| it.max_origin_rate = Some(4_096));
+    let by_peer = Config::default().with(|it| it.max_peer_rate = Some(4_096));
+    for config in [by_origin, by_peer] {
+        let mut sim = swarm(4, config);
+        assert!(matches!(sim.publish(0, &payload(200_000)), Err(PublishError::TooLarge { .. })));
+        sim.publish(0, &payload(40_000)).unwrap();
+        assert_eq!(outcome(&mut sim, 20 * SECOND), (3, 0, 0));
+    }
 }
