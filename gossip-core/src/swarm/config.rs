@@ -60,9 +60,9 @@ pub struct Config {
     /// Time between two pings while a member keeps messages; 10 ms to 1 min. These pings find the messages that it has
     /// missed. A contact that leaves eight in a row unanswered is dropped. Default: 500 ms.
     pub ping_interval: Duration,
-    /// Time between two pings to the same peer while the swarm is idle; `ping_interval` to 10 min. Keep it well below the
-    /// timeout of NAT mappings. Of the peers that see it at a public address, a member pings only five in this time.
-    /// Default: 20 s.
+    /// Time between two pings to the same peer while the swarm is idle; `ping_interval` to 10 min. Keep it well below
+    /// the timeout of NAT mappings. Of the peers that see it at a public address, a member pings only five in this
+    /// time. Default: 20 s.
     pub keep_alive: Duration,
     /// Number of [leaves](super::Swarm::is_leaf) that this member serves as a hub; 0 to 4,096. It uploads each message
     /// once for each of them. Default: 1,024.
@@ -80,8 +80,8 @@ pub struct Config {
     /// Default: 1 MiB.
     pub bytes_per_second: u32,
     /// Bytes per second that this member accepts of one origin, counted as `bytes_per_second` is, after a burst of one
-    /// `broadcast.window`; at least 4 KiB. The excess arrives later, or becomes a gap. Default: `None`, which is 4 MiB or
-    /// half of `broadcast.window_bytes`, whichever is more.
+    /// `broadcast.window`; at least 4 KiB. The excess arrives later, or becomes a gap. Default: `None`, which is 4 MiB
+    /// or half of `broadcast.window_bytes`, whichever is more.
     pub max_origin_rate: Option<u32>,
     /// The same for all copies from one peer, after a burst of one second. One peer may bring the messages of all
     /// origins. Default: `None`, which is eight times the default for an origin.

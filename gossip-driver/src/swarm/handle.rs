@@ -167,10 +167,12 @@ impl Swarm {
     }
 
     /// Tells this member that the network has changed, as from Wi-Fi to mobile. It checks all peers at once, and is
-    /// served at its new address within a few RTTs. A needless call costs a ping per peer, and some seconds of searching.
+    /// served at its new address within a few RTTs. A needless call costs a ping per peer, and some seconds of
+    /// searching.
     ///
     /// Without this hint an idle member is deaf for up to [`keep_alive`](super::Config::keep_alive), and then catches
-    /// up. Either way the socket must be bound to `0.0.0.0` or `[::]`. Each [sibling](Self::sibling) needs its own call.
+    /// up. Either way the socket must be bound to `0.0.0.0` or `[::]`. Each [sibling](Self::sibling) needs its own
+    /// call.
     pub fn network_changed(&self) {
         self.member().command(|state, now| state.core.network_changed(now));
     }

@@ -1,7 +1,7 @@
 //! Changes of address, of this member and of its contacts.
 //!
-//! A member gives each contact a cookie. When it turns up elsewhere, the cookie proves its name and a token its new address,
-//! and it stays a contact: that takes one and a half RTTs, as the migration of a QUIC connection does.
+//! A member gives each contact a cookie. When it turns up elsewhere, the cookie proves its name and a token its new
+//! address, and it stays a contact: that takes one and a half RTTs, as the migration of a QUIC connection does.
 
 use super::contact::NatState;
 use super::upkeep::MAX_PINGS;

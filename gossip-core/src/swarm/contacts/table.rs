@@ -206,7 +206,8 @@ impl<A: Address> Table<A> {
         }
     }
 
-    /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free places.
+    /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free
+    /// places.
     fn interest_in_hub(&self, peer: &Peer<A>) -> Interest {
         let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         let distance = self.own.distance(peer.name);
