@@ -116,6 +116,8 @@ fn only_a_host_that_is_down_holds_the_send_buffer() {
     sim.run_for(3 * SECOND);
     assert_eq!(sim.access_stats(0).held, 0);
     sim.crash(1);
+    // An idle member may send it nothing for a `keep_alive`.
+    sim.publish(0, b"hello").unwrap();
     sim.run_for(3 * SECOND);
     assert!(sim.access_stats(0).held > 0);
 }
