@@ -153,6 +153,7 @@ impl<A: Address> Swarm<A> {
         self.attempts.on_success(self.state.now);
         self.table.insert(contact);
         if !is_leaf {
+            self.upkeep.on_gained();
             self.introduce(name);
         }
     }

@@ -83,6 +83,14 @@ impl<A: Address> Upkeep<A> {
         self.lost.insert(0, (address, now));
     }
 
+    /// Notes a new contact in the tree. After a loss it may come from the other side of a partition, whose other members
+    /// an active member finds sooner.
+    pub(super) fn on_gained(&mut self) {
+        if !self.lost.is_empty() {
+            self.alert();
+        }
+    }
+
     pub(super) fn on_answer(&mut self, address: &A) {
         self.lost.retain(|(lost, _)| lost != address);
     }
