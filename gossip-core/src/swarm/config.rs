@@ -76,7 +76,7 @@ pub struct Config {
     /// Pace at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
     /// Nobody knows the slowest member of a swarm, so choose what that one can take. A quarter of
     /// `broadcast.window_bytes` counts at most, so that there is time for repair, and no more than `max_origin_rate` or
-    /// `max_peer_rate`. A payload must leave within half of `broadcast.window`, so a slow pace lowers its limit.
+    /// `max_peer_rate`. A payload must leave within half of `broadcast.window`, so a low rate lowers its limit.
     /// Default: 1 MiB.
     pub bytes_per_second: u32,
     /// Bytes per second that this member accepts of one origin, counted as `bytes_per_second` is, after a burst of one
@@ -128,9 +128,9 @@ impl Config {
 
     /// Returns the bytes per second that a member publishes at most.
     pub(super) fn pace(&self) -> u32 {
+        let repairable = self.broadcast.window_bytes as u64 / 4;
         let accepted = self.origin_rate().min(self.peer_rate());
-        (self.broadcast.window_bytes as u64 / 4).min(self.bytes_per_second.into()).min(accepted)
-            as u32
+        u64::from(self.bytes_per_second).min(repairable).min(accepted) as u32
     }
 
     pub(super) fn origin_rate(&self) -> u64 {

@@ -75,7 +75,7 @@ impl<A: Address> Attempts<A> {
         MIN_BACKOFF * (1 << (self.failures / FAILURES_PER_DOUBLING))
     }
 
-    /// Shortens the backoff, also of the attempts that have failed: they take the room of new ones.
+    /// Shortens the backoff, including that of failed attempts: until it ends, they count towards `MAX_ATTEMPTS`.
     pub(super) fn on_success(&mut self, now: Instant) {
         self.failures = self.failures.saturating_sub(2 * FAILURES_PER_DOUBLING);
         let latest = now + self.backoff();
@@ -221,5 +221,26 @@ impl<A: Address> Swarm<A> {
                 self.on_referral(caller, referrer, false);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::ShortId;
+
+    #[test]
+    fn success_shortens_the_backoff_of_earlier_failures() {
+        let (now, mut attempts) = (Instant::ORIGIN, Attempts::new());
+        for address in 0..40 {
+            let peer = Peer { name: Name { short: ShortId(address), life: 0 }, address };
+            let (referrer, errand) = (peer.clone(), Errand::Probe);
+            attempts.list.push(Attempt { peer, referrer, errand, tries: 1, due: now });
+            attempts.fail(now, address as usize);
+        }
+        let latest = |attempts: &Attempts<u32>| attempts.list.iter().map(|it| it.due).max();
+        assert_eq!(latest(&attempts), Some(now + 256 * MIN_BACKOFF));
+        attempts.on_success(now);
+        assert_eq!(latest(&attempts), Some(now + 64 * MIN_BACKOFF));
     }
 }

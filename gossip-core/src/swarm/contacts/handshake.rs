@@ -153,7 +153,7 @@ impl<A: Address> Swarm<A> {
         self.attempts.on_success(self.state.now);
         self.table.insert(contact);
         if !is_leaf {
-            self.upkeep.on_gained();
+            self.upkeep.on_new_peer();
             self.introduce(name);
         }
     }

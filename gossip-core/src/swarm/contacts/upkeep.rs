@@ -27,7 +27,7 @@ use crate::{Address, Instant};
 /// 3,500 probes.
 pub(super) const MAX_PINGS: u8 = 8;
 
-/// Number of rounds for which a member is active after its start, a new head, or a sign of trouble.
+/// Number of rounds for which a member is active after its start, a new head, or a change among its peers.
 const ALERT_ROUNDS: u8 = 16;
 
 /// Number of contacts that an idle public member pings within a `keep_alive` at most.
@@ -83,9 +83,9 @@ impl<A: Address> Upkeep<A> {
         self.lost.insert(0, (address, now));
     }
 
-    /// Notes a new contact in the tree. After a loss it may come from the other side of a partition, whose other members
-    /// an active member finds sooner.
-    pub(super) fn on_gained(&mut self) {
+    /// Notes a new peer in the tree. If peers were lost, a partition may be healing. Referrals arrive with acks, so
+    /// pings at the active rate find the other side sooner.
+    pub(super) fn on_new_peer(&mut self) {
         if !self.lost.is_empty() {
             self.alert();
         }

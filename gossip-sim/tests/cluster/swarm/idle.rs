@@ -3,9 +3,7 @@
 use gossip_core::swarm::Config;
 use gossip_sim::swarm::{Nat, SEEDS};
 
-use super::{SECOND, outcome, start, swarm, swarm_of, total};
-
-const NATS: [Option<Nat>; 3] = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC)];
+use super::{NATS, SECOND, outcome, start, swarm, swarm_of, total};
 
 #[test]
 fn swarm_comes_to_rest() {
@@ -78,6 +76,20 @@ fn message_reaches_all_survivors_of_a_crash_while_idle() {
         assert_eq!(outcome(&mut sim, 30 * SECOND), (59, 0, 0), "{:?}, {since} s", nat(60));
         assert_eq!(sim.blind_spots(), 0);
     }
+}
+
+#[test]
+fn members_ping_at_the_active_rate_after_a_partition_heals() {
+    let mut sim = swarm(100, Config::default());
+    sim.split(|member| member % 2 == 0);
+    sim.run_for(200 * SECOND);
+    sim.heal();
+    sim.run_for(5 * SECOND);
+    let before: Vec<_> = sim.members().map(|(_, it)| it.stats().datagrams.sent).collect();
+    sim.run_for(3 * SECOND);
+    let sent = sim.members().map(|(member, it)| it.stats().datagrams.sent - before[member]);
+    let least = sent.min().unwrap();
+    assert!(least >= 6 && sim.blind_spots() == 0, "{least}");
 }
 
 #[test]

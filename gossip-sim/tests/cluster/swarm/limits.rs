@@ -81,6 +81,7 @@ fn publisher_keeps_to_the_rate_limits_of_its_own_configuration() {
         let mut sim = swarm(4, config);
         assert!(matches!(sim.publish(0, &payload(200_000)), Err(PublishError::TooLarge { .. })));
         sim.publish(0, &payload(40_000)).unwrap();
-        assert_eq!(outcome(&mut sim, 20 * SECOND), (3, 0, 0));
+        assert_eq!(outcome(&mut sim, 5 * SECOND), (0, 0, 3));
+        assert_eq!(outcome(&mut sim, 15 * SECOND), (3, 0, 0));
     }
 }

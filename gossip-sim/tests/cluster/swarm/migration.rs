@@ -4,15 +4,14 @@ use gossip_core::swarm::{Config, Local};
 use gossip_core::{NodeId, SealKey, Suite, Swarm};
 use gossip_sim::swarm::{Machine, Nat, SEEDS, SwarmSim};
 
-use super::{SECOND, outcome, start, swarm_of, total};
+use super::{NATS, SECOND, outcome, seeded_swarm, start, swarm_of, total};
 
-const NATS: [Option<Nat>; 3] = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC)];
 const MOVER: usize = 29;
 
 /// Returns idle swarms of 30 with all kinds of NAT, each with a kind of network to which the mover goes.
-fn moves() -> impl Iterator<Item = (SwarmSim, Option<Nat>)> {
-    NATS.into_iter().flat_map(|from| NATS.map(|to| (from, to))).map(|(from, to)| {
-        let mut sim = swarm_of(30, Config::default(), |sim, member| match member {
+fn moves(seed: u64) -> impl Iterator<Item = (SwarmSim, Option<Nat>)> {
+    NATS.into_iter().flat_map(|from| NATS.map(|to| (from, to))).map(move |(from, to)| {
+        let mut sim = seeded_swarm(seed, 30, Config::default(), |sim, member| match member {
             ..SEEDS => start(sim, None),
             MOVER => start(sim, from),
             _ => start(sim, NATS[member % 3]),
@@ -24,7 +23,7 @@ fn moves() -> impl Iterator<Item = (SwarmSim, Option<Nat>)> {
 
 #[test]
 fn member_with_a_hint_is_served_within_a_few_rtts() {
-    for (number, (mut sim, to)) in moves().enumerate() {
+    for (number, (mut sim, to)) in moves(1).enumerate() {
         sim.change_network(MOVER, to);
         sim.command(MOVER, Swarm::network_changed);
         sim.run_for(SECOND / 50);
@@ -39,8 +38,25 @@ fn member_with_a_hint_is_served_within_a_few_rtts() {
 }
 
 #[test]
+fn move_delays_messages_by_less_than_a_second_and_only_if_the_leaf_status_changes() {
+    for seed in 2..10 {
+        for (number, (mut sim, to)) in moves(seed).enumerate() {
+            let was_leaf = sim.command(MOVER, |swarm, _| swarm.is_leaf());
+            let limit = if was_leaf == (to == Some(Nat::SYMMETRIC)) { SECOND / 10 } else { SECOND };
+            sim.change_network(MOVER, to);
+            sim.command(MOVER, Swarm::network_changed);
+            sim.run_for(SECOND / 50);
+            for origin in [0, MOVER] {
+                sim.publish(origin, b"hello").unwrap();
+            }
+            assert_eq!(outcome(&mut sim, limit), (2 * 29, 0, 0), "seed {seed}, move {number}");
+        }
+    }
+}
+
+#[test]
 fn member_without_a_hint_is_deaf_for_less_than_a_second_in_a_stream() {
-    for (number, (mut sim, to)) in moves().enumerate() {
+    for (number, (mut sim, to)) in moves(1).enumerate() {
         for tick in 0..100 {
             if tick == 20 {
                 sim.change_network(MOVER, to);
@@ -56,7 +72,7 @@ fn member_without_a_hint_is_deaf_for_less_than_a_second_in_a_stream() {
 
 #[test]
 fn idle_member_without_a_hint_misses_nothing() {
-    for (number, (mut sim, to)) in moves().enumerate() {
+    for (number, (mut sim, to)) in moves(1).enumerate() {
         sim.change_network(MOVER, to);
         sim.publish(0, b"hello").unwrap();
         assert_eq!(outcome(&mut sim, 22 * SECOND), (29, 0, 0), "move {number}");
@@ -65,7 +81,7 @@ fn idle_member_without_a_hint_misses_nothing() {
 
 #[test]
 fn member_that_wakes_elsewhere_catches_up_at_once() {
-    for (number, (mut sim, to)) in moves().enumerate() {
+    for (number, (mut sim, to)) in moves(1).enumerate() {
         sim.sleep(MOVER);
         sim.run_for(300 * SECOND);
         sim.publish(0, b"hello").unwrap();

@@ -18,18 +18,28 @@ use gossip_sim::swarm::{Machine, Nat, SEEDS, SwarmSim};
 use gossip_sim::{Latency, Network};
 
 const SECOND: Duration = Duration::from_secs(1);
+const NATS: [Option<Nat>; 3] = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC)];
 
 fn swarm(members: usize, config: Config) -> SwarmSim {
     swarm_of(members, config, |sim, _| sim.start(Machine::default()))
 }
 
-/// Returns a swarm whose members started in one moment, and have found each other.
 fn swarm_of(
     members: usize,
     config: Config,
     start: impl Fn(&mut SwarmSim, usize) -> usize,
 ) -> SwarmSim {
-    let mut sim = SwarmSim::new(1, Network::lan(), config);
+    seeded_swarm(1, members, config, start)
+}
+
+/// Returns a swarm whose members started in one moment, and have found each other.
+fn seeded_swarm(
+    seed: u64,
+    members: usize,
+    config: Config,
+    start: impl Fn(&mut SwarmSim, usize) -> usize,
+) -> SwarmSim {
+    let mut sim = SwarmSim::new(seed, Network::lan(), config);
     (0..members).for_each(|member| assert_eq!(start(&mut sim, member), member));
     sim.run_for(10 * SECOND);
     assert_eq!(sim.blind_spots(), 0);
