@@ -130,3 +130,22 @@ fn last_payload_of_a_member_that_leaves_reaches_the_leaves() {
         assert_eq!((outcome(&mut sim, 2 * SECOND), sim.members().count()), ((12, 0, 0), 12));
     }
 }
+
+#[test]
+fn hub_of_a_thousand_leaves_uploads_ten_megabits_for_a_kilobyte_per_second() {
+    let mut sim = with_leaves(1, 1_000, Config::default());
+    let uploaded = |sim: &mut SwarmSim| {
+        let sent = sim.command(0, |hub, _| hub.stats().datagrams);
+        // With the UDP and IPv4 headers.
+        8 * (sent.bytes_sent + 28 * sent.sent)
+    };
+    sim.run_for(20 * SECOND);
+    let before = uploaded(&mut sim);
+    for _ in 0..10 {
+        sim.publish(0, &payload(1_000)).unwrap();
+        sim.run_for(SECOND);
+    }
+    let rate = (uploaded(&mut sim) - before) / 10;
+    assert_eq!(outcome(&mut sim, SECOND), (10 * 1_000, 0, 0));
+    assert!((9_500_000..10_500_000).contains(&rate), "{rate}");
+}
