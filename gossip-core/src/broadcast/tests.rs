@@ -15,6 +15,7 @@ use super::topic::Order;
 use super::*;
 use crate::broadcast::message::heads::{Aged, Head};
 use crate::journal::draft::Draft as JournalDraft;
+use crate::node::effect::Effect;
 use crate::node::outbox;
 use crate::testing::{World, claim, id};
 

@@ -1,7 +1,6 @@
 //! Effects: all that a machine does to other machines and to the network. The node runs them at the end of each
 //! input, in their order.
 
-use alloc::vec::Vec;
 use core::mem::take;
 
 use super::Node;
@@ -29,8 +28,6 @@ pub(crate) enum Effect<A> {
     Exchange { set: Set, with: NodeId, in_doubt: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.
     CatchUp { seed: NodeId, stamp: Reading },
-    /// Go on with the comparison of keys, whose time has come.
-    Converge,
     /// Merge an accusation of this node.
     Accuse { id: NodeId, accusation: Accusation },
     /// Spread the record of a member once more, since others may have missed it.
@@ -41,10 +38,6 @@ pub(crate) enum Effect<A> {
     Accused,
     /// Report a finding of the detector, behind the accusations that it made before.
     Report(DetectorEvent),
-    /// Ask all members the question of a query, or tell them that the query is over.
-    AskAll { id: u32 },
-    /// Handle a question that came as a message to all members. Its age is in milliseconds.
-    Question { from: NodeId, age: u32, question: Vec<u8> },
     /// Announce the keys of the seal, since another member has to know them.
     Announce,
     /// Stop, since another process holds this node's id.
@@ -65,6 +58,9 @@ impl<A: Address> Node<A> {
         if self.state.store.renew(self.state.table.local_tag()) {
             self.on_keys_changed();
             self.sign_keys();
+        }
+        if !self.stopped {
+            self.exchange_questions();
         }
         self.drain_effects();
         if let Some(was_waiting) = self.claim.is_waiting()
@@ -110,7 +106,6 @@ impl<A: Address> Node<A> {
                 self.on_reading(stamp);
                 self.convergence.fall_behind(&self.state.cx(), stamp.0.map(|_| seed));
             }
-            Effect::Converge => self.converge(),
             Effect::Accuse { id, accusation } => self.accuse(id, &accusation),
             Effect::Spread { id } => self.spread(id, 0, None),
             Effect::SpreadOwn => {
@@ -121,11 +116,7 @@ impl<A: Address> Node<A> {
             Effect::Report(event) => {
                 self.emit(Event::Detector(event));
             }
-            Effect::AskAll { id } => self.ask_all(id),
-            Effect::Question { from, age, question } => {
-                self.on_question_to_all(from, age, &question);
-            }
-            Effect::Announce => self.announce_keys(),
+            Effect::Announce => self.write_announcement(),
             Effect::Stop => self.stop(),
             Effect::Leave => {
                 self.drain_effects();

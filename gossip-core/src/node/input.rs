@@ -205,13 +205,20 @@ impl<A: Address> Node<A> {
             return;
         }
         self.expire_members();
-        self.expire_keys();
         self.state.is_blocked |= self.is_blocked();
-        for machine in machines!(self, mut) {
+        for machine in &mut machines!(self, mut)[..7] {
+            machine.on_timeout(&mut self.state);
+        }
+        self.expire_keys();
+        for machine in &mut machines!(self, mut)[7..11] {
+            machine.on_timeout(&mut self.state);
+        }
+        self.converge();
+        self.survey_zones();
+        for machine in &mut machines!(self, mut)[11..] {
             machine.on_timeout(&mut self.state);
         }
         self.rotate_keys();
-        self.survey_zones();
         self.run_effects();
     }
 

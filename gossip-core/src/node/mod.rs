@@ -18,14 +18,14 @@ macro_rules! machines {
             &$($mut)? $node.requests,
             &$($mut)? $node.detector,
             &$($mut)? $node.rumors.members,
-            &$($mut)? $node.rumors.keys,
             &$($mut)? $node.reconcilers.members,
+            &$($mut)? $node.background,
+            &$($mut)? $node.rumors.keys,
             &$($mut)? $node.reconcilers.keys,
             &$($mut)? $node.convergence,
+            &$($mut)? $node.pieces,
             &$($mut)? $node.broadcast,
             &$($mut)? $node.queries,
-            &$($mut)? $node.pieces,
-            &$($mut)? $node.background,
         ];
         machines
     }};
@@ -358,6 +358,7 @@ impl<A: Address> Node<A> {
         node.state.table.proofs = proofs;
         node.state.table.sign(now);
         node.announce_keys();
+        node.run_effects();
         Ok(node)
     }
 

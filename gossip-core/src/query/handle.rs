@@ -102,8 +102,21 @@ impl<A: Address> Node<A> {
         answered
     }
 
+    /// Publishes the questions for all members, and handles those that others have published.
+    pub(crate) fn exchange_questions(&mut self) {
+        while !self.queries.unpublished.is_empty() {
+            let id = self.queries.unpublished.remove(0);
+            self.ask_all(id);
+        }
+        if !self.broadcast.journal.questions.is_empty() {
+            for (from, whole) in core::mem::take(&mut self.broadcast.journal.questions) {
+                self.on_question_to_all(from, whole.age, &whole.payload.into_vec());
+            }
+        }
+    }
+
     /// Publishes a question, or that a query is over.
-    pub(crate) fn ask_all(&mut self, id: u32) {
+    fn ask_all(&mut self, id: u32) {
         let question = self.queries.question(self.state.now, id);
         let is_over = question.timeout == 0;
         let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
@@ -120,7 +133,7 @@ impl<A: Address> Node<A> {
 
     /// Handles a question that came as a message to all members, perhaps long after it was asked. This node
     /// asks itself in another way.
-    pub(crate) fn on_question_to_all(&mut self, from: NodeId, age: u32, bytes: &[u8]) {
+    fn on_question_to_all(&mut self, from: NodeId, age: u32, bytes: &[u8]) {
         if let Ok(question) = take::<Question<'_>>(bytes)
             && from != self.local().id()
         {

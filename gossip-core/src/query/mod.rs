@@ -68,6 +68,8 @@ pub(crate) struct Queries {
     asked: Questions,
     /// The topics on which the application answers.
     topics: Vec<Topic>,
+    /// The queries whose question or end has to be published to all members.
+    pub(crate) unpublished: Vec<u32>,
 }
 
 /// Returns the largest payload of a question.
@@ -91,6 +93,7 @@ impl Queries {
             open: Vec::new(),
             asked: Questions::new(secret),
             topics: Vec::new(),
+            unpublished: Vec::new(),
         }
     }
 
@@ -136,8 +139,10 @@ impl Queries {
         let plan = Plan { topic, payload: payload.into(), is_to_all, timeout, spread, patience };
         self.open.push(Open::new(cx.now, id, members, plan));
         self.finish(cx);
-        let Some(open) = self.get(id) else { return Ok(QueryId(id)) };
-        open.ask(cx);
+        let Some(open) = self.open.iter().find(|open| open.id == id) else {
+            return Ok(QueryId(id));
+        };
+        self.unpublished.extend(open.ask(cx));
         let own = cx.table.local().member.id;
         if open.pending(&own).is_some() {
             let question = Question { spread: 0, payload, ..open.question(cx.now) };
@@ -172,7 +177,7 @@ impl Queries {
     /// Ends a query before its time, and tells the members that have not answered.
     pub(crate) fn cancel<A: Address>(&mut self, cx: &mut Context<'_, A>, id: QueryId) {
         let Some(place) = self.open.iter().position(|open| open.id == id.0) else { return };
-        self.open.remove(place).call_off(cx);
+        self.unpublished.extend(self.open.remove(place).call_off(cx));
         self.on_question(cx, cx.table.local().member.id, Question::over(id.0));
     }
 

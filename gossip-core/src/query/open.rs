@@ -12,7 +12,6 @@ use super::message::Question;
 use crate::broadcast::topic::Topic;
 use crate::context::Context;
 use crate::member::Slot;
-use crate::node::effect::Effect;
 use crate::{Address, Instant, NodeId};
 
 /// Longest time until the asker asks the silent members again.
@@ -97,24 +96,22 @@ impl Open {
         Question { id: self.id, topic: *topic, spread: millis(*spread), timeout, payload }
     }
 
-    /// Sends the question.
-    pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) {
-        if self.plan.is_to_all {
-            cx.push(Effect::AskAll { id: self.id });
-        } else {
+    /// Sends the question. Returns the id of the query if the question has to be published instead.
+    pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
+        if !self.plan.is_to_all {
             self.ask_each(cx, |_| true);
         }
+        self.plan.is_to_all.then_some(self.id)
     }
 
     /// Tells the members that have not answered that the query is over. Those of minor version 0 would take
-    /// that for a question, and all answer at once.
-    pub(super) fn call_off<A: Address>(&self, cx: &mut Context<'_, A>) {
-        let is_to_all = self.plan.is_to_all && self.pending > FEW;
-        if is_to_all && cx.table.live().all(remembers) {
-            cx.push(Effect::AskAll { id: self.id });
-        } else {
+    /// that for a question, and all answer at once. Returns what [`ask`](Self::ask) does.
+    pub(super) fn call_off<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
+        let is_to_all = self.plan.is_to_all && self.pending > FEW && cx.table.live().all(remembers);
+        if !is_to_all {
             self.ask_each(cx, remembers);
         }
+        is_to_all.then_some(self.id)
     }
 
     /// Asks the silent members for which `is_meant` holds.

@@ -156,6 +156,7 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
         let times = (SECOND, Duration::from_millis(10));
         let query = queries.ask(&mut world.cx(), topic(), b"?", &Targets::All, times).unwrap();
         world.effects();
+        assert_eq!(core::mem::take(&mut queries.unpublished), [query.0]);
         queries.cancel(&mut world.cx(), query);
         let effects = world.effects();
         if has_old {
@@ -164,6 +165,6 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
             let is_told = |member| effects.contains(&told(id(member)));
             assert!((1..=70).all(is_told) && !is_told(71));
         }
-        assert_eq!(effects.contains(&Effect::AskAll { id: query.0 }), !has_old);
+        assert_eq!(queries.unpublished == [query.0], !has_old);
     }
 }

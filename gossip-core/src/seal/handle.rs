@@ -66,6 +66,7 @@ impl<A: Address> Node<A> {
         self.advance(now);
         self.seal.add(key)?;
         self.announce_keys();
+        self.run_effects();
         Ok(())
     }
 
@@ -91,6 +92,7 @@ impl<A: Address> Node<A> {
         }
         self.seal.promote(id)?;
         self.announce_keys();
+        self.run_effects();
         Ok(())
     }
 
@@ -118,6 +120,7 @@ impl<A: Address> Node<A> {
         }
         self.seal.remove(id)?;
         self.announce_keys();
+        self.run_effects();
         Ok(())
     }
 
@@ -147,6 +150,7 @@ impl<A: Address> Node<A> {
         }
         self.seal.set_mode(mode)?;
         self.announce_keys();
+        self.run_effects();
         Ok(())
     }
 
@@ -262,16 +266,19 @@ impl<A: Address> Node<A> {
     pub(crate) fn announce_keys(&mut self) {
         self.seal.rotation.announces |= !self.seal.is_off() && self.seal.has_choice();
         if self.seal.rotation.announces {
-            let (now, value) = (self.state.now, self.seal.announcement());
-            let result = self.state.store.set(now, Scope::Own, ANNOUNCED, &value, None);
-            self.seal.rotation.is_unannounced = result.is_err();
-            match result {
-                Ok(Some(change)) => self.on_key_change(change, Some(0), None),
-                Ok(None) => {}
-                Err(_) => self.state.stats.seal.unannounced += 1,
-            }
+            self.state.effects.push_back(Effect::Announce);
         }
-        self.run_effects();
+    }
+
+    pub(crate) fn write_announcement(&mut self) {
+        let (now, value) = (self.state.now, self.seal.announcement());
+        let result = self.state.store.set(now, Scope::Own, ANNOUNCED, &value, None);
+        self.seal.rotation.is_unannounced = result.is_err();
+        match result {
+            Ok(Some(change)) => self.on_key_change(change, Some(0), None),
+            Ok(None) => {}
+            Err(_) => self.state.stats.seal.unannounced += 1,
+        }
     }
 
     /// Ends the silence of this node if a member has announced a choice, or is too old to understand silence.

@@ -184,6 +184,9 @@ impl<A: Address> Node<A> {
 
     /// Handles the timeout of the round, or the time for the next one.
     pub(crate) fn converge(&mut self) {
+        if self.convergence.due.is_none_or(|due| due > self.state.now) {
+            return;
+        }
         let (is_quiet, is_syncing) = (self.are_keys_quiet(), self.requests.is_syncing(Set::Keys));
         if self.convergence.on_due(&mut self.state.cx(), is_quiet, is_syncing) {
             self.advance_round();

@@ -17,7 +17,6 @@ use sweep::Sweep;
 
 use super::exchange::Exchange;
 use crate::context::{Context, Machine, State};
-use crate::node::effect::Effect;
 use crate::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
 
@@ -288,11 +287,7 @@ impl<A: Address> Machine<A> for Convergence {
     }
 
     fn on_timeout(&mut self, state: &mut State<A>) {
-        let cx = &mut state.cx();
-        self.history.on_timeout(cx);
-        if self.due.is_some_and(|due| due <= cx.now) {
-            cx.push(Effect::Converge);
-        }
+        self.history.on_timeout(&mut state.cx());
     }
 
     // Nobody is judged by them.

@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 
 use super::*;
 use crate::Scope;
+use crate::node::effect::Effect;
 use crate::repair::message::{Digests, Sync};
 use crate::replica::Prefix;
 use crate::store::history::Place;
