@@ -99,120 +99,69 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod author;
-mod broadcast;
-mod claim;
+pub mod stats;
+mod topics;
+mod transport;
+mod util;
+// Without the feature no value of an identity exists, and most of this is unreachable.
 pub mod config;
 mod congestion;
-mod context;
-mod counters;
-mod deadline;
-mod detector;
-mod direct;
 mod error;
-mod event_queue;
-mod gap_buffer;
-mod hash;
+pub mod events;
 mod id;
 #[cfg(feature = "inspect")]
 #[doc(hidden)]
 pub mod inspect;
-mod join;
 mod journal;
+mod keys;
 mod member;
+mod membership;
 mod node;
-mod oldest;
-mod paths;
 #[cfg(all(feature = "precompiled", not(test)))]
 #[doc(hidden)]
 pub mod precompiled;
-// Without the feature no value of an identity exists, and most of this is unreachable.
-#[cfg_attr(not(feature = "signed"), allow(dead_code, unreachable_pub))]
-mod proof;
-mod query;
-mod queue;
-mod repair;
 mod replica;
-mod rng;
-mod rtt;
-mod rumor;
 mod seal;
-mod store;
+#[cfg_attr(not(feature = "signed"), allow(dead_code, unreachable_pub))]
+mod signed;
 pub mod swarm;
-mod tags;
-#[cfg(test)]
-mod testing;
-mod text;
 mod time;
-mod view;
 mod wire;
-mod zone;
 
-pub use broadcast::topic::{Order, Topic};
 #[doc(inline)]
 pub use config::Config;
 pub use error::{CommandError, ConfigError, Reject};
+#[doc(inline)]
+pub use events::Event;
 pub use id::{Address, Epoch, Incarnation, NodeId, ParseNodeIdError};
-pub use member::owner::Owners;
+pub use journal::topic::{Order, Topic};
+pub use keys::convergence::Barrier;
+pub use keys::store::Scope;
+pub use member::tags::Tags;
 pub use member::{Changes, Member, Status};
-pub use node::event::Event;
-pub use node::stats::Stats;
+pub use node::keys::{Keys, Value};
+pub use node::owners::Owners;
 pub use node::{Delivery, Local, Node, Request, RequestId, Transmit};
-#[cfg(feature = "signed")]
-pub use proof::Identity;
-pub use query::Targets;
 pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
-pub use store::Scope;
-pub use store::command::{Keys, Value};
-pub use store::convergence::Barrier;
+#[cfg(feature = "signed")]
+pub use signed::Identity;
+#[doc(inline)]
+pub use stats::Stats;
 #[doc(no_inline)]
 pub use swarm::Swarm;
-pub use tags::Tags;
 pub use time::Instant;
-
-/// The parts of an [`Event`], and what they name.
-pub mod events {
-    pub use crate::broadcast::event::TopicEvent;
-    #[cfg(target_has_atomic = "ptr")]
-    pub use crate::broadcast::event::TopicMessage;
-    pub use crate::claim::event::LocalEvent;
-    pub use crate::detector::event::DetectorEvent;
-    pub use crate::detector::{FailedProbe, Verdict};
-    pub use crate::direct::event::{MessageEvent, SendId};
-    pub use crate::join::event::{JoinError, JoinEvent, JoinId};
-    pub use crate::member::event::MemberEvent;
-    pub use crate::query::event::{QueryEvent, QueryId, QuestionId};
-    pub use crate::seal::event::SealEvent;
-    pub use crate::store::event::KeyEvent;
-}
-
-/// The parts of [`Stats`].
-pub mod stats {
-    pub use crate::broadcast::stats::{BroadcastMessages, BroadcastStats};
-    pub use crate::claim::stats::{ClaimMessages, LocalStats};
-    pub use crate::detector::stats::{DetectorMessages, DetectorStats};
-    pub use crate::direct::stats::{DirectMessages, DirectStats};
-    pub use crate::join::stats::JoinMessages;
-    pub use crate::member::stats::{MemberMessages, MemberStats};
-    pub use crate::node::stats::{MessageStats, RejectStats, TrafficStats};
-    pub use crate::proof::stats::ProofStats;
-    pub use crate::query::stats::{QueryMessages, QueryStats};
-    pub use crate::repair::stats::{RepairMessages, RepairStats};
-    pub use crate::rumor::stats::{RumorMessages, RumorStats};
-    pub use crate::seal::stats::{SealMessages, SealStats};
-    pub use crate::store::stats::{KeyMessages, KeyStats};
-}
+pub use topics::query::Targets;
 
 /// Secret keys and identities: the parts of a [`KeyRing`], and who admits whom.
 pub mod security {
-    #[cfg(feature = "signed")]
-    pub use crate::proof::{Admission, Certificate, PublicKey};
     pub use crate::seal::handle::SealKeyStatus;
     pub use crate::seal::key::{
         ParseSealKeyError, ParseSealKeyIdError, Revealed, SealKeyId, Suite,
     };
     pub use crate::seal::ring::{ParseKeyRingError, ParseSealModeError, SealError, SealMode};
+    #[cfg(feature = "signed")]
+    pub use crate::signed::{Admission, Certificate, PublicKey};
 }
 
 // All names work without their modules, too.

@@ -7,7 +7,8 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use super::Pacer;
-use crate::{Instant, queue};
+use crate::Instant;
+use crate::util::queue;
 
 /// Time for which a pause may be made up at once. When thousands of nodes join at once, the node
 /// through which they join has that much to send.

@@ -35,17 +35,17 @@ mod sender;
 mod uplink;
 mod window;
 
+use core::time::Duration;
+
 pub(crate) use acks::RecentAcks;
 pub(crate) use background::Background;
 pub(crate) use load::{Cost, Load};
 pub(crate) use pacer::Pacer;
 pub(crate) use sender::Sender;
 
-use core::time::Duration;
-
 use crate::Instant;
-use crate::hash::Key;
 use crate::id::ShortId;
+use crate::util::hash::Key;
 
 /// A time span for the arithmetic on each packet, for which a [`Duration`] is too slow.
 type Micros = u64;

@@ -15,9 +15,10 @@ use super::load::Reported;
 use super::path::Path;
 use super::uplink::{STALE, Uplink};
 use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, between, micros};
-use crate::deadline::Deadlines;
-use crate::hash::Key;
-use crate::{Instant, queue, time};
+use crate::util::deadline::Deadlines;
+use crate::util::hash::Key;
+use crate::util::queue;
+use crate::{Instant, time};
 
 /// Bytes of the journal's window for each packet that may wait or be in flight, and the bounds of their number. What
 /// finds no room comes by request.

@@ -3,13 +3,13 @@
 use alloc::format;
 
 use super::fields::{Fields, SIGNATURE};
-use crate::author::Byline;
-use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::broadcast::message::{
+use crate::id::ShortId;
+use crate::journal::author::Byline;
+use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::{
     Ask, Asks, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span,
     StabilityAnswer, StabilityCheck,
 };
-use crate::id::ShortId;
 
 /// Takes the name of an origin, which is two fields in a cluster and one in a swarm.
 type TakeOrigin = fn(&mut Fields<'_>, OriginName);

@@ -10,7 +10,7 @@ use core::net::SocketAddr;
 use serde::{Serialize, Serializer};
 
 use crate::id::ShortId;
-use crate::proof::Signature;
+use crate::signed::Signature;
 use crate::wire::{Reader, SEAL_TAG};
 use crate::{Incarnation, NodeId, Tags};
 

@@ -15,8 +15,8 @@ pub use fields::Field;
 pub use messages::name;
 use serde::Serialize;
 
-use crate::hash::{Key, Stamp};
 use crate::seal::{Carrier, Seal};
+use crate::util::hash::{Key, Stamp};
 use crate::wire::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
 use crate::{Instant, KeyRing, Reject};
 

@@ -6,9 +6,10 @@ use core::net::SocketAddr;
 
 use super::broadcast::{asks, copy, credentials, have, heads};
 use super::fields::Fields;
-use crate::broadcast::message::OriginName;
 use crate::journal::legacy::Summary;
-use crate::swarm::wire::{self, Ack, Help, Message, NatInfo, Parcel, Peer, Ping, Receipt, Tail};
+use crate::journal::message::OriginName;
+use crate::swarm::wire;
+use crate::swarm::wire::{Ack, Help, Message, NatInfo, Parcel, Peer, Ping, Receipt, Tail};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {

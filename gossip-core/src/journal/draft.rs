@@ -3,10 +3,10 @@
 use alloc::vec::Vec;
 
 use super::Journal;
+use super::message::heads::Message;
+use super::message::{Ask, OriginName as Name};
 use super::seen::Span;
 use crate::Instant;
-use crate::broadcast::message::heads::Message;
-use crate::broadcast::message::{Ask, OriginName as Name};
 use crate::wire::{Bytes, Writer};
 
 /// Bytes that answer one request or comparison.

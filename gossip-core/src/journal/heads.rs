@@ -9,13 +9,13 @@ use core::time::Duration;
 
 use super::draft::{ANSWER_BYTES, Draft};
 use super::kept::{Dated, age_of, published_at};
+use super::message::OriginName as Name;
+use super::message::heads::{Head, MAX_BUCKETS, Message};
 use super::origin::Origin;
 use super::verdict::Verdict;
 use super::{Host, Journal, Sender};
 use crate::Instant;
-use crate::broadcast::message::OriginName as Name;
-use crate::broadcast::message::heads::{Head, MAX_BUCKETS, Message};
-use crate::hash::Key;
+use crate::util::hash::Key;
 use crate::wire::{Items, Writer};
 
 /// A sum on which all have agreed for a window travels with one in so many pings and acks.

@@ -6,12 +6,12 @@
 
 use core::time::Duration;
 
+use super::author::Author;
 use super::kept::{age_of, published_at};
+use super::message::OriginName as Name;
 use super::origin::Origin;
 use super::{Host, Journal};
 use crate::Instant;
-use crate::author::Author;
-use crate::broadcast::message::OriginName as Name;
 use crate::wire::Writer;
 
 /// The times before which a member answers for nothing, in microseconds on its own clock.

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
+use super::message::heads::Aged;
+use super::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
 use super::payload::Shared;
 use super::seen::Mark;
+use super::topic::{Order, Topic};
 use crate::Instant;
-use crate::broadcast::message::heads::Aged;
-use crate::broadcast::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
-use crate::broadcast::topic::{Order, Topic};
 use crate::congestion::{Packet, PacketId};
-use crate::proof::{Signature, digest};
+use crate::signed::{Signature, digest};
 use crate::wire::Rest;
 
 /// Bytes that a kept message counts besides its payload.

@@ -10,9 +10,9 @@ use smallvec::SmallVec;
 
 use super::draft::Draft;
 use super::heads::hash;
+use super::message::{HAVE, Have, OriginName as Name, write_items};
 use super::origin::Origin;
 use super::{Host, Journal};
-use crate::broadcast::message::{HAVE, Have, OriginName as Name, write_items};
 use crate::member::Table;
 use crate::wire::Writer;
 use crate::{Address, Instant};

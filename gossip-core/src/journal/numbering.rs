@@ -4,11 +4,11 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::kept::Kept;
+use super::message::{Copy, Fragment, Part, Surplus};
 use super::origin::Origin;
 use super::seen::Mark;
+use super::topic::{Order, Topic};
 use crate::Instant;
-use crate::broadcast::message::{Copy, Fragment, Part, Surplus};
-use crate::broadcast::topic::{Order, Topic};
 
 /// What all fragments of a message have in common.
 #[derive(Clone, Copy, Debug)]

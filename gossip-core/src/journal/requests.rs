@@ -8,12 +8,12 @@ use core::time::Duration;
 
 use super::draft::Draft;
 use super::kept::{Kept, age_of};
+use super::message::{Ask, Asks, Have, OriginName as Name};
 use super::origin::Origin;
 use super::seen::Span;
 use super::verdict::Verdict;
 use super::{Host, Journal};
 use crate::Instant;
-use crate::broadcast::message::{Ask, Asks, Have, OriginName as Name};
 
 /// Number of holes in a request, if a datagram has room for them.
 pub(super) const MAX_SPANS: usize = 48;

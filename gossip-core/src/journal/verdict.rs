@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use super::kept::{Dated, published_at};
+use super::message::{Copy as MessageCopy, OriginName as Name};
 use super::{Host, Journal};
-use crate::broadcast::message::{Copy as MessageCopy, OriginName as Name};
 
 /// The member from which a copy or a head came.
 #[derive(Clone, Copy, Debug)]

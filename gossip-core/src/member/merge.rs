@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::message::Record;
 use super::record::Merged;
 use super::{Accusation, Changes, Claim, Level, Member, Meta, Phase, Status, Table};
-use crate::hash::Key;
+use crate::util::hash::Key;
 use crate::{Address, Incarnation, Instant, NodeId};
 
 /// Maximum number of members with the same short id. By chance not even three members share one.

@@ -51,7 +51,7 @@ pub(crate) struct Record<A, M> {
 
 impl<A, M> Record<A, M> {
     /// Returns whether the record shows its member as live.
-    pub(super) fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         let is_dead = self.accusation.as_ref().is_some_and(|told| told.level >= Level::Dead);
         self.claim.phase != Phase::Left && !is_dead
     }

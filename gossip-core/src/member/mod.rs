@@ -3,21 +3,19 @@
 mod accusation;
 mod addresses;
 mod changes;
-pub(crate) mod event;
-pub(crate) mod handle;
 mod merge;
 pub(crate) mod message;
-pub(crate) mod owner;
 pub(crate) mod ranking;
 mod record;
 #[cfg(feature = "serde")]
 mod serialize;
 mod slot;
-pub(crate) mod stats;
 mod table;
+pub(crate) mod tags;
 #[cfg(test)]
 mod tests;
 mod text;
+pub(crate) mod zone;
 mod zones;
 
 pub(crate) use accusation::{Accusation, Accusers, Level};

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use crate::hash::Key;
+use crate::util::hash::Key;
 use crate::{Member, NodeId};
 
 /// Usual number of members that are put in order first. Each further batch is twice as large.
@@ -29,7 +29,7 @@ impl Scores {
 }
 
 /// Members in the order of a key. Only those are sorted that the caller comes to.
-pub(super) struct Ranking<'a, A> {
+pub(crate) struct Ranking<'a, A> {
     scores: Scores,
     /// The members that are left, each with its rank. The smallest comes first, from the end.
     rest: Vec<(u64, &'a Member<A>)>,
@@ -42,7 +42,7 @@ pub(super) struct Ranking<'a, A> {
 
 impl<'a, A> Ranking<'a, A> {
     /// Ranks members, with the weights in a tag if one is named.
-    pub(super) fn of(
+    pub(crate) fn of(
         members: impl Iterator<Item = &'a Member<A>>,
         scores: Scores,
         weight: Option<&str>,

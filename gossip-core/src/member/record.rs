@@ -8,14 +8,15 @@
 
 use alloc::boxed::Box;
 use core::cmp::Ordering;
-use core::fmt::{self, Display};
+use core::fmt;
+use core::fmt::Display;
 
 use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
 
-use super::Changes;
 use super::accusation::{Accusation, Level};
-use crate::{Epoch, Incarnation, NodeId, tags};
+use super::{Changes, tags};
+use crate::{Epoch, Incarnation, NodeId};
 
 /// Stored metadata. The usual short metadata needs no heap.
 pub(crate) type Meta = SmallVec<[u8; 16]>;

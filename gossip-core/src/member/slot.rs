@@ -23,7 +23,7 @@ pub(crate) struct Slot<A> {
     /// if it never did.
     answered: u32,
     /// Set when the retention has ended: this node no longer offers or shows the record.
-    pub(super) expired: bool,
+    pub(crate) expired: bool,
     /// Number of refutations, each within [`REFUTATION_MEMORY`] of the last.
     refutations: u8,
     /// Time of the last refutation, in units of ten seconds modulo 2^16 (a week).

@@ -8,14 +8,14 @@ use serde::Serialize;
 use smallvec::SmallVec;
 
 use super::addresses::Addresses;
+use super::zone::index::{Place, Zones};
 use super::{Claim, Member, Meta, Slot, Status};
-use crate::deadline::Deadlines;
-use crate::hash::Key;
 use crate::id::ShortId;
-use crate::proof::Proofs;
 use crate::replica::{Records, grow, only};
-use crate::rng::Rng;
-use crate::zone::index::{Place, Zones};
+use crate::signed::Proofs;
+use crate::util::deadline::Deadlines;
+use crate::util::hash::Key;
+use crate::util::rng::Rng;
 use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 
 /// The slot of this node.

@@ -1,16 +1,15 @@
 //! Laws of the member table.
 
 use alloc::vec::Vec;
-
 use core::time::Duration;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::hash::Key;
 use crate::id::ShortId;
 use crate::replica::{Advert, Entry};
-use crate::rng::Rng;
+use crate::util::hash::Key;
+use crate::util::rng::Rng;
 use crate::{Config, Epoch, Incarnation, Instant, NodeId};
 
 const NOW: Instant = Instant::from_micros(5_000_000);

@@ -1,10 +1,11 @@
 //! A member as text.
 
-use core::fmt::{self, Debug, Display};
+use core::fmt;
+use core::fmt::{Debug, Display};
 
+use super::tags::is_tags;
 use super::{Member, Status};
-use crate::tags::is_tags;
-use crate::text::Bytes;
+use crate::util::text::Bytes;
 
 /// Writes one line, as in `2f02fd80 is up, at 127.0.0.1:7946, zone="a" port="8080"`. Metadata that is
 /// no tags appears as `meta b"zone=a"`, at most 64 bytes of it.
@@ -17,7 +18,7 @@ impl<A: Debug> Display for Member<A> {
 impl<A: Debug> Member<A> {
     /// Writes the line of this member, in which the text before its status says more: for instance
     /// `joined and`.
-    pub(super) fn write_line(
+    pub(crate) fn write_line(
         &self,
         f: &mut fmt::Formatter<'_>,
         news: fmt::Arguments<'_>,
@@ -61,7 +62,7 @@ mod tests {
     use super::*;
     use crate::id::ShortId;
     use crate::member::{Accusation, Level, Meta};
-    use crate::testing::claim;
+    use crate::membership::testing::claim;
     use crate::{Changes, Event, MemberEvent, NodeId};
 
     fn member(meta: &[u8]) -> Member<u32> {

@@ -1,10 +1,10 @@
 //! The zones of the members in the table.
 
 use super::table::LOCAL;
+use super::zone::index::Place;
+use super::zone::label::Zone;
 use super::{Member, Slot, Table};
-use crate::rng::Rng;
-use crate::zone::index::Place;
-use crate::zone::label::Zone;
+use crate::util::rng::Rng;
 use crate::{Address, NodeId};
 
 /// Number of members that a draw from a zone looks at.

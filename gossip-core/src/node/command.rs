@@ -2,13 +2,12 @@
 
 use alloc::vec::Vec;
 
-use super::outbox::{Draft, RequestKind};
 use super::{Node, max_meta};
-use crate::SendId;
-use crate::direct::draft::Draft as DirectDraft;
 use crate::member::{Accusation, Level, Phase, fits};
+use crate::membership::direct::draft::Draft as DirectDraft;
+use crate::transport::draft::{Draft, RequestKind};
 use crate::wire::{ENVELOPE, HEADER, SEAL};
-use crate::{Address, CommandError, Instant, JoinId, MAX_ADDRESS, NodeId, Tags};
+use crate::{Address, CommandError, Instant, JoinId, MAX_ADDRESS, NodeId, SendId, Tags};
 
 /// Bytes of a payload message besides header and payload: the sender's id, the target tag and a
 /// length, in a datagram with a number.

@@ -1,12 +1,11 @@
 //! All messages, and the reading of a datagram's or frame's content.
 
 use crate::member::message::{RECORD, Record};
+use crate::membership::{claim, detector, direct, join, repair, rumor};
 use crate::replica::Set;
+use crate::topics::query;
 use crate::wire::{PADDING, ROOM_MASK, Unread, frames};
-use crate::{
-    Address, Reject, broadcast, claim, detector, direct, join, member, query, repair, rumor, seal,
-    store,
-};
+use crate::{Address, Reject, member, seal};
 
 /// A message of any module.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,8 +18,8 @@ pub(crate) enum Message<'a, A> {
     Join(join::message::Message),
     Direct(direct::message::Message<'a>),
     Claim(claim::message::Message),
-    Store(store::message::Message<'a>),
-    Broadcast(broadcast::message::Message<'a>),
+    Store(crate::keys::message::Message<'a>),
+    Broadcast(crate::journal::message::Message<'a>),
     Query(query::message::Message<'a>),
     Seal(seal::message::Message),
     /// A message of a kind that this version skips.
@@ -41,9 +40,11 @@ impl<'a, A: Address> Message<'a, A> {
             join::message::ROOM => join::message::Message::read(kind, body).map(Self::Join),
             direct::message::ROOM => direct::message::Message::read(kind, body).map(Self::Direct),
             claim::message::ROOM => claim::message::Message::read(kind, body).map(Self::Claim),
-            store::message::ROOM => store::message::Message::read(kind, body).map(Self::Store),
-            broadcast::message::ROOM => {
-                broadcast::message::Message::read(kind, body).map(Self::Broadcast)
+            crate::keys::message::ROOM => {
+                crate::keys::message::Message::read(kind, body).map(Self::Store)
+            }
+            crate::journal::message::ROOM => {
+                crate::journal::message::Message::read(kind, body).map(Self::Broadcast)
             }
             query::message::ROOM => query::message::Message::read(kind, body).map(Self::Query),
             seal::message::ROOM => seal::message::Message::read(kind, body).map(Self::Seal),
@@ -68,11 +69,11 @@ impl<'a, A: Address> Message<'a, A> {
 
     /// Returns whether a message of a few bytes brings an answer of its own, which may fill a datagram or more.
     pub(crate) fn is_question(&self) -> bool {
-        use broadcast::message::Message as Broadcast;
+        use crate::journal::message::Message as Broadcast;
+        use crate::keys::message::Message as Store;
         use detector::message::Message as Detector;
         use join::message::Message as Join;
         use query::message::Message as Query;
-        use store::message::Message as Store;
         matches!(
             self,
             Self::Detector(Detector::Ping(_) | Detector::PingRequest(_))

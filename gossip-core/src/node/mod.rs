@@ -12,7 +12,7 @@
 /// survey of zones have none: the node looks at them when another deadline has come.
 macro_rules! machines {
     ($node:ident $(, $mut:tt)?) => {{
-        let machines: [&$($mut)? dyn $crate::context::Machine<A>; 13] = [
+        let machines: [&$($mut)? dyn $crate::membership::context::Machine<A>; 13] = [
             &$($mut)? $node.claim,
             &$($mut)? $node.seeds,
             &$($mut)? $node.requests,
@@ -31,67 +31,63 @@ macro_rules! machines {
     }};
 }
 
-mod command;
-mod dormant;
-pub(crate) mod effect;
-mod encode;
-pub(crate) mod event;
-mod input;
-pub(crate) mod message;
-mod opening;
-pub(crate) mod outbox;
-mod output;
-pub(crate) mod requests;
-pub(crate) mod source;
-pub(crate) mod stats;
-mod unverified;
-
 use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use command::Delivery;
-use dormant::Dormant;
-use effect::Effect;
-use outbox::{Draft, Outgoing};
+pub(crate) use machines;
 pub use output::Transmit;
-use requests::Requests;
-pub use requests::{Request, RequestId};
-use unverified::Unverified;
 
-use crate::broadcast::Broadcast;
-use crate::broadcast::message::OriginName;
-use crate::claim::OwnClaim;
 use crate::congestion::Background;
-use crate::context::State;
-use crate::detector::rules::Rules;
-use crate::detector::{FailureDetector, Verdict};
-use crate::direct::limits::Limits;
-use crate::direct::recent::Recent;
-use crate::event_queue::EventQueue;
-use crate::hash::{Key, Stamp};
 use crate::id::ShortId;
-use crate::join::Seeds;
+use crate::journal::message::OriginName;
+use crate::keys::convergence::Convergence;
+use crate::keys::drift::Clocks;
+use crate::keys::pieces::Pieces;
+use crate::keys::store::{OwnWriter, Store};
+use crate::keys::survey::Survey;
+use crate::keys::transfer::Transfer;
 use crate::member::{Claim, Phase, Table, VERSIONS, fits};
-use crate::paths::Paths;
-use crate::proof::{Identity, Proofs, RECORD_PROOF};
-use crate::query::Queries;
-use crate::repair::Reconciler;
-use crate::repair::transfer::Transfer;
+use crate::membership::claim::OwnClaim;
+use crate::membership::context::State;
+use crate::membership::detector::rules::Rules;
+use crate::membership::detector::{FailureDetector, Verdict};
+use crate::membership::direct::limits::Limits;
+use crate::membership::direct::recent::Recent;
+use crate::membership::dormant::Dormant;
+use crate::membership::effect::Effect;
+use crate::membership::join::Seeds;
+use crate::membership::paths::Paths;
+use crate::membership::repair::Reconciler;
+use crate::membership::rumor::Rumors;
 use crate::replica::PerSet;
-use crate::rng::Rng;
-use crate::rumor::Rumors;
 use crate::seal::Seal;
-use crate::store::convergence::Convergence;
-use crate::store::drift::Clocks;
-use crate::store::pieces::Pieces;
-use crate::store::{OwnWriter, Store};
-use crate::zone::survey::Survey;
+use crate::signed::{Identity, Proofs, RECORD_PROOF};
+use crate::topics::broadcast::Broadcast;
+use crate::topics::query::Queries;
+use crate::transport::draft::{Draft, Outgoing};
+use crate::transport::requests::Requests;
+pub use crate::transport::requests::{Request, RequestId};
+use crate::transport::unverified::Unverified;
+use crate::util::event_queue::EventQueue;
+use crate::util::hash::{Key, Stamp};
+use crate::util::rng::Rng;
 use crate::{
     Address, Config, ConfigError, Epoch, Event, Incarnation, Instant, KeyRing, MAX_ADDRESS,
     MAX_META, Member, MessageEvent, NodeId, Stats, Tags,
 };
+
+mod command;
+mod encode;
+mod input;
+pub(crate) mod keys;
+pub(crate) mod message;
+mod opening;
+mod output;
+pub(crate) mod owners;
+pub(crate) mod zones;
 
 /// Description of a node at its start.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 use super::Node;
 use super::message::check;
-use super::source::{Source, Via};
 use crate::member::Slot;
 use crate::member::message::Record;
 use crate::seal::{Carrier, Unsealed};
+use crate::transport::source::{Source, Via};
 use crate::{Address, Reject};
 
 /// An accepted datagram or frame.

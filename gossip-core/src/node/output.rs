@@ -4,15 +4,16 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::outbox::{Draft, Outgoing};
-use super::unverified::Allowance;
 use super::{Node, tolerated};
 use crate::congestion::Background;
-use crate::context::{Machine, State};
-use crate::detector::draft::Draft as DetectorDraft;
+use crate::membership::context::{Machine, State};
+use crate::membership::detector::draft::Draft as DetectorDraft;
 use crate::seal::{Carrier, Form};
+use crate::transport::draft::{Draft, Outgoing};
+use crate::transport::unverified::Allowance;
+use crate::util::queue;
 use crate::wire::{Sent, Writer};
-use crate::{Address, Event, Instant, NodeId, queue, time};
+use crate::{Address, Event, Instant, NodeId, time};
 
 /// Number of queued datagrams among which a copy or receipt looks for one that it can join: those for a few
 /// messages.

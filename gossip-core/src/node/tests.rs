@@ -2,21 +2,20 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
-
 use core::time::Duration;
 
 use super::*;
-use crate::context::Machine;
-use crate::detector::message::{PING, Ping};
 use crate::id::ShortId;
-use crate::join::message::{JOIN, Join};
 use crate::member::message::RECORD;
 use crate::member::{Accusation, Level};
-use crate::repair::draft::{Content, Draft as RepairDraft};
-use crate::repair::message::{DIGESTS, Digests, SYNC, Sync};
+use crate::membership::context::Machine;
+use crate::membership::detector::message::{PING, Ping};
+use crate::membership::join::message::{JOIN, Join};
+use crate::membership::repair::draft::{Content, Draft as RepairDraft};
+use crate::membership::repair::message::{DIGESTS, Digests, SYNC, Sync};
+use crate::membership::rumor::draft::Draft as RumorDraft;
+use crate::membership::testing::{claim, id};
 use crate::replica::Set;
-use crate::rumor::draft::Draft as RumorDraft;
-use crate::testing::{claim, id};
 use crate::wire::{CHECK, ENVELOPE, Items, Writer};
 use crate::{JoinError, JoinEvent, LocalEvent, MessageEvent, Reject, Status};
 

@@ -5,21 +5,21 @@ use core::time::Duration;
 
 use sha2::{Digest, Sha256};
 
+use super::key::{SealKey, SealKeyId};
+use super::message::{KEY_SHARE, KeyShare, Message};
+use super::ring::{SealError, SealMode};
+use super::{Announcement, Carrier, Form, Held, Receiver, SealTag, Unsealed};
+use crate::events::seal::SealEvent;
 use crate::id::ShortId;
+use crate::keys::store::reserved::ANNOUNCED;
+use crate::keys::store::{Holder, Scope};
 use crate::member::{Slot, Table};
+use crate::membership::effect::Effect;
 use crate::node::Node;
-use crate::node::effect::Effect;
-use crate::node::source::Source;
-use crate::rng::Rng;
-use crate::seal::event::SealEvent;
-use crate::seal::key::{SealKey, SealKeyId};
-use crate::seal::message::{KEY_SHARE, KeyShare, Message};
-use crate::seal::ring::{SealError, SealMode};
-use crate::seal::{Announcement, Carrier, Form, Held, Receiver, SealTag, Unsealed};
-use crate::store::reserved::ANNOUNCED;
-use crate::store::{Holder, Scope};
-use crate::wire::{self, ENVELOPE, Envelope, SEALED, Writer};
-use crate::{Address, Event, Instant, Member, NodeId, Reject};
+use crate::transport::source::Source;
+use crate::util::rng::Rng;
+use crate::wire::{ENVELOPE, Envelope, SEALED, Writer};
+use crate::{Address, Event, Instant, Member, NodeId, Reject, wire};
 
 /// A key of this node's ring, and its use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -396,7 +396,7 @@ fn place<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
 
 /// Returns what a member has announced about its keys.
 fn announcement<'a, A: Address>(
-    state: &'a crate::context::State<A>,
+    state: &'a crate::membership::context::State<A>,
     id: &NodeId,
 ) -> Option<Announcement<'a>> {
     state.store.hidden(Holder::Owner(*id), ANNOUNCED).map(Announcement::read)

@@ -5,14 +5,12 @@
 
 mod announcement;
 mod cipher;
-pub(crate) mod event;
 pub(crate) mod handle;
 pub(crate) mod key;
 pub(crate) mod message;
 pub(crate) mod ring;
 mod rotation;
 mod session;
-pub(crate) mod stats;
 #[cfg(test)]
 mod tests;
 mod window;
@@ -30,9 +28,9 @@ pub(crate) use session::Origin;
 use session::Session;
 use window::Windows;
 
-use crate::hash::Key;
 use crate::id::ShortId;
-use crate::rng::Rng;
+use crate::util::hash::Key;
+use crate::util::rng::Rng;
 use crate::wire::{ENVELOPE, SEAL_MARKS, SEAL_TAG, SealMarks};
 use crate::{Instant, Reject};
 

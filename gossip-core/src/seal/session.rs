@@ -2,7 +2,7 @@
 
 use super::key::derive;
 use super::{HEAD, NONCE};
-use crate::hash::Key;
+use crate::util::hash::Key;
 
 /// The bit of a counter that tells frames from datagrams, which are counted apart.
 const FRAME: u64 = 1 << 47;

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use hashbrown::HashMap;
 
 use crate::Instant;
-use crate::hash::Key;
-use crate::oldest::nth_time;
+use crate::util::hash::Key;
+use crate::util::oldest::nth_time;
 
 /// The last numbers of one session, a bit each, as a ring of `WORDS` words (RFC 6479).
 #[derive(Clone, Debug)]

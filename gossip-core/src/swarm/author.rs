@@ -7,10 +7,10 @@ use sha2::{Digest, Sha256};
 
 use super::subtree::Name;
 use crate::NodeId;
-use crate::author::{Author, Byline};
-use crate::broadcast::message::Copy;
 use crate::id::ShortId;
-use crate::proof::{Proofs, Signature, Statement};
+use crate::journal::author::{Author, Byline};
+use crate::journal::message::Copy;
+use crate::signed::{Proofs, Signature, Statement};
 use crate::wire::{Bytes, Reader};
 
 /// Returns the name of an author: a hash that nobody can steer, so no other one takes over its sequence numbers.

@@ -4,7 +4,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use crate::config::check;
-use crate::proof::Identity;
+use crate::signed::Identity;
 use crate::{BroadcastConfig, ConfigError, KeyRing, NodeId, QueuesConfig};
 
 /// Description of a member of a swarm at its start.

@@ -1,13 +1,14 @@
 //! What a member of a swarm reports.
 
 use alloc::vec::Vec;
-use core::fmt::{self, Debug, Display};
+use core::fmt;
+use core::fmt::{Debug, Display};
 
 use super::subtree::Name;
 use super::token::AddressHash;
 use crate::NodeId;
-use crate::event_queue::Queued;
-use crate::text::Bytes;
+use crate::util::event_queue::Queued;
+use crate::util::text::Bytes;
 
 /// Something that happened, reported by [`Swarm::poll_event`](super::Swarm::poll_event).
 #[derive(Clone, Debug, PartialEq, Eq)]

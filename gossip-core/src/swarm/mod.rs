@@ -74,13 +74,13 @@ use state::State;
 pub use stats::{ContactStats, DatagramStats, ScreeningStats, Stats};
 use subtree::Name;
 
-use crate::author::Author;
 use crate::congestion::{RecentAcks, Sender};
-use crate::hash::{Key, Stamp};
+use crate::journal::author::Author;
 use crate::journal::{Format, Journal};
-use crate::proof::Proofs;
-use crate::rng::Rng;
 use crate::seal::Seal;
+use crate::signed::Proofs;
+use crate::util::hash::{Key, Stamp};
+use crate::util::rng::Rng;
 use crate::{Address, ConfigError, Instant, NodeId, time};
 
 /// One member of a swarm: a state machine without clock, socket, thread or entropy of its own.

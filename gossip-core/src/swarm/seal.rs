@@ -8,10 +8,10 @@ use alloc::boxed::Box;
 
 use super::subtree::Name;
 use super::{Swarm, token};
-use crate::hash::Key;
 use crate::seal::{Carrier, Form, Receiver, Seal, Unsealed};
-use crate::wire::{self, Envelope, SEALED};
-use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode};
+use crate::util::hash::Key;
+use crate::wire::{Envelope, SEALED};
+use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode, wire};
 
 /// Number of senders whose datagrams may overtake each other.
 const MAX_SESSIONS: usize = 1_024;

@@ -1,6 +1,6 @@
 //! The counters of a member of a swarm.
 
-use crate::counters::counters;
+use crate::stats::counters::counters;
 use crate::{BroadcastStats, RejectStats};
 
 /// Counters of one member since its start. They only grow.

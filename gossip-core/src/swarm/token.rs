@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::hash::Key;
+use crate::util::hash::Key;
 use crate::{Address, Instant, MAX_ADDRESS};
 
 /// Time after which an answer proves nothing.

@@ -2,8 +2,8 @@
 
 use super::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION};
 use crate::Reject;
-use crate::hash::Stamp;
 use crate::id::ShortId;
+use crate::util::hash::Stamp;
 
 /// The framing of the messages is broken.
 const FRAMING: Reject = Reject::Malformed { kind: 0xff };

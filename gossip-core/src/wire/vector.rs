@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use std::format;
 
 use super::{Writer, frames, open};
-use crate::hash::Stamp;
 use crate::id::ShortId;
+use crate::util::hash::Stamp;
 
 /// Parses a vector: two hexadecimal digits per byte, up to a `#` in each line.
 pub(crate) fn parse(vector: &str) -> Vec<u8> {

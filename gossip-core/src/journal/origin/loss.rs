@@ -3,9 +3,9 @@
 use smallvec::SmallVec;
 
 use super::{Origin, Waiting, sequence_of};
-use crate::broadcast::topic::Topic;
 use crate::journal::kept::Kept;
 use crate::journal::seen::Span;
+use crate::journal::topic::Topic;
 
 /// Number of messages between two fragments behind which a node does not look for the second one.
 const MAX_BETWEEN: usize = 64;

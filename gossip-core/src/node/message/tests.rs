@@ -8,40 +8,40 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::*;
-use crate::author::Author;
-use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::broadcast::message::{
+use crate::congestion::Load;
+use crate::id::ShortId;
+use crate::journal::author::Author;
+use crate::journal::heads::hash;
+use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::{
     ASK, Ask, Asks, COPY, Copy, Fragment, HAVE, HEADS, Have, Message as BroadcastMessage,
     OriginName, Part, RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span,
     StabilityAnswer, StabilityCheck, Surplus,
 };
-use crate::claim::message::{Message as ClaimMessage, STANDING, Standing};
-use crate::congestion::Load;
-use crate::detector::message::{
-    ACK, Ack, INDIRECT_ACK, IndirectAck, Message as DetectorMessage, NACK, Nack, PING,
-    PING_REQUEST, Ping, PingRequest,
-};
-use crate::direct::message::{Message as DirectMessage, PAYLOAD, Payload};
-use crate::hash::{Key, Stamp};
-use crate::id::ShortId;
-use crate::join::message::{JOIN, Join, Message as JoinMessage, WELCOME, Welcome};
-use crate::journal::heads::hash;
-use crate::member::message::{Message as MemberMessage, WANT, WIDE_RECORD, write_record};
-use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::query::message::{ANSWER, Answer, Message as QueryMessage, QUESTION, Question};
-use crate::repair::message::{
-    DIGESTS, Digests, Message as RepairMessage, ROOTS, Roots, SYNC, SYNC_END, Sync, SyncEnd,
-};
-use crate::replica::{Advert, Entry, Set, Want};
-use crate::rumor::message::{ADVERTS, Message as RumorMessage, write_names};
-use crate::seal::message::{KEY_SHARE, KeyShare, Message as SealMessage};
-use crate::store::history::{Extent, History, Place};
-use crate::store::message::{
+use crate::keys::message::{
     CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, Message as StoreMessage, More, PIECE, PIECE_WANT,
     Piece, PieceWant, Reading, Value, WANT as KEY_WANT, WallClock,
 };
-use crate::store::sequence::KeyWriter;
-use crate::store::{Holder, KeyMerge, OwnWriter, Store};
+use crate::keys::store::history::{Extent, History, Place};
+use crate::keys::store::sequence::KeyWriter;
+use crate::keys::store::{Holder, KeyMerge, OwnWriter, Store};
+use crate::member::message::{Message as MemberMessage, WANT, WIDE_RECORD, write_record};
+use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
+use crate::membership::claim::message::{Message as ClaimMessage, STANDING, Standing};
+use crate::membership::detector::message::{
+    ACK, Ack, INDIRECT_ACK, IndirectAck, Message as DetectorMessage, NACK, Nack, PING,
+    PING_REQUEST, Ping, PingRequest,
+};
+use crate::membership::direct::message::{Message as DirectMessage, PAYLOAD, Payload};
+use crate::membership::join::message::{JOIN, Join, Message as JoinMessage, WELCOME, Welcome};
+use crate::membership::repair::message::{
+    DIGESTS, Digests, Message as RepairMessage, ROOTS, Roots, SYNC, SYNC_END, Sync, SyncEnd,
+};
+use crate::membership::rumor::message::{ADVERTS, Message as RumorMessage, write_names};
+use crate::replica::{Advert, Entry, Set, Want};
+use crate::seal::message::{KEY_SHARE, KeyShare, Message as SealMessage};
+use crate::topics::query::message::{ANSWER, Answer, Message as QueryMessage, QUESTION, Question};
+use crate::util::hash::{Key, Stamp};
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECK, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{Config, Epoch, Incarnation, Instant, MAX_META, NodeId, Order, SealKey, Suite, Topic};

@@ -4,14 +4,14 @@
 use super::cluster::{Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::hidden_difference::colliding_metas;
 use super::*;
-use crate::detector::message::{INDIRECT_ACK, IndirectAck, PING_REQUEST, PingRequest};
-use crate::detector::{RINGS, ring_distance};
-use crate::direct::message::{PAYLOAD, Payload};
 use crate::member::message::WANT;
 use crate::member::{Claim, Meta};
-use crate::proof::Proofs;
+use crate::membership::detector::message::{INDIRECT_ACK, IndirectAck, PING_REQUEST, PingRequest};
+use crate::membership::detector::{RINGS, ring_distance};
+use crate::membership::direct::message::{PAYLOAD, Payload};
+use crate::membership::rumor::message::ADVERTS;
 use crate::replica::Want;
-use crate::rumor::message::ADVERTS;
+use crate::signed::Proofs;
 use crate::wire::Rest;
 use crate::{Admission, Identity, KeyRing, MemberEvent, NodeId, Scope, SealKey, Suite};
 

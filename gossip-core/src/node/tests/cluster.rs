@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::member::{Claim, Meta};
-use crate::proof::Statement;
 use crate::seal::Carrier;
+use crate::signed::Statement;
 use crate::wire::Rest;
 use crate::{Identity, NodeId};
 
@@ -189,7 +189,8 @@ impl Cluster {
     pub(crate) fn signature(&self, by: usize, accused: usize) -> Accuser {
         let fields = (self.id(accused), self.claim(accused).incarnation);
         let proofs = self.nodes[by].state.table.proofs.as_ref();
-        let sign = |proofs: &crate::proof::Proofs| proofs.sign(Statement::Accusation, &fields, &[]);
+        let sign =
+            |proofs: &crate::signed::Proofs| proofs.sign(Statement::Accusation, &fields, &[]);
         (self.nodes[by].own_id, proofs.map_or([0; 64], sign))
     }
 

@@ -5,15 +5,14 @@ use alloc::collections::BTreeMap;
 use serde::Serialize;
 
 use super::*;
-use crate::broadcast::message::{ASK, Ask, OriginName, RECEIVED, Receipt};
+use crate::journal::message::{ASK, Ask, OriginName, RECEIVED, Receipt};
+use crate::keys::message::{PIECE_WANT, PieceWant};
 use crate::member::message::Message as MemberMessage;
+use crate::membership::view::write_want;
 use crate::node::message::{Message, messages};
-use crate::replica::Entry;
-use crate::replica::Set;
-use crate::store::message::{PIECE_WANT, PieceWant};
-use crate::view::write_want;
-use crate::wire::{self, Bytes};
-use crate::{Order, Scope, Topic};
+use crate::replica::{Entry, Set};
+use crate::wire::Bytes;
+use crate::{Order, Scope, Topic, wire};
 
 /// The number of members besides the node.
 const COUNT: u32 = 3_000;

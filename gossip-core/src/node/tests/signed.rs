@@ -2,10 +2,10 @@
 
 use super::cluster::{Accuser, Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::*;
-use crate::claim::message::{STANDING, Standing};
-use crate::detector::ACCUSERS_NEEDED;
 use crate::member::{Claim, Meta};
-use crate::proof::Statement;
+use crate::membership::claim::message::{STANDING, Standing};
+use crate::membership::detector::ACCUSERS_NEEDED;
+use crate::signed::Statement;
 use crate::wire::Rest;
 use crate::{Admission, Identity, LocalEvent, MemberEvent, NodeId};
 

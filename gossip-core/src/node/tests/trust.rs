@@ -2,9 +2,10 @@
 
 use super::super::message::Message;
 use super::*;
-use crate::detector::message::{INDIRECT_ACK, IndirectAck, Message as DetectorMessage};
 use crate::member::message::write_record;
-use crate::wire::{self, NOT_A_RUMOR};
+use crate::membership::detector::message::{INDIRECT_ACK, IndirectAck, Message as DetectorMessage};
+use crate::wire;
+use crate::wire::NOT_A_RUMOR;
 
 /// Forges the claim of a member to have left, at the end of the numbers of an epoch.
 fn last_words(node: &Node<u32>, member: u32, epoch: u64) -> Vec<u8> {

@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use crate::rtt::PackedRtt;
 use crate::swarm::subtree::Name;
 use crate::swarm::wire::{Fingerprint, NatInfo, Peer};
+use crate::util::rtt::PackedRtt;
 
 /// Bounds of the wait for an answer.
 pub(crate) const MIN_PATIENCE: Duration = Duration::from_millis(10);

@@ -8,9 +8,9 @@ use smallvec::SmallVec;
 use super::contact::{Contact, Role};
 use crate::Address;
 use crate::id::ShortId;
-use crate::rng::Rng;
 use crate::swarm::subtree::{Name, Subtree};
 use crate::swarm::wire::{Interest, Peer};
+use crate::util::rng::Rng;
 
 /// Numbers of contacts in a subtree that a member needs, wants and accepts.
 pub(super) const NEEDED: usize = 2;

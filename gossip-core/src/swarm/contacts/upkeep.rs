@@ -13,7 +13,6 @@ use smallvec::SmallVec;
 use super::contact::Contact;
 use super::table::WANTED;
 use crate::congestion::RecentAcks;
-use crate::rng::Rng;
 use crate::swarm::Swarm;
 use crate::swarm::config::Config;
 use crate::swarm::event::Parting;
@@ -21,6 +20,7 @@ use crate::swarm::messages::delegate::Pins;
 use crate::swarm::output::{Draft, Errand};
 use crate::swarm::state::State;
 use crate::swarm::subtree::Name;
+use crate::util::rng::Rng;
 use crate::{Address, Instant};
 
 /// Number of pings without an answer after which a contact is dropped. At 20 % loss that befalls a live one once in

@@ -3,12 +3,12 @@
 use core::time::Duration;
 
 use super::delegate::Delegation;
-use crate::broadcast::message::Have;
-use crate::deadline::Deadlines;
 use crate::journal::Host;
+use crate::journal::message::Have;
 use crate::swarm::Swarm;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::{Name, Subtree};
+use crate::util::deadline::Deadlines;
 use crate::{Address, Instant};
 
 /// Number of checks that wait. Anti-entropy stands in for more.

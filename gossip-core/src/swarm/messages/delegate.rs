@@ -4,9 +4,9 @@
 
 use alloc::collections::VecDeque;
 
-use crate::broadcast::message::Part;
 use crate::congestion::{Estimate, Loss, Packet, PacketId};
 use crate::journal::kept::Kept;
+use crate::journal::message::Part;
 use crate::swarm::contacts::contact::{Contact, MIN_PATIENCE, Role};
 use crate::swarm::contacts::table::WANTED;
 use crate::swarm::event::{ContactEvent, Event};

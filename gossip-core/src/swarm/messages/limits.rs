@@ -6,12 +6,12 @@ use hashbrown::HashMap;
 
 use super::publish::TOLL;
 use crate::Address;
-use crate::broadcast::message::Copy;
 use crate::congestion::Pacer;
-use crate::hash::Key;
 use crate::journal::kept::Kept;
+use crate::journal::message::Copy;
 use crate::swarm::Swarm;
 use crate::swarm::subtree::Name;
+use crate::util::hash::Key;
 
 /// The burst of a peer's rate limit. That of an origin is a window, since a member may fetch as much at once.
 const PEER_BURST: Duration = Duration::from_secs(1);

@@ -4,11 +4,11 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::*;
-use crate::author::Author;
-use crate::broadcast::message::{Ask, Part, Surplus};
-use crate::hash::Key;
+use crate::journal::author::Author;
 use crate::journal::kept::Kept;
+use crate::journal::message::{Ask, Part, Surplus};
 use crate::swarm::author::name;
+use crate::util::hash::Key;
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{CHECK, ENVELOPE, Items, frames};
 use crate::{Instant, NodeId, Order};
@@ -136,9 +136,9 @@ fn vector_copy() {
 #[cfg(feature = "signed")]
 #[test]
 fn vectors_of_signed_copy_and_head() {
-    use crate::broadcast::message::Fragment;
-    use crate::broadcast::message::heads::{Aged, Head};
-    use crate::proof::Identity;
+    use crate::journal::message::Fragment;
+    use crate::journal::message::heads::{Aged, Head};
+    use crate::signed::Identity;
     use crate::swarm::{Config, Local, Swarm};
 
     let [identity, authority] = [[7; 32], [9; 32]].map(Identity::new);

@@ -1,12 +1,11 @@
 //! Keys and messages of a liar in the name of another member.
 
 use super::*;
-use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::broadcast::message::{COPY, Copy, HEADS, OriginName};
-use crate::store::message::{KEY, KeyRecord, More, Value as KeyValue};
-use crate::store::sequence::KeyWriter;
-use crate::wire;
-use crate::{Order, Scope, Topic, TopicEvent};
+use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::{COPY, Copy, HEADS, OriginName};
+use crate::keys::message::{KEY, KeyRecord, More, Value as KeyValue};
+use crate::keys::store::sequence::KeyWriter;
+use crate::{Order, Scope, Topic, TopicEvent, wire};
 
 #[test]
 fn keys_of_another_member_are_refused() {

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::Scope;
-use crate::store::Holder;
-use crate::store::message::{KEY, KeyRecord};
+use crate::keys::message::{KEY, KeyRecord};
+use crate::keys::store::Holder;
 use crate::wire::NOT_A_RUMOR;
 
 /// Lets the victim write a key. Returns its record as the liar knows it.

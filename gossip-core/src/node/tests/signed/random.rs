@@ -1,7 +1,7 @@
 //! Random lies of a liar about all others.
 
 use super::*;
-use crate::rng::Rng;
+use crate::util::rng::Rng;
 
 /// Returns the present claim of a member, or one that differs and is mostly greater.
 fn altered(cluster: &Cluster, of: usize, rng: &mut Rng) -> Claim<u32, Meta> {

@@ -5,12 +5,12 @@ use std::{env, format};
 
 use super::certificates::certified;
 use super::*;
-use crate::broadcast::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::broadcast::message::{COPY, Copy, HEADS, Part, Range, Span};
-use crate::hash::Stamp;
-use crate::rng::Rng;
-use crate::wire::{self, Reader};
-use crate::{Order, Topic, TopicEvent};
+use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::{COPY, Copy, HEADS, Part, Range, Span};
+use crate::util::hash::Stamp;
+use crate::util::rng::Rng;
+use crate::wire::Reader;
+use crate::{Order, Topic, TopicEvent, wire};
 
 /// The environment variable with the seeds, as in `0..10000`. Without it there are few runs.
 const SEEDS: &str = "GOSSIP_RELAY_SEEDS";

@@ -1,10 +1,10 @@
 //! A member that passes on lies about messages, and records in another form.
 
 use super::*;
-use crate::broadcast::message::{COPY, Copy};
+use crate::journal::message::{COPY, Copy};
 use crate::member::message::WIDE_RECORD;
-use crate::wire::{self, Bytes, Reader};
-use crate::{Order, Topic, TopicEvent};
+use crate::wire::{Bytes, Reader};
+use crate::{Order, Topic, TopicEvent, wire};
 
 /// The liar sends the copy of a message with a greater age, before the true one comes. The witness owes its application
 /// nothing from before its own start.

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::Scope;
-use crate::store::Holder;
-use crate::store::history::{Extent, Place};
-use crate::store::message::{KEY, KeyRecord, More, Value};
+use crate::keys::message::{KEY, KeyRecord, More, Value};
+use crate::keys::store::Holder;
+use crate::keys::store::history::{Extent, Place};
 use crate::wire::NOT_A_RUMOR;
 
 const LEASE: &[u8] = b"lease";

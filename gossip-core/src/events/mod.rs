@@ -1,0 +1,192 @@
+//! The parts of an [`Event`], and what they name.
+
+mod detector;
+mod join;
+mod key;
+mod local;
+mod member;
+mod message;
+pub(crate) mod query;
+pub(crate) mod seal;
+pub(crate) mod topic;
+
+use core::fmt;
+use core::fmt::{Debug, Display};
+
+pub use detector::DetectorEvent;
+pub use join::{JoinError, JoinEvent, JoinId};
+pub use key::KeyEvent;
+pub use local::LocalEvent;
+pub use member::MemberEvent;
+pub use message::{MessageEvent, SendId};
+pub use query::{QueryEvent, QueryId, QuestionId};
+pub use seal::SealEvent;
+pub use topic::TopicEvent;
+#[cfg(target_has_atomic = "ptr")]
+pub use topic::TopicMessage;
+
+use crate::NodeId;
+use crate::journal::origin::Whole;
+pub use crate::membership::detector::{FailedProbe, Verdict};
+use crate::util::event_queue::Queued;
+
+/// Something that happened, reported by [`Node::poll_event`](crate::Node::poll_event).
+///
+/// Events are history; [`Node::member`](crate::Node::member) returns the present state. A member
+/// in an event is as it was at that moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum Event<A> {
+    /// A change in the member table.
+    Member(MemberEvent<A>),
+    /// A finding of the failure detector about this node's own connectivity.
+    Detector(DetectorEvent),
+    /// The outcome of a join.
+    Join(JoinEvent<A>),
+    /// A message between two applications, or the outcome of sending one.
+    Message(MessageEvent),
+    /// A message to all members, or a gap among them.
+    Topic(TopicEvent),
+    /// A question of another member, or an answer to one of this node.
+    Query(QueryEvent),
+    /// A change of the replicated keys.
+    Key(KeyEvent),
+    /// A change of the keys that seal datagrams and frames.
+    Seal(SealEvent),
+    /// A change in the life of this node.
+    Local(LocalEvent<A>),
+    /// The event queue was full, so the node dropped events since the last one of these: payloads, or
+    /// all events after those reported. The present state can be read from the node.
+    Lagged {
+        /// Number of events dropped.
+        lost: u64,
+    },
+}
+
+/// Writes one line in plain words, as in `2f02fd80 failed and is dead, at 127.0.0.1:7946, accused by
+/// 9c1e55aa`. "We" is this node.
+impl<A: Debug> Display for Event<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Member(event) => Display::fmt(event, f),
+            Self::Detector(event) => Display::fmt(event, f),
+            Self::Join(event) => Display::fmt(event, f),
+            Self::Message(event) => Display::fmt(event, f),
+            Self::Topic(event) => Display::fmt(event, f),
+            Self::Query(event) => Display::fmt(event, f),
+            Self::Key(event) => Display::fmt(event, f),
+            Self::Seal(event) => Display::fmt(event, f),
+            Self::Local(event) => Display::fmt(event, f),
+            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+        }
+    }
+}
+
+/// An event in the queue of a node. A message on a topic takes its final form when the application asks for one.
+#[derive(Clone, Debug)]
+pub(crate) enum Report<A> {
+    Event(Event<A>),
+    Message(NodeId, Whole),
+}
+
+impl<A> From<Report<A>> for Event<A> {
+    fn from(report: Report<A>) -> Self {
+        match report {
+            Report::Event(event) => event,
+            Report::Message(origin, Whole { topic, number: sequence, hops, payload, .. }) => {
+                let payload = payload.into_vec();
+                Self::Topic(TopicEvent::Published { topic, origin, sequence, hops, payload })
+            }
+        }
+    }
+}
+
+impl<A> Queued for Report<A> {
+    fn lagged(lost: u64) -> Self {
+        Self::Event(Event::Lagged { lost })
+    }
+
+    fn is_broadcast(&self) -> bool {
+        matches!(self, Self::Message(..))
+    }
+
+    fn payload_len(&self) -> Option<usize> {
+        match self {
+            Self::Message(_, whole) => Some(whole.payload.len()),
+            Self::Event(
+                Event::Message(MessageEvent::Received { payload, .. })
+                | Event::Query(
+                    QueryEvent::Asked { payload, .. } | QueryEvent::Answered { payload, .. },
+                ),
+            ) => Some(payload.len()),
+            Self::Event(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+    use crate::util::event_queue::EventQueue;
+
+    /// The queue of a node, as its application sees it.
+    struct Queue(EventQueue<Report<u16>>);
+
+    impl Queue {
+        fn new(capacity: usize, max_bytes: usize) -> Self {
+            Self(EventQueue::new(capacity, max_bytes))
+        }
+
+        fn push(&mut self, event: Event<u16>) -> bool {
+            self.0.push(Report::Event(event))
+        }
+
+        fn pop(&mut self) -> Option<Event<u16>> {
+            self.0.pop().map(Event::from)
+        }
+    }
+
+    fn forgotten(id: u128) -> Event<u16> {
+        Event::Member(MemberEvent::Forgotten { id: NodeId::from_u128(id) })
+    }
+
+    #[test]
+    fn full_queue_reports_loss_after_kept_events() {
+        let mut queue = Queue::new(2, 10);
+        for id in 0..5 {
+            queue.push(forgotten(id));
+        }
+        let drained: Vec<_> = core::iter::from_fn(|| queue.pop()).collect();
+        assert_eq!(drained, [forgotten(0), forgotten(1), Event::Lagged { lost: 3 }]);
+        assert!(queue.push(Event::Local(LocalEvent::Left)));
+    }
+
+    #[test]
+    fn queue_bounds_bytes_of_payloads() {
+        let mut queue = Queue::new(100, 10);
+        let from = NodeId::from_u128(0);
+        let message = || Event::Message(MessageEvent::Received { from, payload: [7; 6].into() });
+        assert_eq!([queue.push(message()), queue.push(message())], [true, false]);
+        assert_eq!((queue.pop(), queue.pop()), (Some(message()), Some(Event::Lagged { lost: 1 })));
+        assert!(queue.push(message()));
+    }
+
+    #[test]
+    fn payloads_displace_no_other_event() {
+        let mut queue = Queue::new(4, 10);
+        let from = NodeId::from_u128(0);
+        let message = || Event::Message(MessageEvent::Received { from, payload: [7].into() });
+        let kept: Vec<_> = (0..9).map(|_| queue.push(message())).collect();
+        assert_eq!(kept, [[true; 2].as_slice(), &[false; 7]].concat());
+        let kept: Vec<_> = (0..5).map(|id| queue.push(forgotten(id))).collect();
+        assert_eq!(kept, [true, true, true, true, false]);
+        let drained: Vec<_> = core::iter::from_fn(|| queue.pop()).collect();
+        let others = (0..4).map(forgotten);
+        let expected = [message(), message()].into_iter().chain(others);
+        assert_eq!(drained, expected.chain([Event::Lagged { lost: 8 }]).collect::<Vec<_>>());
+        assert!(queue.push(message()) && queue.push(forgotten(0)));
+    }
+}

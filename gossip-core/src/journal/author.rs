@@ -1,0 +1,71 @@
+//! The process that published a message, in a cluster or a swarm.
+
+use alloc::boxed::Box;
+
+use serde::{Deserialize, Serialize};
+
+use crate::NodeId;
+use crate::signed::{Certificate, Proofs, PublicKey, Refusal};
+
+/// One generation of a member. It outlasts the member, so it holds all that others need to check its signatures.
+///
+/// `C` is a box in the journal and a borrowed slice on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Author<C = Box<[u8]>> {
+    pub(crate) id: NodeId,
+    /// The epoch of a node. Zero in a swarm.
+    pub(crate) epoch: u64,
+    /// A number that the process has drawn.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) nonce: u32,
+    /// Where members sign: its public key, and its certificate if it has one.
+    pub(crate) credentials: C,
+}
+
+/// An epoch and a nonce, which order the generations of a node.
+pub(crate) type Generation = (u64, u32);
+
+/// An author on the wire.
+pub(crate) type Byline<'a> = Author<&'a [u8]>;
+
+impl Author {
+    pub(crate) fn new(id: NodeId, (epoch, nonce): Generation, proofs: Option<&Proofs>) -> Self {
+        let credentials = proofs.and_then(|proofs| proofs.credentials(&id));
+        let bytes = credentials.into_iter().flat_map(|(key, certificate)| {
+            key.0.into_iter().chain(certificate.into_iter().flat_map(|certificate| certificate.0))
+        });
+        Self { id, epoch, nonce, credentials: bytes.collect() }
+    }
+
+    pub(crate) fn byline(&self) -> Byline<'_> {
+        let Self { id, epoch, nonce, ref credentials } = *self;
+        Author { id, epoch, nonce, credentials }
+    }
+
+    pub(crate) fn generation(&self) -> Generation {
+        (self.epoch, self.nonce)
+    }
+}
+
+impl Byline<'_> {
+    /// The lengths that credentials can have.
+    pub(crate) const CREDENTIALS: [usize; 3] = [0, 32, 32 + 64];
+
+    pub(crate) fn into_owned(self) -> Author {
+        let Self { id, epoch, nonce, credentials } = self;
+        Author { id, epoch, nonce, credentials: credentials.into() }
+    }
+
+    pub(crate) fn key(self) -> Option<PublicKey> {
+        self.credentials.first_chunk().copied().map(PublicKey)
+    }
+
+    /// Checks that the credentials belong to the id, and that this member admits it.
+    pub(crate) fn admit(self, proofs: Option<&Proofs>) -> Result<(), Refusal> {
+        if self.key().map(|key| key.id()) != proofs.map(|_| self.id) {
+            return Err(Refusal::Forged);
+        }
+        let certificate = self.credentials.last_chunk().copied().map(Certificate);
+        proofs.map_or(Ok(()), |proofs| proofs.admit(&self.id, certificate.as_ref()))
+    }
+}

@@ -1,0 +1,504 @@
+//! The messages of broadcasts: copies, their acknowledgements, names, requests, stability checks and heads.
+
+pub(crate) mod heads;
+
+use serde::ser::SerializeTuple;
+use serde::{Deserialize, Serialize, Serializer};
+use smallvec::SmallVec;
+
+use super::seen;
+use super::topic::{Order, Topic};
+use crate::congestion::{Load, PacketId};
+use crate::id::ShortId;
+use crate::member::zone::label::Zone;
+use crate::signed::Signature;
+use crate::wire::{Bytes, Items, Reader, Unread, Writer, take};
+
+/// Kinds of the messages of broadcasts.
+pub(crate) const ROOM: u8 = 0x90;
+pub(crate) const COPY: u8 = ROOM;
+pub(crate) const RECEIVED: u8 = ROOM | 1;
+pub(crate) const HAVE: u8 = ROOM | 2;
+pub(crate) const ASK: u8 = ROOM | 3;
+pub(crate) const STABILITY_CHECK: u8 = ROOM | 4;
+pub(crate) const STABILITY_ANSWER: u8 = ROOM | 5;
+pub(crate) const HEADS: u8 = ROOM | 6;
+
+const FIFO: u8 = 1;
+const FRAGMENT: u8 = 2;
+const PUSHED: u8 = 4;
+const RANGE: u8 = 8;
+const IN_ZONE: u8 = 16;
+const OF_ZONES: u8 = 32;
+const REQUESTED: u8 = 64;
+
+/// Number of fragments of the largest payload.
+pub(crate) const MAX_FRAGMENTS: u32 = 1 << 16;
+
+/// The last sequence number. No origin comes so far.
+pub(crate) const MAX_SEQUENCE: u64 = 1 << 62;
+
+/// A message of broadcasts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message<'a> {
+    Copy(Copy<'a>),
+    Received(Items<'a, { Receipt::SIZE }>, Load),
+    Have(Items<'a, { Have::SIZE }>),
+    Ask(Asks<'a>),
+    StabilityCheck(StabilityCheck<'a>),
+    StabilityAnswer(StabilityAnswer<'a>),
+    Heads(heads::Message<'a>),
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+        match kind {
+            COPY => Copy::read(body).map(Self::Copy).ok_or(Unread::Malformed),
+            RECEIVED => {
+                let mut reader = Reader(body);
+                let items = reader.value().ok_or(Unread::Malformed)?;
+                Ok(Self::Received(items, Load(reader.byte().unwrap_or(0))))
+            }
+            HAVE => take(body).map(Self::Have),
+            ASK => Asks::read(body).map(Self::Ask),
+            STABILITY_CHECK => take(body).map(Self::StabilityCheck),
+            STABILITY_ANSWER => take(body).map(Self::StabilityAnswer),
+            HEADS => heads::Message::read(body).map(Self::Heads),
+            _ => Err(Unread::Unknown),
+        }
+    }
+}
+
+/// One life of an origin, as messages name it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct OriginName {
+    pub(crate) short: ShortId,
+    /// The target tag of the life.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) life: u32,
+}
+
+impl OriginName {
+    /// Returns all of its bits. In a swarm they are the place of a member among all others.
+    #[inline]
+    pub(crate) fn position(self) -> u64 {
+        u64::from(self.short.0) << 32 | u64::from(self.life)
+    }
+}
+
+/// The place of a copy in the tree of its message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    /// The receiver asked for the copy, and passes it on to nobody.
+    Pulled,
+    /// The same, but the receiver acknowledges it.
+    Answer,
+    /// The receiver acknowledges the copy, and passes it on to nobody.
+    Leaf,
+    /// The receiver acknowledges the copy, and passes it on to these members.
+    Span(Span),
+}
+
+impl Part {
+    /// Returns whether the receiver asked for the copy.
+    pub(crate) fn is_requested(self) -> bool {
+        matches!(self, Self::Pulled | Self::Answer)
+    }
+}
+
+/// The members for which the receiver of a copy answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Span {
+    /// All in a range.
+    All(Range),
+    /// Those in a range that are in the zone of sender and receiver.
+    InZone(Range),
+    /// All in the zones from the first to the last one.
+    Zones(Zone, Zone),
+}
+
+impl Span {
+    fn read(flags: u8, [first, last]: [u32; 2]) -> Option<Self> {
+        let range = Range { first: ShortId(first), last: ShortId(last) };
+        match flags & (IN_ZONE | OF_ZONES) {
+            0 => Some(Self::All(range)),
+            IN_ZONE => Some(Self::InZone(range)),
+            OF_ZONES if first <= last => Some(Self::Zones(Zone(first), Zone(last))),
+            _ => None,
+        }
+    }
+
+    /// Returns its flags, and its two ends.
+    pub(crate) fn to_wire(self) -> (u8, [u32; 2]) {
+        match self {
+            Self::All(Range { first, last }) => (RANGE, [first.0, last.0]),
+            Self::InZone(Range { first, last }) => (RANGE | IN_ZONE, [first.0, last.0]),
+            Self::Zones(first, last) => (RANGE | OF_ZONES, [first.0, last.0]),
+        }
+    }
+}
+
+/// A part of the ring of members by short id: from `first` to `last`, perhaps across zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Range {
+    pub(crate) first: ShortId,
+    pub(crate) last: ShortId,
+}
+
+impl Range {
+    /// Returns the range of all members but one, which comes after the others.
+    pub(crate) fn all_but(one: ShortId) -> Self {
+        Self { first: ShortId(one.0.wrapping_add(1)), last: ShortId(one.0.wrapping_sub(1)) }
+    }
+
+    /// Returns the ranges before and behind a place. If it is outside, the first is the whole range.
+    pub(crate) fn split(self, place: ShortId) -> (Option<Self>, Option<Self>) {
+        let Self { first, last } = self;
+        let from = |short: ShortId| short.0.wrapping_sub(first.0);
+        if from(place) > from(last) {
+            return (Some(self), None);
+        }
+        let before = Self { first, last: ShortId(place.0.wrapping_sub(1)) };
+        let behind = Self { first: ShortId(place.0.wrapping_add(1)), last };
+        ((place != first).then_some(before), (place != last).then_some(behind))
+    }
+}
+
+/// The place of a fragment in a payload that is larger than a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fragment {
+    /// The number of messages of the origin from the first fragment to this one.
+    pub(crate) distance: u64,
+    pub(crate) index: u32,
+    pub(crate) count: u32,
+}
+
+impl Fragment {
+    /// Returns whether this is not the first one of its payload.
+    pub(crate) fn continues(self) -> bool {
+        self.index > 0
+    }
+}
+
+/// Sequence numbers that continue a payload of several datagrams, in one life of an origin. Without them a sequence
+/// number is that of the message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Surplus {
+    /// How many, up to a number.
+    pub(crate) total: u64,
+    /// How many of these are recent.
+    pub(crate) recent: u64,
+}
+
+impl Surplus {
+    /// Reads what is behind a copy and its signature: nothing if the surplus is zero, or the copy comes from a
+    /// member that does not pass it on.
+    fn read(behind: &[u8]) -> Self {
+        let mut reader = Reader(behind.get(size_of::<Signature>()..).unwrap_or(behind));
+        let mut count = || reader.varint().unwrap_or(0);
+        let total = count();
+        Self { total, recent: count().min(total) }
+    }
+}
+
+impl Serialize for Surplus {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self { total, recent } = self;
+        if *total == 0 {
+            serializer.serialize_unit()
+        } else {
+            (total, recent).serialize(serializer)
+        }
+    }
+}
+
+/// A copy of a message, or of a fragment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Copy<'a> {
+    pub(crate) origin: OriginName,
+    pub(crate) sequence: u64,
+    /// The number of messages of the origin back to the one before on this topic, or zero if there is
+    /// none.
+    pub(crate) predecessor: u64,
+    /// The number of messages of the origin before this one that were young when it was published.
+    pub(crate) recent: u64,
+    /// Milliseconds since the message was published.
+    pub(crate) age: u32,
+    pub(crate) hops: u8,
+    pub(crate) order: Order,
+    pub(crate) topic: Topic,
+    pub(crate) fragment: Option<Fragment>,
+    pub(crate) part: Part,
+    pub(crate) payload: &'a [u8],
+    pub(crate) surplus: Surplus,
+}
+
+impl<'a> Copy<'a> {
+    /// Bytes of the longest copy, besides the payload.
+    pub(crate) const OVERHEAD: usize = 4 + 4 + 1 + 3 * 9 + 5 + 1 + 4 + (9 + 3 + 3) + 8 + 3 + 2 * 9;
+
+    /// Reads a copy; `None` if it is malformed. Bytes behind it are ignored.
+    pub(crate) fn read(body: &'a [u8]) -> Option<Self> {
+        Self::take(&mut Reader(body))
+    }
+
+    /// Reads a copy, and leaves the bytes behind its payload: perhaps a signature, and then the surplus.
+    pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
+        let flags = reader.byte()?;
+        let has = |flag: u8| flags & flag != 0;
+        let origin = OriginName { short: ShortId(reader.fixed32()?), life: reader.fixed32()? };
+        let sequence = reader.varint().filter(|sequence| (1..=MAX_SEQUENCE).contains(sequence))?;
+        let mut distance = || reader.varint().filter(|distance| *distance < sequence);
+        let (predecessor, recent) = (distance()?, distance()?);
+        let (age, hops) = (reader.varint32()?, reader.byte()?);
+        let topic = Topic(reader.fixed32()?);
+        let fragment = if has(FRAGMENT) {
+            let distance = reader.varint().filter(|distance| *distance < sequence)?;
+            let (index, count) = (reader.varint32()?, reader.varint32()?);
+            let is_inside = index < count && count <= MAX_FRAGMENTS && u64::from(index) <= distance;
+            Some(Fragment { distance, index, count }).filter(|_| is_inside)?.into()
+        } else {
+            None
+        };
+        let part = match (has(PUSHED), has(RANGE)) {
+            (true, true) => Part::Span(Span::read(flags, [reader.fixed32()?, reader.fixed32()?])?),
+            (true, false) if has(REQUESTED) => Part::Answer,
+            (true, false) => Part::Leaf,
+            (false, false) => Part::Pulled,
+            (false, true) => return None,
+        };
+        let len = usize::try_from(reader.varint()?).ok()?;
+        let payload = reader.slice(len)?;
+        let order = if has(FIFO) { Order::Fifo } else { Order::None };
+        let surplus = Surplus::read(reader.0);
+        Some(Self {
+            origin,
+            sequence,
+            predecessor,
+            recent,
+            age,
+            hops,
+            order,
+            topic,
+            fragment,
+            part,
+            payload,
+            surplus,
+        })
+    }
+
+    /// Returns the number up to which the origin had dropped its messages when it published this one.
+    pub(crate) fn floor(&self) -> u64 {
+        self.sequence - self.recent - 1
+    }
+
+    /// Returns the fields that the origin signs with the payload: all that no other node changes.
+    pub(crate) fn signed(&self) -> impl Serialize + use<> {
+        let Self { sequence, predecessor, recent, topic, .. } = *self;
+        let fragment = self.fragment.map(|part| (part.distance, part.index, part.count));
+        let is_ordered = self.order == Order::Fifo;
+        let life = self.origin.life.to_le_bytes();
+        (life, sequence, predecessor, recent, is_ordered, topic, fragment)
+    }
+
+    fn flags(&self) -> u8 {
+        let flag = |set: bool, flag: u8| if set { flag } else { 0 };
+        flag(self.order == Order::Fifo, FIFO)
+            | flag(self.fragment.is_some(), FRAGMENT)
+            | flag(self.part != Part::Pulled, PUSHED)
+            | flag(self.part == Part::Answer, REQUESTED)
+            | if let Part::Span(span) = self.part { span.to_wire().0 } else { 0 }
+    }
+}
+
+impl Serialize for Copy<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut tuple = serializer.serialize_tuple(6)?;
+        let origin = (self.origin.short, self.origin.life.to_le_bytes());
+        tuple.serialize_element(&(self.flags(), origin))?;
+        tuple.serialize_element(&(self.sequence, self.predecessor, self.recent))?;
+        tuple.serialize_element(&(self.age, self.hops, self.topic))?;
+        if let Some(Fragment { distance, index, count }) = self.fragment {
+            tuple.serialize_element(&(distance, index, count))?;
+        }
+        if let Part::Span(span) = self.part {
+            tuple.serialize_element(&span.to_wire().1.map(u32::to_le_bytes))?;
+        }
+        tuple.serialize_element(&Bytes(self.payload))?;
+        tuple.end()
+    }
+}
+
+/// The acknowledgement of a copy that was pushed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Receipt {
+    pub(crate) origin: ShortId,
+    /// The lower half of the sequence number.
+    pub(crate) sequence: u32,
+}
+
+/// Receipts for one member.
+pub(crate) type Receipts = SmallVec<[Receipt; 2]>;
+
+impl Receipt {
+    pub(crate) const SIZE: usize = 8;
+
+    pub(crate) fn id(self) -> PacketId {
+        PacketId { origin: self.origin, sequence: self.sequence, level: 0 }
+    }
+
+    pub(crate) fn from_bytes(bytes: [u8; Self::SIZE]) -> Self {
+        let mut reader = Reader(&bytes);
+        let mut word = || reader.fixed32().unwrap_or(0);
+        Self { origin: ShortId(word()), sequence: word() }
+    }
+
+    pub(crate) fn to_bytes(self) -> [u8; Self::SIZE] {
+        let mut bytes = [0; Self::SIZE];
+        bytes[..4].copy_from_slice(&self.origin.0.to_le_bytes());
+        bytes[4..].copy_from_slice(&self.sequence.to_le_bytes());
+        bytes
+    }
+}
+
+/// The name of a message that the sender holds, and of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Have {
+    pub(crate) origin: OriginName,
+    pub(crate) high: u64,
+    /// The number of messages up to `high` that members may still hold.
+    pub(crate) count: u16,
+    /// Milliseconds since `high` was published.
+    pub(crate) age: u32,
+}
+
+impl Have {
+    pub(crate) const SIZE: usize = 22;
+
+    /// Returns whether an origin can have such numbers.
+    pub(crate) fn is_sound(self) -> bool {
+        (self.count.into()..=MAX_SEQUENCE).contains(&self.high)
+    }
+
+    pub(crate) fn from_bytes(bytes: [u8; Self::SIZE]) -> Self {
+        let mut reader = Reader(&bytes);
+        let origin = read_origin(&mut reader);
+        let high = u64::from_le_bytes(reader.array().unwrap_or_default());
+        let count = u16::from_le_bytes(reader.array().unwrap_or_default());
+        Self { origin, high, count, age: reader.fixed32().unwrap_or(0) }
+    }
+
+    pub(crate) fn to_bytes(self) -> [u8; Self::SIZE] {
+        let mut bytes = [0; Self::SIZE];
+        write_origin(&mut bytes, self.origin);
+        bytes[8..16].copy_from_slice(&self.high.to_le_bytes());
+        bytes[16..18].copy_from_slice(&self.count.to_le_bytes());
+        bytes[18..].copy_from_slice(&self.age.to_le_bytes());
+        bytes
+    }
+}
+
+/// A request for `count` messages from `first` on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Ask {
+    pub(crate) origin: OriginName,
+    pub(crate) first: u64,
+    pub(crate) count: u16,
+}
+
+impl Ask {
+    pub(crate) const SIZE: usize = 18;
+
+    pub(crate) fn of(origin: OriginName, span: seen::Span) -> Self {
+        Self { origin, first: span.first, count: span.len().try_into().unwrap_or(u16::MAX) }
+    }
+
+    /// Returns whether this has the greatest count, which stands for all numbers from the first one on.
+    pub(crate) fn is_open(self) -> bool {
+        self.count == u16::MAX
+    }
+
+    pub(crate) fn from_bytes(bytes: [u8; Self::SIZE]) -> Self {
+        let mut reader = Reader(&bytes);
+        let origin = read_origin(&mut reader);
+        let first = u64::from_le_bytes(reader.array().unwrap_or_default());
+        Self { origin, first, count: u16::from_le_bytes(reader.array().unwrap_or_default()) }
+    }
+
+    pub(crate) fn to_bytes(self) -> [u8; Self::SIZE] {
+        let mut bytes = [0; Self::SIZE];
+        write_origin(&mut bytes, self.origin);
+        bytes[8..16].copy_from_slice(&self.first.to_le_bytes());
+        bytes[16..].copy_from_slice(&self.count.to_le_bytes());
+        bytes
+    }
+}
+
+/// The request for some holes of one origin, the lowest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Asks<'a> {
+    pub(crate) items: Items<'a, { Ask::SIZE }>,
+    /// Age in milliseconds from which on the sender needs no message. `None` if it knows no heads.
+    pub(crate) max_age: Option<u32>,
+}
+
+impl<'a> Asks<'a> {
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, Unread> {
+        let mut reader = Reader(body);
+        Ok(Self { items: reader.value().ok_or(Unread::Malformed)?, max_age: reader.varint32() })
+    }
+
+    pub(crate) fn iter(self) -> impl Iterator<Item = Ask> {
+        self.items.iter().map(Ask::from_bytes)
+    }
+}
+
+/// A question of an origin, or of a member that passes it on: has everybody in the range all messages up to a
+/// number?
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StabilityCheck<'a> {
+    pub(crate) origin: OriginName,
+    pub(crate) high: u64,
+    pub(crate) range: Range,
+    /// Milliseconds until the sender waits no longer.
+    pub(crate) wait: u32,
+    /// The short ids of members that were late the last time. Nobody waits for them.
+    #[serde(borrow)]
+    pub(crate) excused: Items<'a, 4>,
+}
+
+/// The answer to a stability check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StabilityAnswer<'a> {
+    pub(crate) origin: OriginName,
+    pub(crate) high: u64,
+    /// Whether the sender still waits, for messages or for the answers of others.
+    pub(crate) is_waiting: bool,
+    /// The short ids of members that lack something, as far as the sender knows.
+    #[serde(borrow)]
+    pub(crate) late: Items<'a, 4>,
+}
+
+fn read_origin(reader: &mut Reader<'_>) -> OriginName {
+    let mut word = || reader.fixed32().unwrap_or(0);
+    OriginName { short: ShortId(word()), life: word() }
+}
+
+fn write_origin(bytes: &mut [u8], origin: OriginName) {
+    bytes[..4].copy_from_slice(&origin.short.0.to_le_bytes());
+    bytes[4..8].copy_from_slice(&origin.life.to_le_bytes());
+}
+
+/// Appends a message of items of `N` bytes each: as many of the first ones as fit. Returns their number.
+pub(crate) fn write_items<const N: usize>(
+    writer: &mut Writer<'_>,
+    kind: u8,
+    items: &[[u8; N]],
+) -> usize {
+    let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
+    let fitting = &items[..items.len().min(room)];
+    if !fitting.is_empty() {
+        writer.put(kind, &fitting.as_flattened());
+    }
+    fitting.len()
+}

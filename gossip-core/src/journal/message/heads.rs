@@ -1,0 +1,95 @@
+//! The messages of the anti-entropy of heads. Nodes and swarms each carry them under one kind.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Copy, MAX_SEQUENCE, OriginName};
+use crate::journal::author::Byline;
+use crate::signed::Signature;
+use crate::wire::{Items, Reader, Unread, serialize_bytes, take};
+
+/// Number of buckets in a comparison.
+pub(crate) const MAX_BUCKETS: usize = 256;
+
+/// Bytes of the longest proof of a head.
+const MAX_PROOF: usize = Copy::OVERHEAD + 32 + size_of::<Signature>();
+
+/// A horizon travels as its age in milliseconds, or as zero if the sender has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Message<'a> {
+    /// The hash of all heads that the sender has.
+    Sum {
+        sum: [u8; 8],
+        horizon: u64,
+    },
+    /// The same for each bucket. The receiver answers with its heads in those that differ.
+    Buckets {
+        salt: u8,
+        horizon: u64,
+        /// Age in milliseconds from which on the sender needs no message.
+        max_age: u32,
+        #[serde(borrow)]
+        hashes: Items<'a, 2>,
+    },
+    Head(#[serde(borrow)] Head<'a>),
+    /// The end of an answer that was cut short: the next request begins at this number.
+    Next {
+        origin: OriginName,
+        sequence: u64,
+    },
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, Unread> {
+        const VARIANTS: u8 = 4;
+        if body.first().is_some_and(|variant| *variant >= VARIANTS) {
+            return Err(Unread::Unknown);
+        }
+        Some(take::<Self>(body)?).filter(Self::is_sound).ok_or(Unread::Malformed)
+    }
+
+    fn is_sound(&self) -> bool {
+        match self {
+            Self::Buckets { hashes, .. } => (1..=MAX_BUCKETS).contains(&(hashes.0.len() / 2)),
+            Self::Head(Head { author, last, old, proof, .. }) => {
+                (old.sequence.max(1)..=MAX_SEQUENCE).contains(&last.sequence)
+                    && Byline::CREDENTIALS.contains(&author.credentials.len())
+                    && proof.len() <= MAX_PROOF
+            }
+            Self::Sum { .. } | Self::Next { .. } => true,
+        }
+    }
+}
+
+/// The last sequence number of an origin, as far as the sender knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Head<'a> {
+    #[serde(borrow)]
+    pub(crate) author: Byline<'a>,
+    pub(crate) last: Aged,
+    /// The last number that the sender has dropped, or that is too old for the receiver. Zeros if there is none.
+    pub(crate) old: Aged,
+    /// Whether the sender has dropped `old`. If not, it only exceeds a request's maximum age, which may be stale.
+    pub(crate) is_dropped: bool,
+    /// Where members sign: the copy of the last message, with the digest of its payload in place of the payload.
+    #[serde(serialize_with = "serialize_bytes")]
+    pub(crate) proof: &'a [u8],
+}
+
+impl<'a> Head<'a> {
+    /// Returns the copy in the proof with its digest and signature, if it is that of this head.
+    pub(crate) fn signed(&self, origin: OriginName) -> Option<(Copy<'a>, &'a [u8; 32], Signature)> {
+        let mut reader = Reader(self.proof);
+        let is_last =
+            |copy: &Copy<'_>| (copy.origin, copy.sequence) == (origin, self.last.sequence);
+        let copy = Copy::take(&mut reader).filter(is_last)?;
+        Some((copy, copy.payload.try_into().ok()?, reader.array()?))
+    }
+}
+
+/// A sequence number with the surplus up to it, and the milliseconds that have passed at least since it was published.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Aged {
+    pub(crate) sequence: u64,
+    pub(crate) surplus: u64,
+    pub(crate) age: u64,
+}

@@ -1,0 +1,217 @@
+//! The spread of histories: what one member has seen of keys outlives it in the others.
+//!
+//! A node requests the history of a peer, page by page. It may learn a page only if it has all keys that the peer had
+//! then, or it would take the missing ones for removed. So it learns a page at once if both hold equal keys. Otherwise
+//! it keeps the page until it has swept that peer.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::keys::draft::Draft;
+use crate::keys::message::HistoryPage;
+use crate::keys::store::history::Place;
+use crate::membership::context::Context;
+use crate::{Address, Instant, NodeId};
+
+/// Number of requests for one page before a node gives the peer up.
+const TRIES: u8 = 3;
+
+/// Number of exchanges that follow the first one soon, because a peer that is new itself has little history.
+const REPEATS: u8 = 3;
+
+/// The least time between two exchanges, for each page.
+const REST: Duration = Duration::from_secs(1);
+
+/// Number of new gaps in its history for which a node asks early, and the least time until then.
+const GAPS: usize = 64;
+const GAP_REST: Duration = Duration::from_secs(10);
+
+/// Number of pages that may wait for a sweep.
+const MAX_PAGES: usize = 64;
+
+/// The peer whose history is requested, and the tag of its generation.
+type Source = (NodeId, u32);
+
+#[derive(Clone, Copy, Debug)]
+enum Stage {
+    /// The next exchange begins at `due`, or from `rested` on if the history has more than this many `gaps`.
+    Idle {
+        due: Instant,
+        rested: Instant,
+        gaps: usize,
+    },
+    Asking {
+        source: Source,
+        timeout: Instant,
+        tries: u8,
+    },
+    /// Pages wait for a sweep that begins after `ready`. By then no earlier answer of the peer is still on its way.
+    Waiting {
+        source: Source,
+        ready: Instant,
+    },
+}
+
+/// The exchange of this node with the history of a peer.
+#[derive(Clone, Debug)]
+pub(super) struct Exchange {
+    stage: Stage,
+    /// Where the next page begins, or `None` after the last one.
+    place: Option<Place>,
+    /// The pages that wait for a sweep, and the number of all pages so far.
+    pages: Vec<Box<[u8]>>,
+    count: u32,
+    /// Number of exchanges that have ended.
+    ended: u8,
+}
+
+impl Exchange {
+    pub(super) fn new(now: Instant) -> Self {
+        let stage = Stage::Idle { due: now, rested: now, gaps: 0 };
+        Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0 }
+    }
+
+    /// Returns whether the first exchange is in progress.
+    pub(super) fn is_first(&self) -> bool {
+        self.ended == 0 && !matches!(self.stage, Stage::Idle { .. })
+    }
+
+    pub(super) fn has_ended_once(&self) -> bool {
+        self.ended > 0
+    }
+
+    /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
+    pub(super) fn awaited(&self) -> Option<(NodeId, Instant)> {
+        match self.stage {
+            Stage::Waiting { source, ready } => Some((source.0, ready)),
+            _ => None,
+        }
+    }
+
+    /// Begins an exchange if it is time, with a peer whose keys are equal or were swept.
+    pub(super) fn ask<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        with: NodeId,
+        is_equal: bool,
+    ) {
+        let Stage::Idle { due, rested, gaps } = self.stage else { return };
+        let has_gaps = rested <= cx.now && cx.store.history.gaps() > gaps;
+        if due > cx.now && !has_gaps {
+            return;
+        }
+        let claim = cx.table.get(&with).map(|slot| &slot.member.claim);
+        if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.knows_histories())
+            && let Some(source) = source_of(cx, with)
+        {
+            (self.place, self.count) = (Some(Place::FIRST), 0);
+            self.request(cx, source, 0);
+        }
+    }
+
+    fn request<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
+        let timeout = cx.now + cx.config.detector.probe_timeout;
+        self.stage = Stage::Asking { source, timeout, tries: tries + 1 };
+        cx.send(source.0, Draft::Question { from: self.place.unwrap_or(Place::FIRST) });
+    }
+
+    /// Handles a page, which this node has learnt already if its sender's keys are `equal`.
+    pub(super) fn on_page<A>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        page: &HistoryPage<'_>,
+        is_equal: bool,
+    ) {
+        let Stage::Asking { source, .. } = self.stage else { return };
+        let is_repeated = page.place.is_some() && page.place <= self.place;
+        if source.0 != from || is_repeated {
+            return;
+        }
+        (self.place, self.count) = (page.place, self.count.saturating_add(1));
+        // A full history takes about 64 bytes for each key that fits into the store.
+        if self.count > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+            return self.give_up(cx.now);
+        }
+        if !is_equal && !page.extracts.is_empty() {
+            self.pages.push(page.extracts.into());
+        }
+        self.stage = Stage::Waiting { source, ready: cx.now + cx.config.detector.probe_timeout };
+        if self.pages.is_empty() || self.place.is_some() && self.pages.len() < MAX_PAGES {
+            self.proceed(cx);
+        }
+    }
+
+    /// Returns the pages that waited for a peer, which was swept in a round that `began` then.
+    /// [`proceed`](Self::proceed) must follow.
+    pub(super) fn take_pages<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        peer: NodeId,
+        began: Instant,
+    ) -> Option<Vec<Box<[u8]>>> {
+        let Stage::Waiting { source, ready } = self.stage else { return None };
+        if source.0 != peer || began < ready {
+            return None;
+        }
+        if source_of(cx, peer) != Some(source) {
+            // It has restarted, and may have lost the keys.
+            self.give_up(cx.now);
+            return None;
+        }
+        Some(core::mem::take(&mut self.pages))
+    }
+
+    /// Requests the next page, or ends the exchange after the last one.
+    pub(super) fn proceed<A>(&mut self, cx: &mut Context<'_, A>) {
+        let Stage::Waiting { source, .. } = self.stage else { return };
+        if self.place.is_some() {
+            return self.request(cx, source, 0);
+        }
+        let rest = REST.saturating_mul(self.count);
+        let pause =
+            if self.ended < REPEATS { rest * (1 << self.ended) } else { cx.config.keys.grace };
+        let gaps = cx.store.history.gaps() + GAPS;
+        self.stage = Stage::Idle { due: cx.now + pause, rested: cx.now + GAP_REST + rest, gaps };
+        self.ended = self.ended.saturating_add(1);
+    }
+
+    /// Drops the pages of a peer that does not answer, and asks another one soon.
+    pub(super) fn give_up(&mut self, now: Instant) {
+        self.stage = Stage::Idle { due: now + REST, rested: now + REST, gaps: 0 };
+        self.pages = Vec::new();
+        self.ended = self.ended.max(1);
+    }
+
+    /// Drops the pages of a peer, if they wait for the sweep that has failed.
+    pub(super) fn on_sweep_failed(&mut self, now: Instant, peer: NodeId) {
+        if self.awaited().is_some_and(|(source, _)| source == peer) {
+            self.give_up(now);
+        }
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        match self.stage {
+            Stage::Asking { timeout, .. } => Some(timeout),
+            _ => None,
+        }
+    }
+
+    pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
+        match self.stage {
+            Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
+                self.give_up(cx.now);
+            }
+            Stage::Asking { source, timeout, tries } if timeout <= cx.now => {
+                self.request(cx, source, tries);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn source_of<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Source> {
+    let slot = cx.table.get(&id)?;
+    Some((id, cx.table.target_tag(&id, slot.member.incarnation())))
+}

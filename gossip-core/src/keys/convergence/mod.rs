@@ -1,0 +1,296 @@
+//! How a node knows that it has the keys of the cluster, and that the cluster has its own.
+//!
+//! In a quiet cluster the digests in pings show that, at no cost. Beside busy writers they hardly ever agree, so the
+//! node runs a [`round`] of [`sweep`]s every few seconds, which also fetches what rumours have missed. The application
+//! asks for a round with a [`Barrier`], and a node that leaves runs one to hand its shared keys over.
+
+pub(crate) mod exchange;
+mod handle;
+mod round;
+mod sweep;
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+
+use exchange::Exchange;
+use round::{Round, Step};
+use sweep::Sweep;
+
+use crate::membership::context::{Context, Machine, State};
+use crate::util::rng::Rng;
+use crate::{Address, Config, Instant, NodeId, time};
+
+/// Number of peers that confirm a barrier, or the keys of a node that was behind. Otherwise one is enough.
+const QUORUM: usize = 3;
+
+/// Repair intervals from a change to a round, unless digests agree by then: for a node that is behind, and for others.
+const FIRST_DELAY: u32 = 5;
+const PERIOD: u32 = 25;
+
+/// Number of periods without agreement or a finished round after which a node has fallen behind.
+const TRUSTED_PERIODS: u32 = 3;
+
+/// A point in time up to which a node exchanges keys with its peers; see
+/// [`Node::keys_barrier`](crate::Node::keys_barrier).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Barrier(u64);
+
+/// How far a node's keys can be trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Freshness {
+    /// The node has started or joined, or a partition has healed.
+    Behind,
+    /// The digests agreed, and nothing has happened since.
+    Quiet,
+    /// Keys change. Peers had all writes of this node at the last round if it `is_confirmed`.
+    Busy { trusted_until: Instant, is_confirmed: bool },
+}
+
+/// The state of the hand-over of a node that leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Handover {
+    Running,
+    Confirmed,
+    /// No peer stays.
+    Impossible,
+}
+
+/// The rounds of one node, and what they have shown.
+#[derive(Clone, Debug)]
+pub(crate) struct Convergence {
+    rng: Rng,
+    freshness: Freshness,
+    /// Whether the node has neither had the keys of a cluster nor heard its hybrid clock.
+    lacks_clock: bool,
+    /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
+    seed: Option<NodeId>,
+    /// Whether a member with keys has ever admitted this node.
+    has_met_keys: bool,
+    round: Option<Round>,
+    /// The timeout of the round, or the beginning of the next one.
+    due: Option<Instant>,
+    /// The last barrier that was set, the last one before the present round, and the last one that was passed.
+    set: Barrier,
+    covered: Barrier,
+    passed: Barrier,
+    /// Whether the application has written since the last round began.
+    has_written: bool,
+    handover: Option<Handover>,
+    history: Exchange,
+}
+
+impl Convergence {
+    pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
+        Self {
+            rng: Rng::new(entropy, "convergence"),
+            freshness: Freshness::Behind,
+            lacks_clock: true,
+            seed: None,
+            has_met_keys: false,
+            round: None,
+            due: None,
+            set: Barrier(0),
+            covered: Barrier(0),
+            passed: Barrier(0),
+            has_written: false,
+            handover: None,
+            history: Exchange::new(now),
+        }
+    }
+
+    /// Returns whether this node may have written without knowing the clock of the cluster, which it knows from now on.
+    pub(crate) fn take_lacks_clock(&mut self) -> bool {
+        core::mem::take(&mut self.lacks_clock)
+    }
+
+    /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
+    pub(crate) fn lacks_history(&self) -> bool {
+        self.has_met_keys && !self.history.has_ended_once()
+    }
+
+    /// Returns whether leaving waits for a peer to confirm the shared keys.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.handover == Some(Handover::Running)
+    }
+
+    /// Notes that peers may have keys that this node lacks, and that `seed` surely has some.
+    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>, seed: Option<NodeId>) {
+        let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
+        (self.freshness, self.seed) = (Freshness::Behind, self.seed.or(seed));
+        self.has_met_keys |= seed.is_some();
+        if self.handover.is_none() {
+            self.round = None;
+        }
+        if self.set > self.passed {
+            self.schedule(cx.now);
+        } else if self.seed.is_some() || self.due.is_some() {
+            self.schedule(cx.now + cx.config.repair.interval * FIRST_DELAY);
+        }
+    }
+
+    /// Returns the sweep, if it is with this peer.
+    fn sweep_with(&mut self, peer: Option<NodeId>) -> Option<&mut Sweep> {
+        self.round.as_mut()?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
+    }
+
+    /// Notes a change of the keys, or a peer with other keys.
+    fn doubt(&mut self, now: Instant, config: &Config) {
+        if self.freshness == Freshness::Quiet {
+            self.freshness = busy(now, config, false);
+        }
+        if self.due.is_none() {
+            let intervals = if self.freshness == Freshness::Behind { FIRST_DELAY } else { PERIOD };
+            self.schedule(now + config.repair.interval * intervals);
+        }
+    }
+
+    /// Begins the next round at this time at the latest.
+    fn schedule(&mut self, at: Instant) {
+        if self.round.is_none() && self.handover.is_none() {
+            self.due = time::earliest([self.due, Some(at)]);
+        }
+    }
+
+    /// Notes a write of the application.
+    fn on_write(&mut self) {
+        self.has_written = true;
+        if let Freshness::Busy { is_confirmed, .. } = &mut self.freshness {
+            *is_confirmed = false;
+        }
+    }
+
+    /// Notes that this node has all keys of a peer, since both are `equal` or the peer was swept.
+    fn on_confirmed<A: Address>(&mut self, cx: &mut Context<'_, A>, peer: NodeId, is_equal: bool) {
+        self.seed.take_if(|seed| *seed == peer);
+        if self.seed.is_none() && self.handover.is_none() {
+            self.history.ask(cx, peer, is_equal);
+        }
+    }
+
+    /// Notes that the last few peers had the same keys as this node.
+    fn on_agreement(&mut self, now: Instant) {
+        self.lacks_clock &= self.seed.is_some();
+        if self.freshness == Freshness::Behind {
+            self.freshness = Freshness::Quiet;
+        }
+        if self.seed.is_some() || self.set > self.passed {
+            self.schedule(now);
+        }
+    }
+
+    /// Returns the peer without which the present round does not finish.
+    fn required<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
+        let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
+        let is_live = |id: &NodeId| cx.table.get(id).is_some_and(|it| it.member.status().is_live());
+        self.seed = self.seed.filter(is_live);
+        let source = self.history.awaited().filter(|(_, ready)| *ready <= began);
+        let source = source.map(|(source, _)| source);
+        if source.is_some_and(|source| !is_live(&source)) {
+            self.history.give_up(cx.now);
+            return self.seed;
+        }
+        self.seed.or(source)
+    }
+
+    fn begin_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let is_urgent = self.set > self.passed || self.freshness == Freshness::Behind;
+        let has_source = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
+        let quorum = match self.handover {
+            None if is_urgent => QUORUM,
+            None if has_source || self.seed.is_some() => 0,
+            _ => 1,
+        };
+        let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
+        round.is_awaited |= self.set > self.passed;
+        (self.round, self.covered, self.has_written) = (Some(round), self.set, false);
+    }
+
+    /// Lets the round do what needs no waiting, and restarts its timeout.
+    fn advance<A: Address>(&mut self, cx: &mut Context<'_, A>) -> Option<Step> {
+        let required = self.required(cx);
+        let round = self.round.as_mut()?;
+        let step = round.advance(cx, &mut self.rng, required);
+        self.due = Some(cx.now + round.timeout(cx));
+        match step {
+            Some(Step::Finished) => self.finish_round(cx),
+            Some(Step::Overdue(peer)) => self.history.on_sweep_failed(cx.now, peer),
+            Some(Step::Swept(_)) | None => {}
+        }
+        step
+    }
+
+    fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let Some(round) = self.round.take() else { return };
+        let is_confirmed = !round.confirmed.is_empty();
+        self.due = None;
+        if let Some(handover) = &mut self.handover {
+            *handover = if is_confirmed { Handover::Confirmed } else { Handover::Impossible };
+            return;
+        }
+        if is_confirmed {
+            (self.passed, self.lacks_clock) = (self.covered, false);
+            self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
+        }
+        if cx.table.live().len() == 0 {
+            return;
+        }
+        let ready = self.history.awaited().map(|(_, ready)| ready);
+        if self.set > self.passed || ready.is_some_and(|ready| ready <= cx.now) {
+            self.begin_round(cx);
+        } else {
+            self.due = time::earliest([Some(cx.now + cx.config.repair.interval * PERIOD), ready]);
+        }
+    }
+
+    /// Begins a round if one is needed, or repeats what the present one has no answer to. Returns whether there is a
+    /// round.
+    fn on_due<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        is_quiet: bool,
+        is_syncing: bool,
+    ) -> bool {
+        let is_needed = self.set > self.passed
+            || self.seed.is_some()
+            || self.history.awaited().is_some()
+            || self.is_handing_over()
+            || !is_quiet && !cx.store.records.is_overflowing();
+        if !is_needed {
+            (self.round, self.due) = (None, None);
+            if is_quiet && cx.table.live().len() > 0 {
+                self.freshness = Freshness::Quiet;
+            }
+            return false;
+        }
+        let required = self.required(cx);
+        match &mut self.round {
+            None => self.begin_round(cx),
+            Some(round) => {
+                if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
+                    self.seed.take_if(|seed| *seed == peer && round.is_exhausted());
+                    self.history.on_sweep_failed(cx.now, peer);
+                }
+            }
+        }
+        true
+    }
+}
+
+fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Freshness {
+    let trusted_until = now + config.repair.interval * PERIOD * TRUSTED_PERIODS;
+    Freshness::Busy { trusted_until, is_confirmed }
+}
+
+impl<A: Address> Machine<A> for Convergence {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        time::earliest([self.due, self.history.next_timeout()])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        self.history.on_timeout(&mut state.cx());
+    }
+
+    // Nobody is judged by them.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}

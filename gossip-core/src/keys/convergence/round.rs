@@ -1,0 +1,231 @@
+//! A round: this node pings a few peers, and sweeps one after the other those whose keys differ.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::sweep::Sweep;
+use crate::keys::transfer::BULK;
+use crate::member::{Phase, Slot, Table};
+use crate::membership::context::Context;
+use crate::membership::effect::Effect;
+use crate::replica::Set;
+use crate::transport::draft::RequestKind;
+use crate::util::rng::Rng;
+use crate::{Address, Instant, NodeId};
+
+/// Number of timeouts in a row after which a round gives a peer up.
+const MAX_TIMEOUTS: u8 = 4;
+
+/// Number of further peers that a round pings if it is in a hurry, or a ping had no answer.
+const SPARE: usize = 2;
+
+type Peers = SmallVec<[NodeId; 4]>;
+
+/// A round in progress.
+#[derive(Clone, Debug)]
+pub(super) struct Round {
+    pub(super) began: Instant,
+    /// Part of the nonces of its pings, so that no earlier ack counts.
+    salt: u32,
+    /// Number of peers that must confirm, as far as there are so many.
+    quorum: usize,
+    /// Whether this node hands its shared keys over to a peer that stays.
+    is_handover: bool,
+    /// Whether the application waits for peers to get the keys of this node.
+    pub(super) is_awaited: bool,
+    /// The peers that had equal keys, or were swept.
+    pub(super) confirmed: Peers,
+    /// Whether one of them has the keys of this node.
+    pub(super) is_delivered: bool,
+    /// The peers that have answered with other keys, and wait for their sweep.
+    differing: Peers,
+    /// Number of pings without an answer.
+    unanswered: usize,
+    pub(super) sweep: Option<Sweep>,
+    /// Number of timeouts since the last progress.
+    pub(super) timeouts: u8,
+    /// Number of sweeps that were given up.
+    failures: u8,
+}
+
+/// The next thing that has happened in a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Swept(NodeId),
+    /// The sweep with this peer has missed its deadline.
+    Overdue(NodeId),
+    Finished,
+}
+
+impl Round {
+    pub(super) fn new(now: Instant, rng: &mut Rng, quorum: usize, is_handover: bool) -> Self {
+        Self {
+            began: now,
+            salt: rng.next_u32(),
+            quorum,
+            is_handover,
+            is_awaited: is_handover,
+            confirmed: Peers::new(),
+            is_delivered: false,
+            differing: Peers::new(),
+            unanswered: 0,
+            sweep: None,
+            timeouts: 0,
+            failures: 0,
+        }
+    }
+
+    /// Returns the nonce of this round's pings to a peer.
+    pub(super) fn nonce<A: Address>(&self, table: &Table<A>, to: &NodeId) -> u32 {
+        table.cookie(to, 0) ^ self.salt
+    }
+
+    /// Returns the time after which the round repeats what has no answer.
+    pub(super) fn timeout<A>(&self, cx: &Context<'_, A>) -> Duration {
+        let is_resting = self.sweep.is_none() && self.unanswered == 0;
+        let doublings = if is_resting { self.failures.min(7) } else { self.timeouts.min(3) };
+        cx.config.repair.interval * (1 << doublings)
+    }
+
+    /// Returns whether the round has tried in vain for far longer than it takes to detect a crash.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.timeouts >= 4 * MAX_TIMEOUTS || self.failures >= MAX_TIMEOUTS
+    }
+
+    /// Handles the answer to a ping of this round.
+    pub(super) fn on_ack<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId, is_equal: bool) {
+        self.unanswered = self.unanswered.saturating_sub(1);
+        if !cx.table.get(&from).is_some_and(|slot| self.is_candidate(slot)) {
+            return;
+        }
+        self.timeouts = 0;
+        if is_equal {
+            self.confirmed.push(from);
+            self.is_delivered = true;
+        } else if self.is_handover || !cx.store.records.is_overflowing() {
+            self.differing.push(from);
+        } else {
+            // A full store stays different.
+            self.failures = self.failures.saturating_add(1);
+            self.timeouts = MAX_TIMEOUTS;
+        }
+    }
+
+    /// Does what needs no waiting. The round does not finish before the `required` peer has confirmed, which it asks
+    /// last.
+    pub(super) fn advance<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        rng: &mut Rng,
+        required: Option<NodeId>,
+    ) -> Option<Step> {
+        if let Some(sweep) = self.sweep.take_if(|sweep| sweep.is_done())
+            && cx.table.get(&sweep.with).is_some_and(|slot| self.is_candidate(slot))
+        {
+            self.confirmed.push(sweep.with);
+            self.is_delivered |= sweep.pushes;
+            return Some(Step::Swept(sweep.with));
+        }
+        if let Some(sweep) = self.sweep.take_if(|sweep| sweep.deadline <= cx.now) {
+            self.failures = self.failures.saturating_add(1);
+            return Some(Step::Overdue(sweep.with));
+        }
+        // Peers that are live but out of reach, or have no room for keys, hold nobody up.
+        if self.timeouts > MAX_TIMEOUTS || self.failures > 1 {
+            self.quorum = self.quorum.min(self.confirmed.len().max(1));
+        }
+        if self.sweep.is_none() {
+            let missing = self.missing(cx.table);
+            if missing == 0 && required.is_none() {
+                return Some(Step::Finished);
+            }
+            self.differing.retain(|peer| missing > 0 || Some(*peer) == required);
+            self.sweep = self.differing.pop().map(|with| Sweep::new(cx, with, self.is_handover));
+            if self.sweep.is_none() && self.unanswered == 0 && self.timeouts == 0 {
+                self.ping(cx, rng, required);
+            }
+        }
+        self.sweep.as_mut()?.request_parts(cx, false);
+        None
+    }
+
+    /// Repeats what has no answer. `is_syncing` is whether a request is transferring keys. Returns a peer that the
+    /// round gives up.
+    pub(super) fn on_timeout<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        rng: &mut Rng,
+        required: Option<NodeId>,
+        is_syncing: bool,
+    ) -> Option<NodeId> {
+        // A peer that lacks many keys fetches them itself. A second transfer would share its link.
+        if let Some(sweep) = &mut self.sweep
+            && !self.is_awaited
+            && sweep.missing_at_peer() >= BULK
+        {
+            sweep.stop_pushing();
+        }
+        let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK);
+        if is_bulk && is_syncing {
+            return None;
+        }
+        self.timeouts = self.timeouts.saturating_add(1);
+        let is_hopeless = self.timeouts >= MAX_TIMEOUTS;
+        let Some(sweep) = &mut self.sweep else {
+            self.ping(cx, rng, required);
+            return required.filter(|_| is_hopeless && self.missing(cx.table) == 0);
+        };
+        let with = sweep.with;
+        if is_hopeless || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live()) {
+            (self.sweep, self.unanswered) = (None, 0);
+            self.failures = self.failures.saturating_add(1);
+            return Some(with);
+        }
+        if !is_syncing && (is_bulk || self.timeouts > 1 && sweep.pushes) {
+            cx.push(Effect::Exchange { set: Set::Keys, with, in_doubt: true });
+        }
+        sweep.retry(cx);
+        None
+    }
+
+    fn ping<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        rng: &mut Rng,
+        required: Option<NodeId>,
+    ) {
+        let spare = if self.is_handover || self.timeouts > 0 { SPARE } else { 0 };
+        let peers = match self.missing(cx.table) {
+            0 => required.into_iter().collect(),
+            missing => cx.table.sample(rng, missing + spare, |slot| self.is_candidate(slot)),
+        };
+        self.unanswered = peers.len();
+        for to in peers {
+            // A peer that does not know this node yet would answer no sweep.
+            let attach = (!cx.table.is_verified(&to)).then(|| cx.table.local().member.id);
+            let nonce = self.nonce(cx.table, &to);
+            cx.push(Effect::Ping { to, nonce, attach, ring: None });
+            // A firewall may pass requests alone.
+            if self.timeouts > 1 && self.timeouts.is_power_of_two() {
+                cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce } });
+            }
+        }
+    }
+
+    /// Returns the number of peers that have yet to confirm.
+    fn missing<A: Address>(&self, table: &Table<A>) -> usize {
+        let candidates = table.live().filter(|slot| self.is_candidate(slot));
+        let missing = self.quorum.saturating_sub(self.confirmed.len());
+        (self.differing.len() + candidates.take(missing).count()).min(missing)
+    }
+
+    /// Returns whether a peer could confirm, and has not answered yet.
+    fn is_candidate<A: Address>(&self, slot: &Slot<A>) -> bool {
+        let id = &slot.member.id;
+        let has_answered = self.confirmed.contains(id)
+            || self.differing.contains(id)
+            || self.sweep.as_ref().is_some_and(|sweep| sweep.with == *id);
+        !has_answered && (!self.is_handover || slot.member.claim.phase == Phase::Up)
+    }
+}

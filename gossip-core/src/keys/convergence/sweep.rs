@@ -1,0 +1,313 @@
+//! A sweep: one comparison of all keys with one peer, which ends however fast they change.
+//!
+//! Two busy stores are never equal as a whole. So a sweep descends the tree of digests and ticks off each part that is
+//! equal at some moment. It exchanges the keys that still differ, and ticks off each one once the peer sends a version
+//! at least as great as the one that this node had. Nothing is looked at twice, so later writes add no work.
+//!
+//! At its end this node has all that the peer had at its beginning, or later versions. If the sweep `pushes`, the peer
+//! has the shared keys and the own keys that this node had. A sweep uses the messages of anti-entropy, so peers of any
+//! version answer it.
+
+use alloc::vec::Vec;
+
+use smallvec::SmallVec;
+
+use crate::id::{ShortId, ShortIds};
+use crate::keys::message::KeyRecord;
+use crate::keys::store::{Holder, Scope, Store};
+use crate::membership::context::Context;
+use crate::membership::repair::draft::{Content, Draft as RepairDraft, LISTED};
+use crate::membership::repair::message::{Digests, Sync};
+use crate::membership::rumor::draft::Draft as RumorDraft;
+use crate::replica::{Entry, Prefix, Set};
+use crate::wire::NOT_A_RUMOR;
+use crate::{Address, Instant, NodeId};
+
+/// Number of requests for digests in flight. Each brings up to sixteen answers.
+const WINDOW: usize = 4;
+
+/// Number of parts at which a sweep accepts no further answer. It descends depth-first, so only a liar causes so many.
+const MAX_PARTS: usize = 1_024;
+
+/// Number of differing keys from which on a sweep descends no further until some are ticked off.
+const MAX_KEYS: usize = 256;
+
+/// Number of keys of this node below a prefix from which on a sweep splits it, although the peer has few.
+const MAX_LISTED: usize = 4 * LISTED;
+
+/// Number of keys whose versions a sweep requests again after a timeout.
+const RECHECKED: usize = 16;
+
+/// Number of repair intervals that a sweep may take.
+const LONGEST: u32 = 300;
+
+/// The fields that order two records of a key: stamp, writer, and whether it is removed.
+type Version = (u64, ShortId, bool);
+
+/// No record reaches this version. Keys that share a short id are ticked off by equal lists alone.
+const UNREACHABLE: Version = (u64::MAX, ShortId(u32::MAX), true);
+
+/// The children of a prefix that the peer has yet to describe, one bit for each.
+#[derive(Clone, Copy, Debug)]
+struct Part {
+    parent: Prefix,
+    digits: u16,
+    is_requested: bool,
+}
+
+/// A key that differs.
+#[derive(Clone, Copy, Debug)]
+struct Difference {
+    short: ShortId,
+    /// The version that the peer must reach, if this node owes it one.
+    owed: Option<Version>,
+    /// Whether the peer has any version.
+    is_listed: bool,
+}
+
+/// A sweep in progress.
+#[derive(Clone, Debug)]
+pub(super) struct Sweep {
+    pub(super) with: NodeId,
+    /// When the sweep fails although the peer answers. The next one profits from the keys that have arrived.
+    pub(super) deadline: Instant,
+    /// Whether only the shared keys of this node matter, because it leaves.
+    is_handover: bool,
+    /// Whether the peer gets the keys that it has in no version. Otherwise it must fetch them itself.
+    pub(super) pushes: bool,
+    /// The deepest last.
+    parts: Vec<Part>,
+    /// In the order of their short ids.
+    keys: Vec<Difference>,
+}
+
+impl Sweep {
+    pub(super) fn new<A>(cx: &Context<'_, A>, with: NodeId, is_handover: bool) -> Self {
+        let deadline = cx.now + cx.config.repair.interval * LONGEST;
+        let (parts, keys) = (Vec::new(), Vec::new());
+        let mut sweep = Self { with, deadline, is_handover, pushes: true, parts, keys };
+        sweep.descend(Prefix::ROOT, u16::MAX);
+        sweep
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.parts.is_empty() && self.keys.is_empty()
+    }
+
+    /// Returns the number of keys that are being exchanged.
+    pub(super) fn backlog(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Returns how many of them the peer has in no version.
+    pub(super) fn missing_at_peer(&self) -> usize {
+        self.keys.iter().filter(|key| !key.is_listed).count()
+    }
+
+    /// Leaves the keys that the peer has in no version to the peer. This node still gets all keys of the peer.
+    pub(super) fn stop_pushing(&mut self) {
+        self.pushes = false;
+        self.keys.retain(|key| key.is_listed);
+    }
+
+    /// Requests the next parts, as far as the window allows.
+    pub(super) fn request_parts<A>(&mut self, cx: &mut Context<'_, A>, is_retry: bool) {
+        if self.keys.len() > MAX_KEYS / 4 {
+            return;
+        }
+        let room = WINDOW - self.parts.iter().filter(|part| part.is_requested).count();
+        for part in self.parts.iter_mut().rev().filter(|part| !part.is_requested).take(room) {
+            part.is_requested = true;
+            cx.send(self.with, describe(part.parent, part.digits, is_retry));
+        }
+    }
+
+    /// Requests again all that has no answer.
+    pub(super) fn retry<A>(&mut self, cx: &mut Context<'_, A>) {
+        self.parts.iter_mut().for_each(|part| part.is_requested = false);
+        self.request_parts(cx, true);
+        exchange(cx, self.with, &self.keys);
+        // No record comes for a key that has expired or was refused.
+        for key in self.keys.iter().take(RECHECKED) {
+            if let Some((parent, digit)) = Prefix::of(key.short).split() {
+                cx.send(self.with, describe(parent, 1 << digit, false));
+            }
+        }
+    }
+
+    /// Handles digests of the peer. Returns whether they were requested.
+    pub(super) fn on_digests(&mut self, store: &Store, digests: &Digests) -> bool {
+        let prefix = Prefix::new(digests.first.0, digests.digits);
+        if !self.tick_off(prefix) {
+            return false;
+        }
+        let ours = store.records.digests(prefix);
+        let differing = (0..16).filter(|&digit| {
+            let is_empty = ours[digit] == 0;
+            ours[digit].to_le_bytes() != digests.digests[digit] && !(self.is_handover && is_empty)
+        });
+        self.descend(prefix, differing.fold(0, |digits, digit| digits | 1 << digit));
+        true
+    }
+
+    /// Handles a list of the peer's versions. Returns `None` if it was not requested, or whether it is progress.
+    pub(super) fn on_list<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        list: Sync<'_>,
+    ) -> Option<bool> {
+        let prefix = Prefix::of_range(list.first, list.last)?;
+        if list.iter().nth(LISTED).is_some() {
+            return None;
+        }
+        if let Ok(index) = self.find(list.first)
+            && list.first == list.last
+        {
+            let Some(Difference { owed, .. }) = self.compare(cx, list.first, list) else {
+                self.keys.remove(index);
+                return Some(true);
+            };
+            self.keys[index].owed = self.keys[index].owed.min(owed);
+            return Some(false);
+        }
+        if self.keys.len() >= MAX_KEYS {
+            self.part(prefix)?.0.is_requested = false;
+            return Some(false);
+        }
+        if !self.tick_off(prefix) {
+            return None;
+        }
+        if !self.pushes && list.iter().next().is_none() {
+            return Some(true);
+        }
+        if cx.store.records.count(prefix) > MAX_LISTED {
+            self.descend(prefix, u16::MAX);
+        } else {
+            self.exchange_differences(cx, list);
+        }
+        Some(true)
+    }
+
+    fn exchange_differences<A>(&mut self, cx: &mut Context<'_, A>, list: Sync<'_>) {
+        let ours = cx.store.records.versions(list.first);
+        let ours = ours.take_while(|(short, _)| *short <= list.last);
+        let mut found = Vec::new();
+        for (short, _) in ours.chain(list.iter()) {
+            if let Err(index) = self.find(short)
+                && let Some(key) = self.compare(cx, short, list)
+            {
+                self.keys.insert(index, key);
+                found.push(key);
+            }
+        }
+        exchange(cx, self.with, &found);
+    }
+
+    /// Handles a record of the peer, after the store has. Returns whether that ticks off a key.
+    pub(super) fn on_record(
+        &mut self,
+        store: &Store,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+    ) -> bool {
+        let short = store.short(holder, record.key);
+        let Ok(index) = self.find(short) else { return false };
+        let has_peer = Some(version(record)) >= self.keys[index].owed;
+        let has_node =
+            store.knows(holder, record) || store.has_ended(record) || store.has_seen(record);
+        let is_done = has_peer && has_node && store.records.count_same(short) <= 1;
+        if is_done {
+            self.keys.remove(index);
+        }
+        is_done
+    }
+
+    /// Returns the difference between this node and a list of the peer in one short id, if it matters.
+    fn compare<A>(
+        &self,
+        cx: &Context<'_, A>,
+        short: ShortId,
+        list: Sync<'_>,
+    ) -> Option<Difference> {
+        let records = &cx.store.records;
+        let theirs = list.iter().filter(|item| item.0 == short).map(|item| item.1);
+        let theirs: SmallVec<[u32; 2]> = theirs.collect();
+        let ours: SmallVec<[u32; 2]> = records.slots_by_short(short).collect();
+        let is_equal = |&slot: &u32| theirs.contains(&records.slot(slot).version());
+        if ours.len() == theirs.len() && ours.iter().all(is_equal) {
+            return None;
+        }
+        let owed = match ours[..] {
+            [] if theirs.len() <= 1 => None,
+            [slot] if theirs.len() <= 1 => self.owed(cx, slot),
+            _ => Some(UNREACHABLE),
+        };
+        let is_listed = !theirs.is_empty();
+        let is_wanted = is_listed && !self.is_handover;
+        (owed.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
+            short,
+            owed,
+            is_listed,
+        })
+    }
+
+    /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
+    /// and a peer refuses a tombstone that is about to expire.
+    fn owed<A>(&self, cx: &Context<'_, A>, slot: u32) -> Option<Version> {
+        let store = cx.store;
+        let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
+        let is_owed = match store.owner(store.records.slot(slot)) {
+            Some(owner) => Holder::Owner(owner) == store.holder(Scope::Own) && !self.is_handover,
+            None => true,
+        };
+        let is_refused = record.deleted && store.is_last_of_tombstones(&record);
+        (is_owed && !is_refused).then(|| version(&record))
+    }
+
+    fn find(&self, short: ShortId) -> Result<usize, usize> {
+        self.keys.binary_search_by_key(&short, |key| key.short)
+    }
+
+    fn descend(&mut self, parent: Prefix, digits: u16) {
+        if digits != 0 {
+            self.parts.push(Part { parent, digits, is_requested: false });
+        }
+    }
+
+    /// Returns the part that waits for the description of a prefix, and the bit of that prefix.
+    fn part(&mut self, prefix: Prefix) -> Option<(&mut Part, u16)> {
+        let (parent, digit) = prefix.split()?;
+        let part = self.parts.iter_mut().rev().find(|part| part.parent == parent)?;
+        (part.digits >> digit & 1 == 1).then_some((part, 1 << digit))
+    }
+
+    /// Notes that the peer has described a prefix. Returns whether a part waited for that.
+    fn tick_off(&mut self, prefix: Prefix) -> bool {
+        let has_room = self.parts.len() < MAX_PARTS;
+        let Some((part, bit)) = self.part(prefix).filter(|_| has_room) else { return false };
+        part.digits &= !bit;
+        self.parts.retain(|part| part.digits != 0);
+        true
+    }
+}
+
+fn version(record: &KeyRecord<'_>) -> Version {
+    (record.stamp, record.writer.short(), record.deleted)
+}
+
+fn describe(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
+    RepairDraft { set: Set::Keys, content: Content::Describe { parent, digits, is_padded } }
+}
+
+/// Sends the owed versions of some keys, and then requests the peer's, which show that they have arrived.
+fn exchange<A>(cx: &mut Context<'_, A>, with: NodeId, keys: &[Difference]) {
+    let owed = keys.iter().filter(|key| key.owed.is_some());
+    let owed: ShortIds = owed.map(|key| key.short).collect();
+    if !owed.is_empty() {
+        cx.send(with, RumorDraft::Records(Set::Keys, owed));
+    }
+    if !keys.is_empty() {
+        let items = keys.iter().map(|key| key.short).collect();
+        cx.send(with, RumorDraft::Want { set: Set::Keys, items, padded: false });
+    }
+}

@@ -1,0 +1,111 @@
+//! Rounds with peers that answer, but keep a sweep or a history from ending.
+
+use alloc::collections::VecDeque;
+
+use super::*;
+use crate::Scope;
+use crate::keys::message::HistoryPage;
+use crate::keys::store::history::Place;
+use crate::membership::effect::Effect;
+use crate::membership::repair::message::{Digests, Sync};
+use crate::membership::testing::{World, id};
+use crate::replica::Prefix;
+use crate::wire::Items;
+
+/// Returns a node that has asked its only peer for its history.
+fn asking(config: Config) -> (World, Convergence) {
+    let mut world = World::new(config, 1);
+    let mut convergence = Convergence::new(world.now, &[0; 32]);
+    convergence.history.ask(&mut world.cx(), id(1), false);
+    assert!(convergence.history.is_first());
+    (world, convergence)
+}
+
+fn page(place: Option<Place>, extracts: &[u8]) -> HistoryPage<'_> {
+    HistoryPage { keys: 0, digest: 0, is_answer: true, place, extracts }
+}
+
+/// Iterates breadth-first over digests in which all children differ from those of an empty store.
+fn invented_digests() -> impl Iterator<Item = Digests> {
+    let mut prefixes = VecDeque::from_iter(Prefix::ROOT.children(u16::MAX));
+    core::iter::from_fn(move || {
+        let prefix = prefixes.pop_front()?;
+        prefixes.extend(prefix.children(u16::MAX));
+        Some(Digests { first: prefix.range().0, digits: prefix.digits(), digests: [[1; 4]; 16] })
+    })
+}
+
+#[test]
+fn history_without_a_last_page_is_given_up() {
+    let (mut world, mut convergence) = asking(Config::lan().with(|config| config.keys.max = 1_000));
+    let history = &mut convergence.history;
+    let pages = (2..1_000).position(|version| {
+        let next = Place { version, ..Place::FIRST };
+        history.on_page(&mut world.cx(), id(1), &page(Some(next), &[]), true);
+        !history.is_first()
+    });
+    assert!(pages.is_some_and(|pages| pages >= 250), "{pages:?}");
+}
+
+#[test]
+fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
+    let (mut world, mut convergence) = asking(Config::lan());
+    convergence.history.on_page(&mut world.cx(), id(1), &page(None, &[0]), false);
+    world.wait(1_000);
+    convergence.begin_round(&world.cx());
+    convergence.advance(&mut world.cx());
+    convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
+    convergence.advance(&mut world.cx());
+    for digests in invented_digests().take(600) {
+        assert!(convergence.history.awaited().is_some());
+        assert!(convergence.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
+        world.wait(100);
+        convergence.advance(&mut world.cx());
+    }
+    assert_eq!(convergence.required(&world.cx()), None);
+}
+
+#[test]
+fn invented_digests_take_bounded_memory() {
+    let mut world = World::new(Config::lan(), 1);
+    let mut sweep = Sweep::new(&world.cx(), id(1), false);
+    let digests = invented_digests().take(5_000);
+    assert!(digests.filter(|digests| sweep.on_digests(&world.store, digests)).count() < 2_000);
+}
+
+/// Shows the sweep with a peer that it has no keys below the prefixes of these digits.
+fn list_nothing(world: &mut World, convergence: &mut Convergence, peer: u32, digits: u16) {
+    for prefix in Prefix::ROOT.children(digits) {
+        let (first, last) = prefix.range();
+        let sweep = convergence.sweep_with(Some(id(peer))).unwrap();
+        let list = Sync { first, last, items: Items(&[]) };
+        assert_eq!(sweep.on_list(&mut world.cx(), list), Some(true));
+    }
+}
+
+#[test]
+fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer() {
+    let mut world = World::new(Config::lan(), 3);
+    let now = world.now;
+    for key in 0..400_u16 {
+        world.store.set(now, Scope::Shared, &key.to_le_bytes(), b"value", None).unwrap();
+    }
+    let mut convergence = Convergence::new(now, &[0; 32]);
+    convergence.begin_round(&world.cx());
+    convergence.advance(&mut world.cx());
+    for peer in 1..=3 {
+        convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(peer), peer == 1);
+    }
+    for peer in [3, 2] {
+        convergence.advance(&mut world.cx());
+        list_nothing(&mut world, &mut convergence, peer, 0x00ff);
+        world.wait(200);
+        convergence.on_due(&mut world.cx(), false, false);
+        assert_eq!(convergence.advance(&mut world.cx()), None);
+        list_nothing(&mut world, &mut convergence, peer, 0xff00);
+        assert_eq!(convergence.freshness, Freshness::Behind);
+        assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Swept(id(peer))));
+    }
+    assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Finished));
+    assert!(!world.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
+}

@@ -1,0 +1,155 @@
+//! The messages about histories, clocks and large values that a node wants to send.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::message::{
+    CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, PIECE, PIECE_WANT, Piece, PieceWant, Reading,
+    Value, WallClock,
+};
+use super::store::history::{Extent, Place};
+use super::store::sequence::Sequence;
+use crate::member::Table;
+use crate::membership::context::Context;
+use crate::replica::Set;
+use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
+use crate::{Address, Instant};
+
+/// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page lists all
+/// of them even so. The history of the writer itself has no gaps, and closes those of others as it spreads.
+const RECENT: Duration = Duration::from_secs(10);
+const FEW_GAPS: usize = 64;
+
+/// A message about histories, clocks or large values, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Draft {
+    /// A question for the history of the receiver.
+    Question {
+        from: Place,
+    },
+    /// A page of this node's history, and what the receiver has in common with this node.
+    Page {
+        from: Place,
+        has_same_history: bool,
+        has_same_keys: bool,
+    },
+    /// The wall clock of this node, and whether it asks for that of the receiver.
+    Clock {
+        asks: bool,
+    },
+    /// The record of a key that has ended here, with its signature, for the owner.
+    Ended(Vec<u8>),
+    WantPieces(PieceWant),
+    /// The `next` pieces of a value, and how many are left to send.
+    Pieces {
+        next: PieceWant,
+        left: u8,
+    },
+}
+
+impl Draft {
+    /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or frame.
+    pub(crate) fn write<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        writer: &mut Writer<'_>,
+        scratch: &mut Vec<u8>,
+    ) -> bool {
+        match self {
+            Self::Question { from } => write_question(cx, *from, writer),
+            &mut Self::Page { from, has_same_history, has_same_keys } => {
+                write_page(cx, from, has_same_history, has_same_keys, writer, scratch);
+            }
+            Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
+            Self::Ended(record) => _ = writer.put(KEY, &Rest(record)),
+            Self::WantPieces(want) => _ = writer.put(PIECE_WANT, want),
+            Self::Pieces { next, left } => return write_piece(cx, next, left, writer),
+        }
+        false
+    }
+}
+
+/// Writes the question for the page that begins at a place.
+fn write_question<A>(cx: &Context<'_, A>, from: Place, writer: &mut Writer<'_>) {
+    writer.put(HISTORY, &page(cx, false, Some(from), &[]));
+}
+
+/// Writes a page of this node's history, without the shared keys if the receiver has seen the same.
+fn write_page<A: Address>(
+    cx: &Context<'_, A>,
+    from: Place,
+    has_same_history: bool,
+    has_same_keys: bool,
+    writer: &mut Writer<'_>,
+    scratch: &mut Vec<u8>,
+) {
+    let extent_of = |of: &Sequence, changed: Instant, gaps: usize| {
+        let (is_recent, is_live) = (cx.now < changed + RECENT, has_live_owner(cx.table, of));
+        if of.is_shared && has_same_history || is_live && !is_recent {
+            Extent::Nothing
+        } else if is_live || is_recent && gaps > FEW_GAPS && !has_same_keys {
+            Extent::UpToFirstGap
+        } else {
+            Extent::All
+        }
+    };
+    let room = writer.room().saturating_sub(HEADER + HistoryPage::OVERHEAD);
+    scratch.clear();
+    let next = cx.store.history.write(from, extent_of, room, scratch);
+    writer.put(HISTORY, &page(cx, true, next, scratch));
+}
+
+fn page<'a, A>(
+    cx: &Context<'_, A>,
+    is_answer: bool,
+    place: Option<Place>,
+    extracts: &'a [u8],
+) -> HistoryPage<'a> {
+    let (keys, digest) = (cx.store.records.fingerprint(), cx.store.history.digest());
+    HistoryPage { keys, digest, is_answer, place, extracts }
+}
+
+/// Returns whether the versions are those of an owner that lives, and corrects others itself.
+fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
+    let owner = if of.is_shared { None } else { table.of_life(of.writer, of.life) };
+    owner.is_some_and(|owner| owner.status().is_live())
+}
+
+/// Writes this node's clock. Returns whether it is known, and fits.
+pub(super) fn write_clock<A>(cx: &Context<'_, A>, asks: bool, writer: &mut Writer<'_>) -> bool {
+    let clock = &cx.store.clock;
+    let stamp = Some(clock.reading(cx.now));
+    let stamp = Reading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
+    clock.wall(cx.now).is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks, stamp }))
+}
+
+/// Writes the next piece of a value. Returns whether there are more to send.
+fn write_piece<A: Address>(
+    cx: &Context<'_, A>,
+    next: &mut PieceWant,
+    left: &mut u8,
+    writer: &mut Writer<'_>,
+) -> bool {
+    let records = cx.view(Set::Keys).slots_of(next.of).into_iter().filter_map(|slot| {
+        let record = cx.store.record(slot, NOT_A_RUMOR, cx.now)?;
+        Some((record, cx.store.records.slot(slot).signature()))
+    });
+    // Two keys with one short id are rare, and two large ones hardly ever come in pieces.
+    let longest = records.max_by_key(|(record, _)| record.value.len());
+    let Some((record, signature)) = longest else { return false };
+    let Value::Whole(value) = record.value else { return false };
+    // The value may have changed since the first piece. The receiver then begins anew.
+    let rest = value.get(next.first as usize..).unwrap_or(value);
+    let first = value.len() - rest.len();
+    let frame = HEADER + Piece::OVERHEAD + record.key.len() + signature.len();
+    let len = writer.room().saturating_sub(frame).min(rest.len());
+    let record = KeyRecord { value: Value::Absent(value.len() as u32), ..record };
+    next.first = first as u32;
+    let piece = Piece { at: *next, bytes: &rest[..len], record, signature };
+    if len == 0 || !writer.put(PIECE, &piece) {
+        return false;
+    }
+    next.first += len as u32;
+    *left -= 1;
+    *left > 0 && len < rest.len()
+}

@@ -1,0 +1,282 @@
+//! Keys on the wire.
+
+use serde::ser::SerializeTuple;
+use serde::{Deserialize, Serialize, Serializer};
+
+use super::store::history::Place;
+use super::store::sequence::KeyWriter;
+use crate::MAX_KEY;
+use crate::id::ShortId;
+use crate::replica::Want;
+use crate::wire::{Bytes, Reader, Rest, Unread, take};
+
+/// Kinds of the messages about keys. Their names, lists and digests are messages of rumours and
+/// repair.
+pub(crate) const ROOM: u8 = 0x80;
+pub(crate) const KEY: u8 = ROOM;
+pub(crate) const WANT: u8 = ROOM | 1;
+pub(crate) const HISTORY: u8 = ROOM | 2;
+pub(crate) const CLOCK: u8 = ROOM | 3;
+pub(crate) const PIECE_WANT: u8 = ROOM | 4;
+pub(crate) const PIECE: u8 = ROOM | 5;
+
+const SHARED: u8 = 1;
+const DELETED: u8 = 2;
+const TTL: u8 = 4;
+const WITHOUT_VALUE: u8 = 8;
+const LONG: u8 = 16;
+const COUNTED: u8 = 32;
+
+/// A message about keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message<'a> {
+    Key(KeyRecord<'a>),
+    Want(Want<'a>),
+    History(HistoryPage<'a>),
+    Clock(WallClock),
+    PieceWant(PieceWant),
+    Piece(Piece<'a>),
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+        match kind {
+            KEY => KeyRecord::read(body).map(Self::Key).ok_or(Unread::Malformed),
+            WANT => take(body).map(Self::Want),
+            HISTORY => take(body).map(Self::History),
+            CLOCK => WallClock::read(body).map(Self::Clock).ok_or(Unread::Malformed),
+            PIECE_WANT => take(body).map(Self::PieceWant),
+            PIECE => Piece::read(body).map(Self::Piece).ok_or(Unread::Malformed),
+            _ => Err(Unread::Unknown),
+        }
+    }
+}
+
+/// Milliseconds that a key lives beyond its time to live. They stand behind the record and its signature, where
+/// nodes of the minor version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they
+/// count only beside the greatest TTL.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct More(pub(crate) u64);
+
+impl Serialize for More {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            0 => ().serialize(serializer),
+            more => more.to_le_bytes().serialize(serializer),
+        }
+    }
+}
+
+/// The value in a record of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Value<'a> {
+    Whole(&'a [u8]),
+    /// The length of a value that did not fit: the receiver requests it.
+    Absent(u32),
+}
+
+impl Value<'_> {
+    pub(crate) fn len(self) -> usize {
+        match self {
+            Self::Whole(value) => value.len(),
+            Self::Absent(len) => len as usize,
+        }
+    }
+}
+
+/// A request for the history of a member, or a page of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HistoryPage<'a> {
+    /// The fingerprint of the sender's keys.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) keys: u64,
+    /// The digest of what it has seen of shared keys.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) digest: u64,
+    pub(crate) is_answer: bool,
+    /// Where the page should begin, or in an answer, where the next one does, if there is one.
+    pub(crate) place: Option<Place>,
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
+    pub(crate) extracts: &'a [u8],
+}
+
+impl HistoryPage<'_> {
+    /// Bytes of the longest page, besides the extracts.
+    pub(crate) const OVERHEAD: usize = 48;
+}
+
+/// The wall clock of the sender, which orders its writes of shared keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct WallClock {
+    /// Milliseconds since 1970.
+    pub(crate) millis: u64,
+    /// Whether the sender asks for the clock of the receiver.
+    pub(crate) asks: bool,
+    /// The reading of its hybrid clock, if that is ahead.
+    pub(crate) stamp: Reading,
+}
+
+impl WallClock {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (millis, asks) = (reader.varint()?, reader.flag()?);
+        Some(Self { millis, asks, stamp: Reading::take(&mut reader) })
+    }
+}
+
+/// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reading(pub(crate) Option<u64>);
+
+impl Reading {
+    pub(crate) fn take(reader: &mut Reader<'_>) -> Self {
+        Self(reader.array().map(u64::from_le_bytes))
+    }
+}
+
+impl Serialize for Reading {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            None => ().serialize(serializer),
+            Some(stamp) => stamp.to_le_bytes().serialize(serializer),
+        }
+    }
+}
+
+/// A place in the value of a key. As a message it requests the pieces of a large value from there on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PieceWant {
+    pub(crate) of: ShortId,
+    /// Number of bytes before it.
+    pub(crate) first: u32,
+}
+
+/// A piece of a value that does not fit into a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Piece<'a> {
+    pub(crate) at: PieceWant,
+    pub(crate) bytes: &'a [u8],
+    /// The record without its value.
+    pub(crate) record: KeyRecord<'a>,
+    /// The signature of the whole record, if it has one. Later fields may follow it.
+    pub(crate) signature: &'a [u8],
+}
+
+impl<'a> Piece<'a> {
+    /// Bytes of the longest piece, besides its content, key and signature.
+    pub(crate) const OVERHEAD: usize = KeyRecord::OVERHEAD + 12;
+
+    fn read(body: &'a [u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let at = PieceWant { of: ShortId(reader.fixed32()?), first: reader.varint32()? };
+        let len = reader.varint32()?;
+        let bytes = reader.slice(len as usize)?;
+        let record = KeyRecord::take(&mut reader)?;
+        let end = at.first.checked_add(len)?;
+        let is_piece = matches!(record.value, Value::Absent(len) if end <= len);
+        is_piece.then_some(Self { at, bytes, record, signature: reader.0 })
+    }
+}
+
+impl Serialize for Piece<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let record = (&self.record, Rest(self.signature), self.record.more);
+        (self.at, Bytes(self.bytes), record).serialize(serializer)
+    }
+}
+
+/// The record of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeyRecord<'a> {
+    /// The age of the rumour in rounds, or [`NOT_A_RUMOR`](crate::wire::NOT_A_RUMOR).
+    pub(crate) round: u8,
+    /// Milliseconds since the write, if that matters: for a tombstone or a time to live.
+    pub(crate) age: u32,
+    pub(crate) writer: KeyWriter,
+    pub(crate) stamp: u64,
+    pub(crate) deleted: bool,
+    /// Time to live, in milliseconds.
+    pub(crate) ttl: Option<u32>,
+    /// The rest of a time to live that is longer than 49.7 days.
+    pub(crate) more: More,
+    pub(crate) key: &'a [u8],
+    pub(crate) value: Value<'a>,
+}
+
+impl<'a> KeyRecord<'a> {
+    /// Bytes of the longest record, besides key and value.
+    pub(crate) const OVERHEAD: usize = 48;
+
+    /// Reads a record; `None` if it is malformed. Bytes behind it are ignored.
+    pub(crate) fn read(body: &'a [u8]) -> Option<Self> {
+        Self::take(&mut Reader(body))
+    }
+
+    /// Reads a record, and leaves the bytes behind it.
+    pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
+        let (round, age, flags) = (reader.byte()?, reader.varint32()?, reader.byte()?);
+        let has = |flag: u8| flags & flag != 0;
+        let short = ShortId(reader.fixed32()?);
+        let (writer, stamp) = if has(SHARED) {
+            (KeyWriter::Last { short, counts: has(COUNTED) }, u64::from_le_bytes(reader.array()?))
+        } else {
+            (KeyWriter::Owner { short, life: reader.fixed32()? }, reader.varint()?)
+        };
+        let ttl = if has(TTL) { Some(reader.varint32()?) } else { None };
+        let len = usize::try_from(reader.varint()?).ok()?;
+        let key = reader.slice(len).filter(|key| (1..=MAX_KEY).contains(&key.len()))?;
+        let len = reader.varint32()?;
+        let value = if has(WITHOUT_VALUE) {
+            Value::Absent(len)
+        } else {
+            Value::Whole(reader.slice(len as usize)?)
+        };
+        let deleted = has(DELETED);
+        let is_plain = !deleted || ttl.is_none() && value == Value::Whole(&[]);
+        let more = if has(LONG) && ttl == Some(u32::MAX) {
+            u64::from_le_bytes(*reader.0.last_chunk()?)
+        } else {
+            0
+        };
+        let more = More(more);
+        is_plain.then_some(Self { round, age, writer, stamp, deleted, ttl, more, key, value })
+    }
+
+    /// Returns the fields that the owner signs with the value.
+    pub(crate) fn signed(&self) -> impl Serialize {
+        (self.writer.life().to_le_bytes(), self.stamp, self.deleted, self.ttl, Bytes(self.key))
+    }
+
+    fn flags(&self) -> u8 {
+        let flag = |set: bool, flag: u8| if set { flag } else { 0 };
+        flag(self.writer.is_shared(), SHARED)
+            | flag(self.writer.counts(), COUNTED)
+            | flag(self.deleted, DELETED)
+            | flag(self.ttl.is_some(), TTL)
+            | flag(self.more != More(0), LONG)
+            | flag(matches!(self.value, Value::Absent(_)), WITHOUT_VALUE)
+    }
+}
+
+impl Serialize for KeyRecord<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut tuple = serializer.serialize_tuple(8)?;
+        tuple.serialize_element(&(self.round, self.age, self.flags(), self.writer.short()))?;
+        match self.writer {
+            KeyWriter::Owner { life, .. } => {
+                tuple.serialize_element(&life.to_le_bytes())?;
+                tuple.serialize_element(&self.stamp)?;
+            }
+            KeyWriter::Last { .. } => tuple.serialize_element(&self.stamp.to_le_bytes())?,
+        }
+        if let Some(ttl) = self.ttl {
+            tuple.serialize_element(&ttl)?;
+        }
+        tuple.serialize_element(&Bytes(self.key))?;
+        match self.value {
+            Value::Whole(value) => tuple.serialize_element(&Bytes(value))?,
+            Value::Absent(len) => tuple.serialize_element(&len)?,
+        }
+        tuple.end()
+    }
+}

@@ -1,0 +1,188 @@
+//! Large values that come in pieces by datagram, where requests fail: behind a firewall that lets only datagrams
+//! through.
+//!
+//! The receiver asks for a few pieces at a time, in order. If one is lost, it asks again from there on.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::draft::Draft;
+use super::message::{Piece, PieceWant};
+use super::store::sequence::KeyWriter;
+use crate::id::ShortId;
+use crate::membership::context::{Context, Machine, State};
+use crate::{Address, Instant, NodeId};
+
+/// Number of pieces that a node sends for one request.
+pub(super) const PIECES: u8 = 16;
+
+/// Number of requests without an answer after which a node gives a value up. Repair finds it again.
+const MAX_SILENCES: u8 = 5;
+
+/// Number of values that may wait for their turn.
+const MAX_WANTED: usize = 64;
+
+/// Time for which a node fetches large values in pieces after a request for one has failed.
+const DOUBT: Duration = Duration::from_secs(60);
+
+/// A writer, and the stamp of the version.
+type Version = (KeyWriter, u64);
+
+/// The value that comes in pieces, and those that wait for their turn.
+#[derive(Clone, Debug)]
+pub(crate) struct Pieces {
+    /// Members and the keys that they have. The first one is coming.
+    wanted: VecDeque<(NodeId, ShortId)>,
+    /// The version that is coming.
+    version: Option<Version>,
+    /// The beginning of its value.
+    value: Vec<u8>,
+    /// Number of pieces that have been requested and have not come.
+    expected: u8,
+    /// Whether it has asked again for a lost one that has not come since.
+    has_gap: bool,
+    silences: u8,
+    /// When the node asks again.
+    due: Instant,
+    /// Until when requests are in doubt.
+    doubted: Instant,
+}
+
+impl Pieces {
+    pub(crate) fn new(now: Instant) -> Self {
+        Self {
+            wanted: VecDeque::new(),
+            version: None,
+            value: Vec::new(),
+            expected: 0,
+            has_gap: false,
+            silences: 0,
+            due: now,
+            doubted: now,
+        }
+    }
+
+    /// Returns whether a request for a large value has failed lately.
+    pub(crate) fn doubts_requests(&self, now: Instant) -> bool {
+        now < self.doubted
+    }
+
+    /// Adds a piece. Returns whether to ask for more at once: after the last one that was requested, or the first
+    /// one behind a gap.
+    fn add(&mut self, due: Instant, version: Version, first: u32, bytes: &[u8]) -> bool {
+        self.version = Some(version);
+        let (first, len) = (first as usize, self.value.len());
+        if first != len {
+            return first > len && !core::mem::replace(&mut self.has_gap, true);
+        }
+        self.value.extend_from_slice(bytes);
+        (self.has_gap, self.silences, self.due) = (false, 0, due);
+        self.expected = self.expected.saturating_sub(1);
+        self.expected == 0
+    }
+
+    /// Returns whether a version takes the place of the one that is coming.
+    fn is_replaced_by(&self, version: Version) -> bool {
+        self.version.is_some_and(|known| known != version)
+    }
+
+    /// Fetches a value in pieces after a request for it has failed.
+    pub(crate) fn on_fetch_failed<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        key: ShortId,
+    ) {
+        self.doubted = cx.now + DOUBT;
+        self.fetch(cx, from, key);
+    }
+
+    pub(crate) fn fetch<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        key: ShortId,
+    ) {
+        let wanted = &mut self.wanted;
+        if wanted.len() < MAX_WANTED && wanted.iter().all(|(_, wanted)| *wanted != key) {
+            wanted.push_back((from, key));
+            if wanted.len() == 1 {
+                self.want(cx);
+            }
+        }
+    }
+
+    fn want<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let Some(&(from, of)) = self.wanted.front() else { return };
+        self.expected = PIECES;
+        self.due = cx.now + cx.config.detector.probe_timeout;
+        cx.send(from, Draft::WantPieces(PieceWant { of, first: self.value.len() as u32 }));
+    }
+
+    /// Adds a piece to the value that is coming, which has at most `limit` bytes. Returns the value after the last
+    /// piece.
+    pub(super) fn on_piece<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        piece: &Piece<'_>,
+        from: Option<NodeId>,
+        limit: Option<usize>,
+    ) -> Option<Vec<u8>> {
+        let Piece { at, bytes, record, .. } = *piece;
+        let is_wanted = from.is_some_and(|from| self.wanted.front() == Some(&(from, at.of)));
+        if !is_wanted || limit.is_none_or(|limit| record.value.len() > limit) {
+            return None;
+        }
+        let version = (record.writer, record.stamp);
+        if self.is_replaced_by(version) {
+            // A value that changes all the time lets others pass.
+            self.turn();
+            self.want(cx);
+            return None;
+        }
+        let due = cx.now + cx.config.detector.probe_timeout;
+        let asks = self.add(due, version, at.first, bytes);
+        let is_whole = self.value.len() == record.value.len();
+        let value = is_whole.then(|| core::mem::take(&mut self.value));
+        if is_whole {
+            self.end();
+        }
+        if asks || is_whole {
+            self.want(cx);
+        }
+        value
+    }
+
+    /// Turns to the next value. The first one begins anew after all others.
+    fn turn(&mut self) {
+        self.wanted.rotate_left(1);
+        self.version = None;
+        self.value = Vec::new();
+        (self.has_gap, self.silences) = (false, 0);
+    }
+
+    /// Drops the value that is coming, and turns to the next one.
+    fn end(&mut self) {
+        self.turn();
+        self.wanted.pop_back();
+    }
+}
+
+impl<A: Address> Machine<A> for Pieces {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        (!self.wanted.is_empty()).then_some(self.due)
+    }
+
+    /// Asks again for what has not come.
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        self.silences += 1;
+        if self.silences > MAX_SILENCES {
+            self.end();
+        }
+        self.want(&mut state.cx());
+    }
+
+    // A request that comes too early costs little.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}

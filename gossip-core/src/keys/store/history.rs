@@ -1,0 +1,504 @@
+//! The versions of keys that a node has seen, whether it holds them or not: a version vector with gaps.
+//!
+//! A version that a node has seen and does not hold was replaced or removed, or has ended. So the node
+//! recognises it when somebody brings it back, however long that was away, and nobody needs a record of
+//! the removal. Members [exchange](super::exchange) their histories, so that the knowledge outlives each of them.
+//!
+//! That does not cover a version that was written before a removal on the other side of a partition. So the last
+//! removals of shared keys also have a line each, which counts all earlier versions of the key as seen.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::seen::{Range, Seen};
+use super::sequence::{KeyWriter, Sequence};
+use crate::Instant;
+use crate::id::ShortId;
+use crate::util::hash::Key;
+use crate::util::oldest::nth_time;
+use crate::wire::Reader;
+
+/// A place in a history: a sequence, and a version of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Place {
+    pub(crate) of: Sequence,
+    pub(crate) version: u64,
+}
+
+impl Place {
+    pub(crate) const FIRST: Self =
+        Self { of: Sequence { is_shared: false, writer: ShortId(0), life: 0 }, version: 1 };
+}
+
+/// How much of a sequence a page contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Nothing,
+    UpToFirstGap,
+    All,
+}
+
+/// Number of sequences at which a node looks for one page.
+const LINES: usize = 4_096;
+
+#[derive(Clone, Debug)]
+struct Line {
+    seen: Seen,
+    /// When this node last saw a greater version.
+    at: Instant,
+}
+
+/// The history of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct History {
+    lines: BTreeMap<Sequence, Line>,
+    sums: Sums,
+    /// The last versions that were removed or have expired. Most others were replaced, so these outlast lack of room.
+    ended: VecDeque<(KeyWriter, u64)>,
+    capacity: usize,
+}
+
+/// Sums over all lines.
+#[derive(Clone, Debug)]
+struct Sums {
+    /// Number of missing ranges.
+    gaps: usize,
+    /// Number of lines that stand for a removal.
+    removals: usize,
+    /// Sum of the hashes.
+    digest: u64,
+    cluster: Key,
+}
+
+impl Sums {
+    fn add(&mut self, of: Sequence, seen: &Seen) {
+        self.gaps += seen.gaps();
+        self.removals += usize::from(of.is_removal());
+        if of.is_shared {
+            self.digest = self.digest.wrapping_add(hash(self.cluster, of, seen));
+        }
+    }
+
+    fn remove(&mut self, of: Sequence, seen: &Seen) {
+        self.gaps -= seen.gaps();
+        self.removals -= usize::from(of.is_removal());
+        if of.is_shared {
+            self.digest = self.digest.wrapping_sub(hash(self.cluster, of, seen));
+        }
+    }
+}
+
+impl History {
+    /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
+    pub(crate) fn new(cluster: Key, capacity: usize) -> Self {
+        let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
+        Self { lines: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.lines.len()
+    }
+
+    /// Returns a hash by which two nodes find out whether they have seen the same shared keys. It may miss a
+    /// difference for a while.
+    pub(crate) fn digest(&self) -> u64 {
+        self.sums.digest
+    }
+
+    /// Returns the number of missing ranges.
+    pub(crate) fn gaps(&self) -> usize {
+        self.sums.gaps
+    }
+
+    /// Returns whether this node has seen a version.
+    pub(crate) fn has(&self, of: Sequence, version: u64) -> bool {
+        self.lines.get(&of).is_some_and(|line| line.seen.has(version))
+    }
+
+    /// Returns whether this node has seen any version of a sequence.
+    pub(crate) fn knows(&self, of: Sequence) -> bool {
+        self.lines.contains_key(&of)
+    }
+
+    pub(crate) fn add(&mut self, now: Instant, writer: KeyWriter, version: u64) {
+        let of = writer.sequence();
+        if !self.has(of, version) {
+            self.change(now, of, |seen| seen.add(version, writer.counts()));
+        }
+    }
+
+    /// Adds a version whose key was removed or has expired.
+    pub(crate) fn add_ended(&mut self, now: Instant, writer: KeyWriter, version: u64) {
+        if self.ended.len() > self.capacity / 8 {
+            self.ended.pop_front();
+        }
+        self.ended.push_back((writer, version));
+        self.add(now, writer, version);
+    }
+
+    /// Counts all versions of a sequence up to one as seen.
+    pub(crate) fn add_all(&mut self, now: Instant, of: Sequence, last: u64) {
+        self.change(now, of, |seen| seen.learn(Range { first: 1, last }, core::iter::empty()));
+    }
+
+    /// Forgets a version that this node had to drop, and would take again.
+    pub(crate) fn remove(&mut self, now: Instant, of: Sequence, version: u64) {
+        if self.has(of, version) {
+            self.change(now, of, |seen| seen.remove(version));
+        }
+    }
+
+    /// Forgets a sequence.
+    pub(crate) fn forget(&mut self, of: Sequence) {
+        if let Some(line) = self.lines.remove(&of) {
+            self.sums.remove(of, &line.seen);
+        }
+    }
+
+    fn change(&mut self, now: Instant, of: Sequence, change: impl FnOnce(&mut Seen)) {
+        if !self.knows(of) {
+            self.open(now, of);
+        }
+        let Some(line) = self.lines.get_mut(&of) else { return };
+        self.sums.remove(of, &line.seen);
+        let last = line.seen.last();
+        change(&mut line.seen);
+        if line.seen.last() > last {
+            line.at = now;
+        }
+        self.sums.add(of, &line.seen);
+        if self.sums.removals > self.capacity.div_ceil(8) {
+            self.drop_earliest_removals();
+        }
+        if self.sums.gaps > 2 * self.capacity {
+            self.shed_gaps();
+        }
+    }
+
+    /// Frees a quarter of the room for missing ranges. The lines that have most of them forget their oldest
+    /// versions, so a busy writer costs no other one its history.
+    fn shed_gaps(&mut self) {
+        let mut most = self.lines.values().map(|line| line.seen.gaps()).max().unwrap_or(0);
+        while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
+            most /= 2;
+            for (&of, line) in self.lines.iter_mut().filter(|(_, line)| line.seen.gaps() > most) {
+                self.sums.remove(of, &line.seen);
+                (most..line.seen.gaps()).for_each(|_| line.seen.blur());
+                self.sums.add(of, &line.seen);
+            }
+        }
+        for &(writer, version) in &self.ended {
+            let of = writer.sequence();
+            if let Some(line) = self.lines.get_mut(&of).filter(|line| line.seen.last() > version) {
+                self.sums.remove(of, &line.seen);
+                line.seen.add(version, writer.counts());
+                self.sums.add(of, &line.seen);
+            }
+        }
+    }
+
+    /// Begins a sequence of which this node has seen nothing.
+    fn open(&mut self, now: Instant, of: Sequence) {
+        if self.lines.len() >= self.capacity {
+            self.drop_oldest();
+        }
+        let seen = Seen::default();
+        self.sums.add(of, &seen);
+        self.lines.insert(of, Line { seen, at: now });
+    }
+
+    /// Drops the eighth of the removals with the smallest stamps, which are the same on all nodes.
+    fn drop_earliest_removals(&mut self) {
+        let removals = || self.lines.iter().filter(|(of, _)| of.is_removal());
+        // A stamp is a time.
+        let time = |line: &Line| Instant::from_micros(line.seen.last());
+        let times: Vec<_> = removals().map(|(_, line)| time(line)).collect();
+        let last = nth_time(&times, times.len() / 8);
+        let earliest = removals().filter(|(_, line)| time(line) <= last);
+        let earliest: Vec<Sequence> = earliest.map(|(of, _)| *of).collect();
+        earliest.into_iter().for_each(|of| self.forget(of));
+    }
+
+    /// Drops the eighth of the lines that had no new version for longest.
+    fn drop_oldest(&mut self) {
+        let times: Vec<_> = self.lines.values().map(|line| line.at).collect();
+        let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
+        // Of those of the last moment only as many as are needed.
+        let mut room = count - times.iter().filter(|time| **time < last).count();
+        let mut oldest = Vec::with_capacity(count);
+        for (&of, line) in &self.lines {
+            if line.at < last || line.at == last && room > 0 {
+                room -= usize::from(line.at == last);
+                oldest.push(of);
+            }
+        }
+        oldest.into_iter().for_each(|of| self.forget(of));
+    }
+
+    /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `extent_of` gets each with
+    /// the time of its last version and its number of gaps. Returns the next place, if there is one.
+    pub(crate) fn write(
+        &self,
+        place: Place,
+        extent_of: impl Fn(&Sequence, Instant, usize) -> Extent,
+        room: usize,
+        bytes: &mut Vec<u8>,
+    ) -> Option<Place> {
+        let end = bytes.len() + room;
+        for (index, (&of, line)) in self.lines.range(place.of..).enumerate() {
+            let first = if of == place.of { place.version } else { 1 };
+            if index == LINES {
+                return Some(Place { of, version: first });
+            }
+            let extent = extent_of(&of, line.at, line.seen.gaps());
+            let gap =
+                line.seen.missing_from(first).next().filter(|_| extent == Extent::UpToFirstGap);
+            let end_of_line = gap.map_or(line.seen.last(), |gap| gap.first - 1);
+            if first > end_of_line || extent == Extent::Nothing {
+                continue;
+            }
+            let room = end.saturating_sub(bytes.len() + Extract::HEAD);
+            if room < Extract::RANGE {
+                return Some(Place { of, version: first });
+            }
+            let mut missing =
+                line.seen.missing_from(first).take_while(|gap| gap.first <= end_of_line);
+            let listed: Vec<Range> = missing.by_ref().take(room / Extract::RANGE).collect();
+            let rest = missing.next();
+            let last = rest.map_or(end_of_line, |rest| rest.first - 1);
+            Extract::write(of, Range { first, last }, &listed, bytes);
+            if let Some(rest) = rest {
+                return Some(Place { of, version: rest.first });
+            }
+        }
+        None
+    }
+
+    /// Adds the extract of another node's history.
+    pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
+        self.change(now, extract.of, |seen| seen.learn(extract.range, extract.missing()));
+    }
+}
+
+/// The versions of one sequence in a range, as far as a node has seen them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Extract<'a> {
+    pub(crate) of: Sequence,
+    pub(crate) range: Range,
+    /// The missing versions: ranges of sixteen bytes.
+    missing: &'a [u8],
+}
+
+impl<'a> Extract<'a> {
+    /// Bytes of an extract without missing versions, and of each range of them.
+    const HEAD: usize = 29;
+    const RANGE: usize = 16;
+
+    fn write(of: Sequence, range: Range, missing: &[Range], bytes: &mut Vec<u8>) {
+        bytes.push(of.is_shared.into());
+        bytes.extend(of.writer.0.to_le_bytes());
+        bytes.extend(of.life.to_le_bytes());
+        bytes.extend((missing.len() as u32).to_le_bytes());
+        for range in core::iter::once(&range).chain(missing) {
+            bytes.extend(range.first.to_le_bytes());
+            bytes.extend(range.last.to_le_bytes());
+        }
+    }
+
+    /// Iterates over the extracts in these bytes, in the order of their sequences, up to the first one that is
+    /// malformed or breaks this order. So it does not matter how often a page names a sequence.
+    pub(crate) fn all(bytes: &'a [u8]) -> impl Iterator<Item = Self> {
+        let (mut reader, mut last) = (Reader(bytes), None);
+        core::iter::from_fn(move || {
+            let extract = Self::read(&mut reader)?;
+            (last.replace(extract.of) < Some(extract.of)).then_some(extract)
+        })
+    }
+
+    /// Returns whether these bytes are extracts.
+    pub(crate) fn are_in(bytes: &'a [u8]) -> bool {
+        let mut reader = Reader(bytes);
+        while !reader.0.is_empty() {
+            if Self::read(&mut reader).is_none() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Reads the next extract. Returns `None` if it is malformed.
+    fn read(reader: &mut Reader<'a>) -> Option<Self> {
+        let is_shared = reader.flag()?;
+        let (writer, life) = (ShortId(reader.fixed32()?), reader.fixed32()?);
+        let of = Sequence { is_shared, writer, life };
+        let count = usize::try_from(reader.fixed32()?).ok()?;
+        let range = to_range(reader.array()?);
+        let missing = reader.slice(count.checked_mul(Self::RANGE)?)?;
+        let extract = Self { of, range, missing };
+        let mut next = range.first;
+        let is_ascending = extract.missing().all(|range| {
+            let is_next = next <= range.first && range.first <= range.last;
+            next = range.last.saturating_add(1);
+            is_next
+        });
+        let is_inside = next <= range.last.saturating_add(1);
+        (range.first <= range.last && is_ascending && is_inside).then_some(extract)
+    }
+
+    fn missing(&self) -> impl Iterator<Item = Range> + 'a {
+        self.missing.as_chunks().0.iter().map(|&bytes| to_range(bytes))
+    }
+}
+
+fn to_range(bytes: [u8; Extract::RANGE]) -> Range {
+    let word = |at: usize| u64::from_le_bytes(core::array::from_fn(|index| bytes[at + index]));
+    Range { first: word(0), last: word(8) }
+}
+
+/// Returns a line's share of the digest. Of the missing ranges, the first one and the number of further ones count.
+fn hash(cluster: Key, of: Sequence, seen: &Seen) -> u64 {
+    let first = seen.missing_from(0).next().map_or(0, |range| range.first);
+    let mut bytes = [0; 20];
+    bytes[..4].copy_from_slice(&of.writer.0.to_le_bytes());
+    bytes[4..12].copy_from_slice(&seen.last().to_le_bytes());
+    bytes[12..].copy_from_slice(&first.to_le_bytes());
+    cluster.hash(&bytes).wrapping_add(seen.gaps().saturating_sub(1) as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const NOW: Instant = Instant::ORIGIN;
+
+    fn writer(tag: u32) -> KeyWriter {
+        let short = ShortId(tag);
+        match tag.is_multiple_of(2) {
+            true => KeyWriter::Last { short, counts: true },
+            false => KeyWriter::Owner { short, life: tag },
+        }
+    }
+
+    fn sequence(tag: u32) -> Sequence {
+        writer(tag).sequence()
+    }
+
+    fn version(number: u16) -> u64 {
+        u64::from(number) << 20 | u64::from(number)
+    }
+
+    fn history(versions: &[(u32, u16)]) -> History {
+        let mut history = History::new(Key::new(1, 2), 1_000);
+        versions.iter().for_each(|&(tag, number)| {
+            history.add(NOW, writer(tag), version(number));
+        });
+        history
+    }
+
+    /// Lets a history learn another in pages of `room` bytes.
+    fn teach(from: &History, to: &mut History, room: usize) {
+        let mut place = Some(Place::FIRST);
+        while let Some(next) = place {
+            let mut page = Vec::new();
+            place = from.write(next, |_, _, _| Extent::All, room, &mut page);
+            assert!(page.len() <= room);
+            let mut reader = Reader(&page);
+            while !reader.0.is_empty() {
+                to.learn(NOW, &Extract::read(&mut reader).unwrap());
+            }
+        }
+    }
+
+    fn versions() -> impl Strategy<Value = Vec<(u32, u16)>> {
+        prop::collection::vec((0..4u32, 1..30u16), 0..60)
+    }
+
+    proptest! {
+        #[test]
+        fn histories_are_equal_after_an_exchange(
+            one in versions(),
+            other in versions(),
+            room in 45..400usize,
+        ) {
+            let (mut here, mut there) = (history(&one), history(&other));
+            teach(&there, &mut here, room);
+            teach(&here, &mut there, room);
+            for (tag, number) in one.into_iter().chain(other) {
+                prop_assert!(here.has(sequence(tag), version(number)));
+            }
+            for number in (0..4).flat_map(|tag| (1..30).map(move |number| (tag, number))) {
+                let (of, version) = (sequence(number.0), version(number.1));
+                prop_assert_eq!(here.has(of, version), there.has(of, version));
+            }
+            prop_assert_eq!(here.digest(), there.digest());
+        }
+
+        #[test]
+        fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
+            let mut page = Vec::new();
+            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _, _| Extent::All, 1_000, &mut page);
+            let index = flip.index(page.len());
+            page[index] = page[index].wrapping_add(bytes.len() as u8);
+            bytes.truncate(100);
+            for bytes in [bytes, page] {
+                let (mut history, mut reader) = (history(&[(1, 2)]), Reader(&bytes));
+                while let Some(extract) = Extract::read(&mut reader) {
+                    history.learn(NOW, &extract);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn full_history_drops_the_oldest() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        for tag in 0..100 {
+            history.add(NOW + core::time::Duration::from_secs(tag.into()), writer(tag), 1);
+        }
+        assert!((14..=16).contains(&history.len()) && !history.knows(sequence(0)));
+        assert!((90..100).all(|tag| history.knows(sequence(tag))));
+        (0..100).for_each(|tag| history.forget(sequence(tag)));
+        assert_eq!((history.sums.gaps, history.digest()), (0, 0));
+    }
+
+    #[test]
+    fn busy_writer_keeps_the_versions_that_have_ended() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        history.add_ended(NOW, writer(1), version(1));
+        (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
+        assert!(history.has(sequence(1), version(1)) && !history.has(sequence(1), version(2)));
+    }
+
+    #[test]
+    fn removals_push_out_only_earlier_removals() {
+        let mut history = history(&[(2, 1)]);
+        let removal = Sequence::of_removal;
+        (1..10_000).for_each(|key| history.add_all(NOW, removal(key), version(key as u16)));
+        assert!(history.has(sequence(2), version(1)) && history.len() <= 1 + 125);
+        assert!((9_900..10_000).all(|key| history.has(removal(key), 1)));
+    }
+
+    #[test]
+    fn number_of_missing_ranges_is_bounded() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
+        assert!(history.sums.gaps <= 32);
+        assert!(history.has(sequence(1), version(1_998)), "the last ones are remembered");
+    }
+
+    #[test]
+    fn busy_writer_costs_a_quiet_one_nothing() {
+        let mut history = History::new(Key::new(1, 2), 16);
+        for number in 1..1_000 {
+            history.add(NOW, writer(1), version(2 * number));
+            if number % 250 == 0 {
+                history.add(NOW, writer(2), version(number));
+            }
+        }
+        assert!([250, 500, 750].iter().all(|&number| history.has(sequence(2), version(number))));
+    }
+}

@@ -1,0 +1,368 @@
+//! Merging records of keys into the store.
+
+use alloc::boxed::Box;
+use core::cmp::Ordering;
+
+use super::entry::Held;
+use super::history::Extract;
+use super::usage::Usage;
+use super::{Holder, Store, millis};
+use crate::id::ShortId;
+use crate::keys::message::{KeyRecord, More, Value};
+use crate::replica::Entry;
+use crate::{Instant, NodeId};
+
+/// Maximum number of keys with the same short id. By chance not even three keys share one.
+const MAX_SAME_SHORT: usize = 8;
+
+/// The outcome of merging the record of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum KeyMerge {
+    /// The store already held all of it.
+    Known,
+    /// The record is newer, but came without its value.
+    NeedsValue {
+        short: ShortId,
+    },
+    Refused(Refusal),
+    /// This node has seen the version, and holds the key no more: it was removed, or has ended. The sender
+    /// does not know that.
+    Ghost,
+    /// The store changed.
+    Changed(KeyChange),
+}
+
+/// Reason why the store refused the record of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The store is full.
+    Full,
+    /// The owner has as many keys, or bytes, as it may.
+    Quota,
+    /// The version cannot be true.
+    Implausible,
+    /// The record had ended before it came.
+    Ended,
+}
+
+/// A change of one key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KeyChange {
+    pub(crate) slot: u32,
+    /// Whether the application saw the key before.
+    pub(crate) was_shown: bool,
+    /// Whether the application sees the same value as before.
+    pub(crate) is_same: bool,
+    /// A shown key of the same owner that made room.
+    pub(crate) evicted: Option<KeyName>,
+}
+
+/// The owner of a key, if it has one, and the key.
+pub(crate) type KeyName = (Option<NodeId>, Box<[u8]>);
+
+impl Store {
+    /// Merges a record from another node, which says that the holder wrote it.
+    pub(crate) fn merge(
+        &mut self,
+        now: Instant,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+    ) -> KeyMerge {
+        if record.stamp == 0 || record.writer.is_shared() && !self.clock.see(now, record.stamp) {
+            return KeyMerge::Refused(Refusal::Implausible);
+        }
+        if record.writer.is_shared() {
+            self.notice_relapse(record);
+        }
+        let slot = self.find(holder, record.key);
+        if let Some(slot) = slot {
+            match self.order(slot, record) {
+                Ordering::Greater => {
+                    self.confirm(now, slot, false);
+                    // The version that is held has replaced it.
+                    self.history.add(now, record.writer, record.stamp);
+                    return KeyMerge::Known;
+                }
+                Ordering::Equal => {
+                    self.confirm(now, slot, true);
+                    self.grow_older(now, slot, record);
+                    return KeyMerge::Known;
+                }
+                Ordering::Less => {}
+            }
+        }
+        if self.is_ghost(slot, record) {
+            return self.meet_ghost(now, slot, holder, record);
+        }
+        self.put(now, holder, record)
+    }
+
+    /// Takes a new name if others know a write of this node that it does not know itself: its memory was restored
+    /// from an image, and it would number its writes anew.
+    fn notice_relapse(&mut self, record: &KeyRecord<'_>) {
+        let (of, version) = (record.writer.sequence(), record.stamp);
+        if self.is_own(&of) && !self.history.has(of, version) {
+            self.take_next_name(version);
+        }
+    }
+
+    /// Returns whether the store holds this version of a key, or a greater one.
+    pub(crate) fn knows(&self, holder: Holder, record: &KeyRecord<'_>) -> bool {
+        self.find(holder, record.key).is_some_and(|slot| self.order(slot, record).is_ge())
+    }
+
+    /// Compares the version in a slot with that of a record of the same key.
+    pub(super) fn order(&self, slot: u32, record: &KeyRecord<'_>) -> Ordering {
+        let held = self.records.slot(slot);
+        let ttl = self.timed(slot).and_then(|timed| timed.ttl);
+        held.order(self.writers.get(held.writer()).short, record, ttl)
+    }
+
+    /// Takes the greater age of two equal records, and the longer time to live: members of minor version 0 pass
+    /// on the first 49.7 days of it.
+    fn grow_older(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
+        let Some(known) = self.timed(slot).map(|timed| timed.age(now)) else { return };
+        let (known_more, age) = (self.more(slot, millis(known), now), self.believed_age(record));
+        if age > known || record.more > known_more {
+            let (age, more) = (millis(age.max(known)), record.more.max(known_more));
+            self.set_timed(now, slot, &KeyRecord { age, more, ..*record });
+        }
+    }
+
+    /// Returns whether this node has seen a version and does not hold it.
+    fn is_ghost(&self, slot: Option<u32>, record: &KeyRecord<'_>) -> bool {
+        let is_held = slot.is_some_and(|slot| {
+            let held = self.records.slot(slot);
+            let writer = self.writers.get(held.writer()).short;
+            (held.stamp, writer) == (record.stamp, record.writer.short())
+        });
+        !is_held && self.has_seen(record)
+    }
+
+    /// Returns whether this node has seen a version, or a later removal of its key.
+    pub(crate) fn has_seen(&self, record: &KeyRecord<'_>) -> bool {
+        let has = |of| self.history.has(of, record.stamp);
+        has(record.writer.sequence()) || record.writer.is_shared() && has(self.removal(record.key))
+    }
+
+    fn meet_ghost(
+        &mut self,
+        now: Instant,
+        slot: Option<u32>,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+    ) -> KeyMerge {
+        let shows = slot.is_some_and(|slot| self.records.slot(slot).is_set());
+        match record.deleted {
+            // All nodes hold the same tombstones, but none begins anew with one that it has just dropped.
+            true if shows || !self.is_last_of_tombstones(record) => self.put(now, holder, record),
+            true => KeyMerge::Known,
+            false if self.ends_soon(record) => KeyMerge::Refused(Refusal::Ended),
+            false => KeyMerge::Ghost,
+        }
+    }
+
+    /// Learns from the history of a node that holds equal keys.
+    pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
+        if !extract.of.is_shared || self.clock.see(now, extract.range.last) {
+            self.history.learn(now, extract);
+        }
+    }
+
+    /// Forgets to have seen a version that this node had to refuse, and would take again.
+    pub(crate) fn unsee(&mut self, now: Instant, record: &KeyRecord<'_>) {
+        if !self.has_ended(record) {
+            self.history.remove(now, record.writer.sequence(), record.stamp);
+        }
+    }
+
+    /// Removes a ghost from the cluster, by the tombstone that all nodes write for it.
+    pub(crate) fn bury(
+        &mut self,
+        now: Instant,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+    ) -> KeyMerge {
+        let value = Value::Whole(&[]);
+        let (ttl, more) = (None, More(0));
+        self.put(now, holder, &KeyRecord { age: 0, deleted: true, ttl, more, value, ..*record })
+    }
+
+    /// Puts a record with a new version into its place.
+    pub(crate) fn put(&mut self, now: Instant, holder: Holder, record: &KeyRecord<'_>) -> KeyMerge {
+        let slot = self.find(holder, record.key);
+        let is_whole = matches!(record.value, Value::Whole(_));
+        let merge = match slot {
+            None if self.has_ended(record) => KeyMerge::Refused(Refusal::Ended),
+            _ => match self.make_room(now, slot, holder, record) {
+                Err(refusal) => return KeyMerge::Refused(refusal),
+                Ok(_) if !is_whole => {
+                    return KeyMerge::NeedsValue { short: self.short(holder, record.key) };
+                }
+                Ok(evicted) => KeyMerge::Changed(self.place(now, slot, holder, record, evicted)),
+            },
+        };
+        // A record without its value has no signature.
+        if is_whole {
+            self.history.add(now, record.writer, record.stamp);
+        }
+        merge
+    }
+
+    /// Checks that a record has room in the place of the one in a slot. Returns the name of a key that made room.
+    fn make_room(
+        &mut self,
+        now: Instant,
+        slot: Option<u32>,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+    ) -> Result<Option<KeyName>, Refusal> {
+        let short = self.short(holder, record.key);
+        if slot.is_none() && self.records.count_same(short) >= MAX_SAME_SHORT {
+            return Err(Refusal::Quota);
+        }
+        if record.deleted {
+            return if self.limits.store.keys == 0 { Err(Refusal::Full) } else { Ok(None) };
+        }
+        let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
+        let after = Usage { keys: 1, bytes: record.key.len() + record.value.len() };
+        if after.fits(before) {
+            return Ok(None);
+        }
+        // First the owner's own quota: a full store compares no keys any more.
+        let last = match holder {
+            Holder::Owner(_) => {
+                let usage = self.writers.usage(holder) - before + after;
+                self.make_room_of_owner(holder, short, usage)?
+            }
+            Holder::Last(_) => None,
+        };
+        let has_room = (self.usage - before + after).fits(self.limits_of_others.store);
+        if last.is_none() && !has_room {
+            self.records.overflow();
+            return Err(Refusal::Full);
+        }
+        let is_whole = matches!(record.value, Value::Whole(_));
+        Ok(last.filter(|_| is_whole).and_then(|last| self.evict(now, last)))
+    }
+
+    /// Checks that a key is within the quota of its owner, who would then use this much. Of an owner with too many
+    /// keys all nodes keep the same: those with the smallest short ids. Returns the slot of the one to drop.
+    fn make_room_of_owner(
+        &self,
+        holder: Holder,
+        short: ShortId,
+        usage: Usage,
+    ) -> Result<Option<u32>, Refusal> {
+        let limit = self.limits_of_others.owner;
+        if usage.bytes > limit.bytes {
+            return Err(Refusal::Quota);
+        }
+        if usage.keys <= limit.keys {
+            return Ok(None);
+        }
+        let last = self.writers.find(holder).and_then(|writer| self.writers.last_key(writer));
+        let greater = last.filter(|&last| self.records.slot(last).short() > short);
+        greater.map(Some).ok_or(Refusal::Quota)
+    }
+
+    /// Drops a key that exists, and that this node would take again.
+    fn evict(&mut self, now: Instant, slot: u32) -> Option<KeyName> {
+        if let Some(record) = self.record(slot, 0, now) {
+            let (of, version) = (record.writer.sequence(), record.stamp);
+            self.history.remove(now, of, version);
+        }
+        self.remove(slot)
+    }
+
+    /// Writes a record that has room.
+    fn place(
+        &mut self,
+        now: Instant,
+        slot: Option<u32>,
+        holder: Holder,
+        record: &KeyRecord<'_>,
+        evicted: Option<KeyName>,
+    ) -> KeyChange {
+        if record.deleted {
+            slot.into_iter().for_each(|slot| self.remember_value(now, slot));
+            self.drop_tombstone(now);
+        }
+        let slot = slot.filter(|&slot| self.records.get(slot).is_some());
+        let held = slot.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown());
+        let was_shown = held.is_some();
+        let is_same =
+            !record.deleted && held.is_some_and(|held| record.value == Value::Whole(held.value()));
+        let before = self.usage;
+        if let Some(slot) = slot {
+            self.uncount(slot);
+        }
+        let writer = self.writers.open(holder, record.writer);
+        let slot = match slot {
+            Some(slot) => {
+                let held = self.records.slot_mut(slot);
+                held.write(record);
+                held.set_writer(writer);
+                slot
+            }
+            None => {
+                let short = self.short(holder, record.key);
+                self.records.insert(Held::new(short, record, writer))
+            }
+        };
+        self.count(slot);
+        if !before.fits(self.usage) {
+            self.records.make_room();
+        }
+        self.set_timed(now, slot, record);
+        self.recount(slot);
+        KeyChange { slot, was_shown, is_same, evicted }
+    }
+
+    /// Adds a record to the sums.
+    fn count(&mut self, slot: u32) {
+        let held = self.records.slot(slot);
+        self.bytes += held.len();
+        self.usage += held.usage();
+        if held.is_created() {
+            self.created += held.usage();
+        }
+        self.writers.add(slot, held);
+    }
+
+    /// Takes a record out of the sums.
+    pub(super) fn uncount(&mut self, slot: u32) {
+        let held = self.records.slot(slot);
+        self.bytes -= held.len();
+        self.usage -= held.usage();
+        if held.is_created() {
+            self.created -= held.usage();
+        }
+        self.writers.remove(slot, held);
+    }
+
+    pub(crate) fn name(&self, slot: u32) -> KeyName {
+        let held = self.records.slot(slot);
+        (self.owner(held), held.key().into())
+    }
+
+    /// Updates a record's share of the fingerprint and its advert. The share is a hash of all that
+    /// becomes equal on all nodes. Only a key in quarantine has none, which zero stands for.
+    pub(super) fn recount(&mut self, slot: u32) {
+        let held = self.records.slot(slot);
+        let ttl = self.timed(slot).and_then(|timed| timed.ttl);
+        let holder = match self.writers.get(held.writer()).holder {
+            Holder::Owner(id) => id.0,
+            Holder::Last(short) => u128::from(short.0).to_le_bytes(),
+        };
+        let [key, value] = [held.key(), held.value()].map(|bytes| self.cluster.hash(bytes));
+        let whole = (holder, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
+        let mut bytes = [0; 64];
+        let bytes = postcard::to_slice(&whole, &mut bytes).expect("these are at most 54 bytes");
+        let share = if held.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
+        if held.is_shared() {
+            self.shared = self.shared.wrapping_sub(held.share()).wrapping_add(share);
+        }
+        self.records.recount(slot, share, (share != 0).then_some((share >> 48) as u16));
+    }
+}

@@ -1,0 +1,250 @@
+//! Replicated keys: those that one member owns, and those that all members share.
+//!
+//! - An *owned* key has one writer, its owner. It belongs to a life of the owner: a new life, a leave,
+//!   or the end of the owner's retention voids all its keys at once. The keys of a dead owner stay.
+//! - A *shared* key has many writers. The last one wins, by a hybrid logical clock.
+//!
+//! The record of a key is an element of a join-semilattice, like that of a member. A tombstone spreads the
+//! news that a key was removed, and ends after the grace period. The history keeps the key from coming
+//! back for ever.
+
+mod clock;
+mod end;
+mod entry;
+pub(crate) mod history;
+mod merge;
+pub(crate) mod quarantine;
+pub(crate) mod reserved;
+pub(crate) mod saved;
+mod seen;
+pub(crate) mod sequence;
+#[cfg(test)]
+mod tests;
+mod usage;
+mod write;
+mod writers;
+
+use core::time::Duration;
+
+use clock::Clock;
+pub(crate) use entry::Held;
+use history::History;
+pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
+use quarantine::Quarantine;
+pub(crate) use saved::{Saved, saved};
+use sequence::KeyWriter;
+use usage::{Limits, Usage};
+pub(crate) use writers::Holder;
+use writers::Writers;
+
+use super::message::{KeyRecord, More, Value};
+use crate::id::ShortId;
+use crate::replica::Records;
+use crate::util::deadline::Deadlines;
+use crate::util::hash::Key;
+use crate::{Config, Instant, MAX_KEY, NodeId};
+
+/// The scope of a key: its possible writers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Scope {
+    /// This member alone writes the key, and the key ends with this member's life.
+    Own,
+    /// Every member may write the key, and the last write wins.
+    Shared,
+}
+
+/// This node, as the writer of keys.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnWriter {
+    pub(crate) id: NodeId,
+    pub(crate) short: ShortId,
+    /// The tag of its life.
+    pub(crate) life: u32,
+    /// Its name as a writer of shared keys. It is new after each start: a node with an old file would repeat
+    /// versions that others have seen.
+    pub(crate) name: ShortId,
+}
+
+/// When a key was written, and its time to live, if either matters.
+#[derive(Clone, Copy, Debug)]
+struct Timed {
+    /// Microseconds, negative before the origin of this node's clock.
+    since: i64,
+    /// Milliseconds.
+    ttl: Option<u32>,
+}
+
+impl Timed {
+    fn age(&self, now: Instant) -> Duration {
+        let now = i64::try_from(now.as_micros()).unwrap_or(i64::MAX);
+        Duration::from_micros(now.saturating_sub(self.since).max(0) as u64)
+    }
+}
+
+/// The keys that this node holds.
+#[derive(Clone, Debug)]
+pub(crate) struct Store {
+    pub(crate) records: Records<Held>,
+    writers: Writers,
+    pub(crate) history: History,
+    /// Keys with a time to live, and tombstones.
+    timed: Deadlines<u32, Timed>,
+    removed: Deadlines<u32, Timed>,
+    pub(crate) clock: Clock,
+    cluster: Key,
+    /// Bytes of all keys and values, tombstones included.
+    bytes: usize,
+    /// Fingerprint of the shared keys and their tombstones.
+    pub(crate) shared: u64,
+    /// The number and bytes of all keys, and the limits for the writes of this node and of others.
+    usage: Usage,
+    /// The number and bytes of the shared keys that this node created.
+    created: Usage,
+    limits: Limits,
+    limits_of_others: Limits,
+    grace: Duration,
+    /// Time for which this node passes on a tombstone, however old it is.
+    linger: Duration,
+    own: OwnWriter,
+    /// The greatest version of this node's own keys.
+    counter: u64,
+    pub(crate) quarantine: Option<Quarantine>,
+}
+
+impl Store {
+    pub(crate) fn new(config: &Config, own: OwnWriter, cluster: Key, secret: Key) -> Self {
+        let keys = &config.keys;
+        let limits = Limits::own(keys);
+        Self {
+            records: Records::new(usize::MAX),
+            writers: Writers::new(secret),
+            history: History::new(cluster, keys.max as usize),
+            timed: Deadlines::new(secret),
+            removed: Deadlines::new(secret),
+            clock: Clock::default(),
+            cluster,
+            bytes: 0,
+            shared: 0,
+            usage: Usage::default(),
+            created: Usage::default(),
+            limits,
+            limits_of_others: limits.of_others(),
+            grace: keys.grace,
+            linger: config.notice(keys.grace),
+            own,
+            counter: 0,
+            quarantine: None,
+        }
+    }
+
+    /// Returns whether this node takes no further key of others.
+    pub(crate) fn is_full(&self) -> bool {
+        self.usage.keys >= self.limits_of_others.store.keys
+    }
+
+    /// Returns the bytes of all keys and values.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns the slot of a key. Any last writer stands for a shared key.
+    pub(crate) fn find(&self, holder: Holder, key: &[u8]) -> Option<u32> {
+        let is_it = |held: &Held| {
+            let fits = match holder {
+                Holder::Owner(_) => {
+                    !held.is_shared() && self.writers.get(held.writer()).holder == holder
+                }
+                Holder::Last(_) => held.is_shared(),
+            };
+            fits && held.key() == key
+        };
+        self.records.find(self.short(holder, key), is_it)
+    }
+
+    /// Returns a key that the application sees.
+    pub(crate) fn get(&self, holder: Holder, key: &[u8]) -> Option<&Held> {
+        let slot = self.find(holder, key)?;
+        Some(self.records.slot(slot)).filter(|held| held.is_shown())
+    }
+
+    /// Returns the value of a key, also of one that the application does not see.
+    pub(crate) fn hidden(&self, holder: Holder, key: &[u8]) -> Option<&[u8]> {
+        let held = self.records.slot(self.find(holder, key)?);
+        held.is_set().then(|| held.value())
+    }
+
+    /// Returns all keys that the application sees.
+    pub(crate) fn shown(&self) -> impl Iterator<Item = &Held> {
+        self.records.all().filter(|held| held.is_shown())
+    }
+
+    /// Returns those of an owner, in the order of their short ids.
+    pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &Held> {
+        let writer = self.writers.find(Holder::Owner(owner));
+        let slots = writer.into_iter().flat_map(|writer| self.writers.keys(writer));
+        slots.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown())
+    }
+
+    /// Returns the owner of a key, or `None` if it is shared.
+    pub(crate) fn owner(&self, held: &Held) -> Option<NodeId> {
+        match self.writers.get(held.writer()).holder {
+            Holder::Owner(id) => Some(id),
+            Holder::Last(_) => None,
+        }
+    }
+
+    /// Returns the record in a slot, as this node sends it.
+    pub(crate) fn record(&self, slot: u32, round: u8, now: Instant) -> Option<KeyRecord<'_>> {
+        let held = self.records.get(slot)?;
+        let writer = self.writers.get(held.writer());
+        let timed = self.timed(slot);
+        let age = timed.map_or(0, |timed| millis(timed.age(now)));
+        Some(KeyRecord {
+            round,
+            age,
+            writer: match writer.holder {
+                Holder::Owner(_) => KeyWriter::Owner { short: writer.short, life: writer.life },
+                Holder::Last(short) => KeyWriter::Last { short, counts: writer.counts },
+            },
+            stamp: held.stamp,
+            deleted: held.is_deleted(),
+            ttl: timed.and_then(|timed| timed.ttl),
+            more: self.more(slot, age, now),
+            key: held.key(),
+            value: Value::Whole(held.value()),
+        })
+    }
+
+    fn timed(&self, slot: u32) -> Option<&Timed> {
+        self.timed.get(&slot).or_else(|| self.removed.get(&slot))
+    }
+
+    /// Returns how much longer a key lives than its time to live and its age tell, if that was longer than 2^32 ms.
+    fn more(&self, slot: u32, age: u32, now: Instant) -> More {
+        match self.timed.entry(&slot) {
+            Some((end, &Timed { ttl: Some(u32::MAX), .. })) => {
+                let told = now + Duration::from_millis((u32::MAX - age).into());
+                More(end.saturating_duration_since(told).as_millis() as u64)
+            }
+            _ => More(0),
+        }
+    }
+
+    /// Returns the short id of a key: a hash of its owner, if it has one, and the key.
+    pub(crate) fn short(&self, holder: Holder, key: &[u8]) -> ShortId {
+        const PREFIX: usize = 17;
+        let mut bytes = [0; PREFIX + MAX_KEY];
+        if let Holder::Owner(id) = holder {
+            bytes[0] = 1;
+            bytes[1..PREFIX].copy_from_slice(&id.0);
+        }
+        let end = PREFIX + key.len();
+        bytes[PREFIX..end].copy_from_slice(key);
+        ShortId(self.cluster.hash(&bytes[..end]) as u32)
+    }
+}
+
+fn millis(age: Duration) -> u32 {
+    u32::try_from(age.as_millis()).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,78 @@
+//! The quarantine of keys from an old keys file without a history.
+//!
+//! Such a file comes from the first release, whose members forget a removal when its tombstone expires. So if the
+//! file is older than the grace period, nobody may be able to refuse a key that was removed meanwhile.
+//!
+//! The application sees the keys of the file, but peers do not. This node therefore receives all keys of the cluster,
+//! and each key that a peer has as well leaves the quarantine. Once the keys have converged, the rest is dropped if
+//! the cluster has outlived the file: it has a key of the file in the same version, and was running a grace period
+//! later. Otherwise the rest is released to the peers.
+//!
+//! A cluster counts as running until now, unless its own keys come from such a file. Members announce that in the
+//! reserved key [`RESTORED`](super::reserved::RESTORED),
+//! which also lets the member with the latest file decide first.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Held, Holder, Store};
+use crate::Instant;
+use crate::keys::message::KeyRecord;
+use crate::wire::NOT_A_RUMOR;
+
+/// A quarantine in progress.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Quarantine {
+    /// When the file was written, in milliseconds since 1970.
+    pub(crate) written_at: u64,
+    /// Whether a peer has a key of the file in the same version. A cluster that started empty has none.
+    pub(crate) has_common_key: bool,
+    /// Number of contacts with peers that had equal keys.
+    pub(crate) agreements: u8,
+    /// When the next such contact counts.
+    pub(crate) next_count: Instant,
+}
+
+impl Store {
+    /// Releases a key in quarantine of which a peer has sent the same version or an earlier one: it was not removed.
+    pub(super) fn confirm(&mut self, now: Instant, slot: u32, is_same_version: bool) {
+        if let Some(quarantine) = &mut self.quarantine
+            && self.records.slot(slot).is_quarantined()
+        {
+            quarantine.has_common_key |= is_same_version;
+            self.release(now, slot);
+        }
+    }
+
+    /// Returns whether a time is more than the grace period later than another one.
+    pub(crate) fn is_later(&self, time: u64, than: u64) -> bool {
+        Duration::from_millis(time.saturating_sub(than)) > self.grace
+    }
+
+    /// Hides a key from peers if the store has this version of it. Returns whether it has.
+    pub(crate) fn put_in_quarantine(&mut self, now: Instant, record: &KeyRecord<'_>) -> bool {
+        let slot = self.find(Holder::Last(record.writer.short()), record.key);
+        let Some(slot) = slot.filter(|&slot| !record.deleted && self.order(slot, record).is_eq())
+        else {
+            return false;
+        };
+        self.records.slot_mut(slot).set_quarantined(true);
+        self.recount(slot);
+        // A peer that learnt this version from the history would take the key for a removed one.
+        self.history.remove(now, record.writer.sequence(), record.stamp);
+        true
+    }
+
+    pub(crate) fn release(&mut self, now: Instant, slot: u32) {
+        self.records.slot_mut(slot).set_quarantined(false);
+        self.recount(slot);
+        if let Some(KeyRecord { writer, stamp, .. }) = self.record(slot, NOT_A_RUMOR, now) {
+            self.history.add(now, writer, stamp);
+        }
+    }
+
+    pub(crate) fn quarantined_slots(&self) -> Vec<u32> {
+        let slots = 0..self.records.slots() as u32;
+        slots.filter(|&slot| self.records.get(slot).is_some_and(Held::is_quarantined)).collect()
+    }
+}

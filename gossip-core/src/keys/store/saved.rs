@@ -1,0 +1,203 @@
+//! Shared keys and the history of this node as bytes that outlive it: entries, each behind its length.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::history::{Extent, Extract, Place};
+use super::sequence::Sequence;
+use super::{Held, Store, millis};
+use crate::Instant;
+use crate::keys::message::{KeyRecord, More, Value};
+use crate::wire::{NOT_A_RUMOR, Reader};
+
+/// Bytes of the length before an entry.
+const LENGTH: usize = 4;
+
+/// Flag in the length of an entry that holds a part of the history.
+const HISTORY: u32 = 1 << 31;
+
+/// Number of slots in a page, and the bytes after which it ends: what a driver reads under one lock.
+const SLOTS: usize = 1_024;
+const BYTES: usize = 1 << 18;
+
+/// An entry.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Saved<'a> {
+    Key(KeyRecord<'a>),
+    /// Extracts of the history.
+    History(&'a [u8]),
+}
+
+impl Store {
+    /// Appends a page of all shared keys and tombstones. Returns where the next one begins, if there is one.
+    ///
+    /// The first one, at 0, has the history, so that the later ones have each key that it knows, or a later version.
+    pub(crate) fn save_shared(
+        &self,
+        now: Instant,
+        place: usize,
+        bytes: &mut Vec<u8>,
+    ) -> Option<usize> {
+        let slots = self.records.slots();
+        let Some(first) = place.checked_sub(1) else {
+            self.save_history(bytes);
+            return (slots > 0).then_some(1);
+        };
+        let full = bytes.len() + BYTES;
+        for slot in first..slots {
+            if slot - first == SLOTS || bytes.len() >= full {
+                return Some(slot + 1);
+            }
+            let slot = slot as u32;
+            if self.records.get(slot).is_some_and(Held::is_shared)
+                && let Some(record) = self.record(slot, NOT_A_RUMOR, now)
+            {
+                append(bytes, &record);
+            }
+        }
+        None
+    }
+
+    fn save_history(&self, bytes: &mut Vec<u8>) {
+        if self.history.len() == 0 {
+            return;
+        }
+        let start = bytes.len() + LENGTH;
+        bytes.resize(start, 0);
+        let extent_of =
+            |of: &Sequence, _, _| if of.is_shared { Extent::All } else { Extent::Nothing };
+        let mut place = Some(Place::FIRST);
+        while let Some(next) = place {
+            place = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
+        }
+        let len = (bytes.len() - start) as u32 | HISTORY;
+        bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());
+    }
+}
+
+fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
+    let start = bytes.len() + LENGTH;
+    let longest = KeyRecord::OVERHEAD + record.key.len() + record.value.len();
+    bytes.resize(start + longest, 0);
+    let written =
+        postcard::to_slice(&(record, record.more), &mut bytes[start..]).expect("it has room");
+    let len = written.len();
+    bytes[start - LENGTH..start].copy_from_slice(&(len as u32).to_le_bytes());
+    bytes.truncate(start + len);
+}
+
+/// Reads entries. Yields `None` in place of the first one that is malformed, and nothing behind it.
+pub(crate) fn saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
+    let mut rest = bytes;
+    core::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
+        let mut reader = Reader(core::mem::take(&mut rest));
+        let entry = read(&mut reader);
+        if entry.is_some() {
+            rest = reader.0;
+        }
+        Some(entry)
+    })
+}
+
+fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
+    let len = reader.fixed32()?;
+    let body = reader.slice(usize::try_from(len & !HISTORY).ok()?)?;
+    if len & HISTORY != 0 {
+        return Extract::are_in(body).then_some(Saved::History(body));
+    }
+    let record = KeyRecord::read(body)?;
+    let is_whole = matches!(record.value, Value::Whole(_));
+    (record.writer.is_shared() && is_whole).then_some(Saved::Key(record))
+}
+
+/// Returns a record that was saved `away` ago. A tombstone keeps its age: members that were down as well still
+/// need it.
+pub(crate) fn aged(record: KeyRecord<'_>, away: Duration) -> KeyRecord<'_> {
+    if record.deleted {
+        return record;
+    }
+    let age = away.saturating_add(Duration::from_millis(record.age.into()));
+    // An age beyond 32 bits shortens the part of the TTL that is beyond them.
+    let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
+    KeyRecord { age: millis(age), more: More(record.more.0.saturating_sub(excess)), ..record }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::id::ShortId;
+    use crate::keys::store::sequence::KeyWriter;
+
+    fn record(key: &[u8]) -> KeyRecord<'_> {
+        KeyRecord {
+            round: NOT_A_RUMOR,
+            age: u32::MAX - 5_000,
+            writer: KeyWriter::Last { short: ShortId(u32::MAX), counts: true },
+            stamp: u64::MAX,
+            deleted: false,
+            ttl: Some(u32::MAX),
+            more: More(u64::MAX),
+            key,
+            value: Value::Whole(&[7; 300]),
+        }
+    }
+
+    #[test]
+    fn longest_record_is_read() {
+        let mut bytes = vec![];
+        append(&mut bytes, &record(&[1; 255]));
+        append(&mut bytes, &record(&[2]));
+        let read: Vec<_> = saved(&bytes).collect();
+        assert_eq!(read, [&[1; 255][..], &[2]].map(|key| Some(Saved::Key(record(key)))));
+        let cut = saved(&bytes[..bytes.len() - 1]);
+        assert_eq!(cut.map(|record| record.is_some()).collect::<Vec<_>>(), [true, false]);
+    }
+
+    #[test]
+    fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
+        let after = |away| {
+            let record = aged(record(b"a"), away);
+            (record.age, record.more)
+        };
+        assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, More(u64::MAX)));
+        assert_eq!(after(Duration::from_secs(7)), (u32::MAX, More(u64::MAX - 2_000)));
+        assert_eq!(after(Duration::MAX), (u32::MAX, More(0)));
+        let tombstone = KeyRecord { deleted: true, ..record(b"a") };
+        assert_eq!(aged(tombstone, Duration::MAX), tombstone);
+    }
+
+    #[test]
+    fn owned_records_and_those_without_value_are_refused() {
+        for refused in [
+            KeyRecord { writer: KeyWriter::Owner { short: ShortId(1), life: 2 }, ..record(b"a") },
+            KeyRecord { value: Value::Absent(300), ..record(b"a") },
+        ] {
+            let mut bytes = vec![];
+            append(&mut bytes, &refused);
+            assert_eq!(saved(&bytes).collect::<Vec<_>>(), [None]);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_end_in_records_or_refusal(bytes: Vec<u8>, flip: prop::sample::Index) {
+            let mut whole = vec![];
+            append(&mut whole, &record(&[1; 9]));
+            append(&mut whole, &record(b"b"));
+            let index = flip.index(whole.len());
+            whole[index] = whole[index].wrapping_add(bytes.len() as u8);
+            for bytes in [bytes, whole] {
+                let read: Vec<_> = saved(&bytes).collect();
+                prop_assert!(read.len() <= bytes.len() / LENGTH + 1);
+                prop_assert!(read.iter().rev().skip(1).all(Option::is_some));
+            }
+        }
+    }
+}

@@ -1,0 +1,454 @@
+//! Laws of the store.
+
+use alloc::vec;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use proptest::prelude::*;
+
+use super::sequence::KeyWriter;
+use super::*;
+use crate::keys::message::{KeyRecord, Value};
+use crate::replica::Entry;
+use crate::util::rng::Rng;
+use crate::wire::NOT_A_RUMOR;
+use crate::{Config, Instant, NodeId};
+
+const NOW: Instant = Instant::from_micros(5_000_000_000);
+const CLUSTER: Key = Key::new(7, 8);
+
+fn store(config: &Config) -> Store {
+    let id = NodeId::from_u128(1_000);
+    let own = OwnWriter { id, short: CLUSTER.short(&id), life: 1, name: ShortId(7) };
+    Store::new(config, own, CLUSTER, Key::new(1, 2))
+}
+
+/// A record to merge.
+#[derive(Clone, Debug)]
+struct News {
+    owner: Option<u128>,
+    writer: u128,
+    stamp: u64,
+    deleted: bool,
+    ttl: Option<u32>,
+    key: u8,
+    value: Vec<u8>,
+}
+
+impl News {
+    fn holder(&self) -> Holder {
+        match self.owner {
+            Some(owner) => Holder::Owner(NodeId::from_u128(owner)),
+            None => Holder::Last(CLUSTER.short(&NodeId::from_u128(self.writer))),
+        }
+    }
+
+    fn merge(&self, store: &mut Store) -> KeyMerge {
+        let writer = match self.owner {
+            Some(owner) => {
+                KeyWriter::Owner { short: CLUSTER.short(&NodeId::from_u128(owner)), life: 1 }
+            }
+            None => KeyWriter::Last {
+                short: CLUSTER.short(&NodeId::from_u128(self.writer)),
+                counts: false,
+            },
+        };
+        let record = KeyRecord {
+            round: NOT_A_RUMOR,
+            age: 0,
+            writer,
+            // No two keys have the same version of one writer.
+            stamp: self.stamp << 8 | u64::from(self.key),
+            deleted: self.deleted,
+            ttl: self.ttl.filter(|_| !self.deleted),
+            more: More(0),
+            key: &[self.key],
+            value: Value::Whole(if self.deleted { &[] } else { &self.value }),
+        };
+        store.merge(NOW, self.holder(), &record)
+    }
+}
+
+fn news() -> impl Strategy<Value = News> {
+    let value = prop::collection::vec(0..3u8, 0..3);
+    let ttl = prop::option::of(1_000..1_003u32);
+    (prop::option::of(0..3u128), 0..3u128, 1..5u64, prop::bool::weighted(0.3), ttl, 0..6u8, value)
+        .prop_map(|(owner, writer, stamp, deleted, ttl, key, value)| News {
+            owner,
+            writer,
+            stamp,
+            deleted,
+            ttl,
+            key,
+            value,
+        })
+}
+
+/// Owner, key, version, whether it is a tombstone, and value.
+type Content = (Option<NodeId>, Vec<u8>, u64, bool, Vec<u8>);
+
+/// Returns all that becomes equal on all nodes, in order.
+fn contents(store: &Store) -> Vec<Content> {
+    let item = |held: &Held| {
+        let owner = store.owner(held);
+        (owner, held.key().into(), held.stamp, held.is_deleted(), held.value().into())
+    };
+    let mut all: Vec<_> = store.records.iter().map(item).collect();
+    all.sort();
+    all
+}
+
+/// Checks that the sums of the store are those of its records.
+fn check_sums(store: &Store) {
+    let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
+    let all: Vec<&Held> = slots.collect();
+    assert_eq!(store.bytes, all.iter().map(|held| held.len()).sum::<usize>());
+    let shares = all.iter().fold(0u64, |sum, held| sum.wrapping_add(held.share()));
+    assert_eq!(store.records.fingerprint(), shares);
+    assert_eq!(store.records.len(), all.len());
+    let usage = all.iter().fold(Usage::default(), |sum, held| sum + held.usage());
+    assert_eq!(store.usage, usage);
+    for held in all.into_iter().filter(|held| !held.is_shared()) {
+        let (keys, removed) =
+            (store.writers.keys(held.writer()), store.writers.removed(held.writer()));
+        let mut listed = keys.chain(removed);
+        assert!(listed.any(|slot| core::ptr::eq(store.records.slot(slot), held)));
+    }
+}
+
+fn shuffled(news: &[News], seed: u8) -> Vec<&News> {
+    let mut rng = Rng::new(&[seed; 32], "test");
+    let mut shuffled: Vec<_> = news.iter().chain(news).collect();
+    for index in (1..shuffled.len()).rev() {
+        shuffled.swap(index, rng.below(index + 1));
+    }
+    shuffled
+}
+
+proptest! {
+    #[test]
+    fn store_ignores_order_and_duplicates_of_news(
+        news in prop::collection::vec(news(), 0..60),
+        seed in any::<u8>(),
+    ) {
+        let (mut one, mut other) = (store(&Config::lan()), store(&Config::lan()));
+        for news in &news {
+            news.merge(&mut one);
+            check_sums(&one);
+        }
+        for news in shuffled(&news, seed) {
+            news.merge(&mut other);
+        }
+        check_sums(&other);
+        prop_assert_eq!(contents(&one), contents(&other));
+        prop_assert_eq!(one.records.fingerprint(), other.records.fingerprint());
+    }
+
+    #[test]
+    fn quota_keeps_the_same_keys_in_any_order(
+        keys in prop::collection::vec(any::<u8>(), 0..40),
+        seed in any::<u8>(),
+    ) {
+        let config = Config::lan().with(|config| config.keys.max_per_member = 5);
+        let news: Vec<_> = keys
+            .iter()
+            .map(|&key| News {
+                owner: Some(1),
+                writer: 1,
+                stamp: 1,
+                deleted: false,
+                ttl: None,
+                key,
+                value: [key].into(),
+            })
+            .collect();
+        let (mut one, mut other) = (store(&config), store(&config));
+        for news in &news {
+            news.merge(&mut one);
+        }
+        for news in shuffled(&news, seed) {
+            news.merge(&mut other);
+        }
+        check_sums(&one);
+        prop_assert_eq!(contents(&one), contents(&other));
+        let mut distinct = keys.clone();
+        distinct.sort_unstable();
+        distinct.dedup();
+        prop_assert_eq!(one.records.len(), distinct.len().min(10), "twice the quota");
+    }
+
+    #[test]
+    fn nothing_is_left_after_the_last_expiry(news in prop::collection::vec(news(), 0..40)) {
+        let mut store = store(&Config::lan());
+        for news in &news {
+            news.merge(&mut store);
+        }
+        for owner in 0..3 {
+            store.void(NodeId::from_u128(owner), None);
+            check_sums(&store);
+        }
+        for slot in 0..store.records.slots() as u32 {
+            if store.records.get(slot).is_some() {
+                store.remove(slot);
+            }
+        }
+        check_sums(&store);
+        while let Some(at) = store.next_expiry() {
+            store.expire(at);
+            check_sums(&store);
+        }
+        prop_assert_eq!((store.records.len(), store.bytes), (0, 0));
+    }
+}
+
+#[test]
+fn owner_surpasses_what_it_did_not_write() {
+    let mut store = store(&Config::lan());
+    store.set(NOW, Scope::Own, b"a", b"mine", None).unwrap();
+    let life = 1;
+    let forged = |key: &'static [u8], stamp| KeyRecord {
+        round: NOT_A_RUMOR,
+        age: 0,
+        writer: KeyWriter::Owner { short: store_short(), life },
+        stamp,
+        deleted: false,
+        ttl: None,
+        more: More(0),
+        key,
+        value: Value::Whole(b"forged"),
+    };
+    let is_changed = |merge| matches!(merge, KeyMerge::Changed(_));
+    assert!(is_changed(store.refute(NOW, &forged(b"a", 9))));
+    let held = store.get(store.holder(Scope::Own), b"a").unwrap();
+    assert_eq!((held.value(), held.stamp), (&b"mine"[..], 10));
+    assert!(is_changed(store.refute(NOW, &forged(b"b", 20))));
+    let slot = store.find(store.holder(Scope::Own), b"b").unwrap();
+    assert!(store.records.slot(slot).is_deleted());
+    assert!(store.records.slot(slot).stamp > 20);
+    assert_eq!(store.refute(NOW, &forged(b"b", 20)), KeyMerge::Known, "it is older");
+    store.set(NOW, Scope::Own, b"c", b"mine", None).unwrap();
+    let held = store.get(store.holder(Scope::Own), b"c").unwrap();
+    assert_eq!(held.stamp, 22, "no two keys have the same version");
+    store.set(NOW, Scope::Own, b"d", b"mine", Some(1)).unwrap();
+    store.expire(NOW + Duration::from_millis(1)).unwrap();
+    assert!(is_changed(store.refute(NOW, &forged(b"d", 9))), "the key has ended");
+    // Another node slept, and sends what has ended.
+    let late = |deleted| KeyRecord {
+        age: u32::MAX,
+        deleted,
+        ttl: if deleted { None } else { Some(5) },
+        value: Value::Whole(&[]),
+        ..forged(b"e", 9)
+    };
+    assert_eq!(store.refute(NOW, &late(true)), KeyMerge::Known);
+    assert_eq!(store.refute(NOW, &late(false)), KeyMerge::Refused(Refusal::Ended));
+    let tombstone = KeyRecord { age: 1, ..late(true) };
+    assert!(is_changed(store.refute(NOW, &tombstone)), "it is kept as it is");
+    let slot = store.find(store.holder(Scope::Own), b"e").unwrap();
+    assert_eq!(store.records.slot(slot).stamp, 9);
+    let refused = KeyMerge::Refused(Refusal::Implausible);
+    assert_eq!(store.refute(NOW, &forged(b"a", u64::MAX - 1)), refused, "only a new life helps");
+    check_sums(&store);
+}
+
+fn store_short() -> ShortId {
+    CLUSTER.short(&NodeId::from_u128(1_000))
+}
+
+#[test]
+fn new_life_needs_no_tombstones() {
+    let config = Config::lan().with(|config| config.keys.max_per_member = 2);
+    let mut store = store(&config);
+    store.set(NOW, Scope::Own, b"a", b"1", None).unwrap();
+    store.set(NOW, Scope::Own, b"b", b"1", None).unwrap();
+    store.unset(NOW, Scope::Own, b"b").unwrap();
+    assert!(!store.renew(1), "it is the present life");
+    assert_eq!(store.records.len(), 2);
+    assert!(store.renew(2));
+    assert_eq!(store.records.len(), 1);
+    check_sums(&store);
+    let slot = store.find(store.holder(Scope::Own), b"a").unwrap();
+    let record = store.record(slot, 0, NOW).unwrap();
+    assert_eq!(record.writer, KeyWriter::Owner { short: store_short(), life: 2 });
+}
+
+#[test]
+fn record_without_value_and_with_another_ttl_changes_nothing() {
+    let mut store = store(&Config::lan());
+    let id = NodeId::from_u128(3);
+    let record = KeyRecord {
+        round: NOT_A_RUMOR,
+        age: 0,
+        writer: KeyWriter::Owner { short: CLUSTER.short(&id), life: 5 },
+        stamp: 1,
+        deleted: false,
+        ttl: Some(1_000),
+        more: More(0),
+        key: b"a",
+        value: Value::Whole(b"1"),
+    };
+    store.merge(NOW, Holder::Owner(id), &record);
+    let end = store.next_expiry();
+    let other = KeyRecord { ttl: None, value: Value::Absent(1), ..record };
+    assert_eq!(store.merge(NOW, Holder::Owner(id), &other), KeyMerge::Known);
+    assert_eq!(store.next_expiry(), end);
+    let later = KeyRecord { ttl: Some(2_000), ..other };
+    let needed = store.merge(NOW, Holder::Owner(id), &later);
+    assert!(matches!(needed, KeyMerge::NeedsValue { .. }), "{needed:?}");
+    assert_eq!(store.next_expiry(), end);
+}
+
+/// Returns a shared removal, or a key of an owner with a long value.
+fn write_of(owner: Option<u128>, key: u8) -> News {
+    let value = if owner.is_some() { vec![0; 1_000] } else { Vec::new() };
+    News { owner, writer: 1, stamp: 1, deleted: owner.is_none(), ttl: None, key, value }
+}
+
+#[test]
+fn many_owners_together_have_a_limit_of_bytes() {
+    let config = Config::lan().with(|config| {
+        config.keys.max_bytes = 64 << 10;
+        config.keys.max_bytes_per_member = 8 << 10;
+    });
+    let mut store = store(&config);
+    let writes = (0..20).flat_map(|owner| (0..5).map(move |key| write_of(Some(owner), key)));
+    let merged: Vec<KeyMerge> = writes.map(|write| write.merge(&mut store)).collect();
+    assert_eq!(merged.last(), Some(&KeyMerge::Refused(Refusal::Full)));
+    let limit = config.keys.max_bytes * 9 / 8;
+    assert!((limit - 1_001..=limit).contains(&store.bytes), "{} bytes", store.bytes);
+}
+
+#[test]
+fn no_word_of_others_ends_a_removal_at_once() {
+    let mut store = store(&Config::lan());
+    let record = KeyRecord {
+        round: NOT_A_RUMOR,
+        age: 3_599_999,
+        writer: KeyWriter::Last { short: ShortId(1), counts: true },
+        stamp: 1,
+        deleted: true,
+        ttl: None,
+        more: More(0),
+        key: b"a",
+        value: Value::Whole(&[]),
+    };
+    assert!(matches!(store.merge(NOW, Holder::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    assert_eq!(store.next_expiry(), Some(NOW + Duration::from_secs(60)), "others hear of it first");
+}
+
+#[test]
+fn grace_may_be_shorter_than_lingering() {
+    let config = Config::wan().with(|config| config.keys.grace = Duration::from_secs(1));
+    let mut store = store(&config);
+    let news = write_of(None, 1);
+    news.merge(&mut store);
+    assert_eq!(news.merge(&mut store), KeyMerge::Known);
+}
+
+#[test]
+fn writes_go_on_when_the_wall_clock_goes_back() {
+    let mut store = store(&Config::lan());
+    store.clock.set(NOW, 10_000_000);
+    store.set(NOW, Scope::Shared, b"a", b"1", None).unwrap();
+    store.clock.set(NOW, 1_000_000);
+    assert!(store.set(NOW, Scope::Shared, b"a", b"2", None).unwrap().is_some());
+    assert_eq!(store.get(store.holder(Scope::Shared), b"a").unwrap().value(), b"2");
+}
+
+#[test]
+fn record_needs_little_memory_beside_its_content() {
+    // The index has a load of at least 7/16, with one byte per place.
+    let (index, order, advert, listed) = (4 + 3, 4, 7, 4);
+    let version = size_of::<u64>();
+    let bytes = size_of::<Option<Held>>() - version + index + order + advert + listed;
+    assert!(bytes <= 64, "{bytes}");
+}
+
+#[test]
+fn ended_key_leaves_nothing() {
+    let mut store = store(&Config::lan());
+    store.set(NOW, Scope::Own, b"a", b"1", Some(1_000)).unwrap();
+    let at = store.next_expiry().unwrap();
+    assert_eq!(at, NOW + Duration::from_secs(1));
+    assert_eq!(
+        store.expire(at).map(|(name, shown)| (name.1, shown)),
+        Some((b"a"[..].into(), true))
+    );
+    assert_eq!((store.records.len(), store.records.fingerprint()), (0, 0));
+}
+
+/// Sets a shared key, and returns its slot.
+fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
+    store.set(NOW, Scope::Shared, key, value, None).unwrap().unwrap().slot
+}
+
+/// Lets a store hear of the records in some slots of another, in this order. Returns whether it takes each.
+fn tell(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
+    let merge = |&slot: &u32| {
+        let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();
+        let holder = Holder::Last(record.writer.short());
+        matches!(to.merge(NOW, holder, &record), KeyMerge::Changed(_))
+    };
+    slots.iter().map(merge).collect()
+}
+
+#[test]
+fn many_writes_hide_no_earlier_one() {
+    let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
+    there.rename(ShortId(8));
+    let [first, second] = [b"a", b"b"].map(|key| written(&mut here, key, b"1"));
+    let last = (3..=65_538u32).map(|write| written(&mut here, b"c", &write.to_le_bytes()));
+    let last = last.last().unwrap();
+    assert_eq!(tell(&here, &mut there, &[first, last, second]), [true; 3]);
+}
+
+#[test]
+fn write_beyond_the_last_stamp_hides_no_later_one() {
+    let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
+    there.rename(ShortId(8));
+    let record = KeyRecord {
+        round: NOT_A_RUMOR,
+        age: 0,
+        writer: KeyWriter::Last { short: ShortId(1), counts: false },
+        stamp: (1 << 63) - (1 << 30),
+        deleted: false,
+        ttl: None,
+        more: More(0),
+        key: b"a",
+        value: Value::Whole(b"forged"),
+    };
+    assert!(matches!(here.merge(NOW, Holder::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    let slots = [b"a", b"b", b"c"].map(|key| written(&mut here, key, b"1"));
+    assert_eq!(tell(&here, &mut there, &slots), [true; 3]);
+}
+
+#[test]
+fn writer_of_minor_version_0_loses_no_key() {
+    let mut store = store(&Config::lan());
+    let millis = |millis: u64, count: u64| (1_700_000_000_000 + millis) << 16 | count;
+    // The last two were written within one millisecond, and the counter of the clock tells them apart.
+    let writes = [(b"x", millis(0, 0)), (b"y", millis(9, 0)), (b"z", millis(9, 1))];
+    for (key, stamp) in writes.into_iter().rev() {
+        let writer = KeyWriter::Last { short: ShortId(1), counts: false };
+        let value = Value::Whole(b"1");
+        let (round, more) = (NOT_A_RUMOR, More(0));
+        let record =
+            KeyRecord { round, age: 0, writer, stamp, deleted: false, ttl: None, more, key, value };
+        let merged = store.merge(NOW, Holder::Last(ShortId(1)), &record);
+        assert!(matches!(merged, KeyMerge::Changed(_)), "{merged:?}");
+    }
+}
+
+#[test]
+fn created_keys_count_for_their_creator_as_they_grow() {
+    let config = Config::lan().with(|config| config.keys.max_bytes_per_member = 8 << 10);
+    let mut store = store(&config);
+    let set = |store: &mut Store, key: &[u8], len: usize| {
+        store.set(NOW, Scope::Shared, key, &vec![7; len], None).map(|_| ())
+    };
+    assert_eq!([b"a", b"b", b"c"].map(|key| set(&mut store, key, 1)), [Ok(()); 3]);
+    assert_eq!(
+        (set(&mut store, b"a", 7_000), set(&mut store, b"b", 7_000)),
+        (Ok(()), Err(Refusal::Quota))
+    );
+}

@@ -1,0 +1,147 @@
+//! The writers of keys, and the keys that each owner has.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use hashbrown::HashMap;
+
+use super::Held;
+use super::sequence::KeyWriter;
+use super::usage::Usage;
+use crate::NodeId;
+use crate::id::ShortId;
+use crate::replica::{Entry, Trie};
+use crate::util::hash::Key;
+
+/// The owner of owned keys, or the last writer of shared ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Holder {
+    Owner(NodeId),
+    Last(ShortId),
+}
+
+/// A writer and its keys.
+#[derive(Clone, Debug)]
+pub(crate) struct Writer {
+    pub(super) holder: Holder,
+    /// The short id of an owner, or the name of a writer of shared keys.
+    pub(super) short: ShortId,
+    /// The tag of an owner's life.
+    pub(super) life: u32,
+    /// Whether the stamps of a writer of shared keys count its writes.
+    pub(super) counts: bool,
+    /// Number of records, tombstones included.
+    records: usize,
+    /// The keys of an owner, in the order of their short ids.
+    keys: Trie,
+    /// The slots of its tombstones, as wide as the entries of the index of addresses: firmware has that code once.
+    removed: BTreeSet<u64>,
+    usage: Usage,
+}
+
+/// The writers of all records that this node holds.
+#[derive(Clone, Debug)]
+pub(crate) struct Writers {
+    all: Vec<Option<Writer>>,
+    free: Vec<u32>,
+    index: HashMap<Holder, u32, Key>,
+}
+
+impl Writers {
+    pub(super) fn new(secret: Key) -> Self {
+        Self { all: Vec::new(), free: Vec::new(), index: HashMap::with_hasher(secret) }
+    }
+
+    pub(super) fn find(&self, holder: Holder) -> Option<u32> {
+        self.index.get(&holder).copied()
+    }
+
+    pub(super) fn get(&self, writer: u32) -> &Writer {
+        self.all[writer as usize].as_ref().expect("a writer of keys is kept")
+    }
+
+    fn get_mut(&mut self, writer: u32) -> &mut Writer {
+        self.all[writer as usize].as_mut().expect("a writer of keys is kept")
+    }
+
+    /// Sets the tag of an owner's life.
+    pub(super) fn set_life(&mut self, writer: u32, life: u32) {
+        self.get_mut(writer).life = life;
+    }
+
+    /// Returns the slots of the keys of an owner, in the order of their short ids.
+    pub(super) fn keys(&self, owner: u32) -> impl Iterator<Item = u32> {
+        self.get(owner).keys.numbers(0)
+    }
+
+    /// Returns the slot of the last of them.
+    pub(super) fn last_key(&self, owner: u32) -> Option<u32> {
+        let keys = &self.get(owner).keys;
+        keys.numbers(keys.len().checked_sub(1)?).next()
+    }
+
+    /// Returns the slots of its tombstones.
+    pub(super) fn removed(&self, owner: u32) -> impl Iterator<Item = u32> {
+        self.get(owner).removed.iter().map(|slot| *slot as u32)
+    }
+
+    /// Returns the keys of an owner and their bytes, or nothing for the writer of shared keys.
+    pub(super) fn usage(&self, holder: Holder) -> Usage {
+        self.find(holder).map_or(Usage::default(), |writer| self.get(writer).usage)
+    }
+
+    /// Returns the writer, known or new. A new one must get a record.
+    pub(super) fn open(&mut self, holder: Holder, writer: KeyWriter) -> u32 {
+        if let Some(known) = self.find(holder) {
+            // A member of minor version 0 passes records on without this fact.
+            self.get_mut(known).counts |= writer.counts();
+            return known;
+        }
+        let (keys, removed) = (Trie::new(), BTreeSet::new());
+        let usage = Usage::default();
+        let (short, life, counts) = (writer.short(), writer.life(), writer.counts());
+        let writer = Writer { holder, short, life, counts, records: 0, keys, removed, usage };
+        let index = self.free.pop().unwrap_or_else(|| {
+            self.all.push(None);
+            (self.all.len() - 1) as u32
+        });
+        self.all[index as usize] = Some(writer);
+        self.index.insert(holder, index);
+        index
+    }
+
+    /// Adds a record to those of its writer.
+    pub(super) fn add(&mut self, slot: u32, held: &Held) {
+        let writer = self.get_mut(held.writer());
+        writer.records += 1;
+        if !held.is_shared() {
+            writer.usage += held.usage();
+            if held.is_set() {
+                writer.keys.insert(held.short(), slot, |_| 0);
+            } else {
+                writer.removed.insert(slot.into());
+            }
+        }
+    }
+
+    /// Removes a record. A writer without records is dropped.
+    pub(super) fn remove(&mut self, slot: u32, held: &Held) {
+        let index = held.writer();
+        let writer = self.get_mut(index);
+        writer.records -= 1;
+        if !held.is_shared() {
+            writer.usage -= held.usage();
+            if held.is_set() {
+                writer.keys.remove(held.short(), slot, |_| 0);
+            } else {
+                writer.removed.remove(&slot.into());
+            }
+        }
+        if writer.records == 0 {
+            let holder = writer.holder;
+            self.index.remove(&holder);
+            self.all[index as usize] = None;
+            self.free.push(index);
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Whether the round trips that a node measures agree with those of the zones. Wrong tags give wrong distances.
+
+use core::time::Duration;
+
+/// Difference up to which two round trips agree in any case. A busy machine adds as much. Beyond it, one may be twice
+/// the other.
+const TOLERANCE: Duration = Duration::from_millis(20);
+
+/// Shares of disagreements, in 2^12ths, from which a node reports them, and below which it would do so again. One
+/// neighbour of eight with a wrong tag is not enough.
+const MANY: u16 = 1_700;
+const FEW: u16 = 400;
+
+/// The moving share of the last few dozen round trips that disagreed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Agreement {
+    disagreed: u16,
+    is_reported: bool,
+}
+
+impl Agreement {
+    /// Compares a round trip with that of the zones. Returns whether to report it, as one of many that disagree.
+    pub(crate) fn is_broken_by(&mut self, measured: Duration, expected: Duration) -> bool {
+        let (shorter, longer) = (measured.min(expected), measured.max(expected));
+        let disagrees = longer > shorter + shorter.max(TOLERANCE);
+        self.disagreed = self.disagreed - self.disagreed / 32 + if disagrees { 128 } else { 0 };
+        let is_news = !self.is_reported && self.disagreed >= MANY;
+        self.is_reported = is_news || self.is_reported && self.disagreed >= FEW;
+        is_news
+    }
+}

@@ -1,0 +1,211 @@
+//! The survey: once a minute the surveyor of a region pings some members of its zone, of its region and of each other
+//! region, one after the other, and tells the medians if one has changed.
+//!
+//! A survey has no deadline of its own. It goes on with each ack, and whenever the node wakes up.
+
+pub(crate) mod agreement;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use agreement::Agreement;
+
+use crate::member::zone::label::{Region, Zone};
+use crate::member::zone::round_trips::{OWN_ZONE, read};
+use crate::membership::context::Context;
+use crate::membership::effect::Effect;
+use crate::util::rng::Rng;
+use crate::{Address, Instant, NodeId};
+
+/// Number of regions that a surveyor measures. They are the same ones everywhere.
+const MAX_REGIONS: usize = 64;
+
+/// Number of round trips to each destination, and the number that is enough when the time is over.
+const SAMPLES: usize = 7;
+const MIN_SAMPLES: usize = 3;
+
+/// Probe intervals from one survey to the next, the least of them if zones have come or gone, and the most that one
+/// takes.
+const PERIOD: u32 = 60;
+const MIN_PERIOD: u32 = 5;
+const LONGEST: u32 = 10;
+
+/// Microseconds by which a round trip must change to be told, besides a quarter. Short ones vary more than that.
+const MIN_CHANGE: u32 = 1_000;
+
+/// What a node does to know the round trips between zones.
+#[derive(Clone, Debug)]
+pub(crate) struct Survey {
+    rng: Rng,
+    /// When the last survey began, and what it had to measure.
+    last: Option<(Instant, Outline)>,
+    /// The destinations of the survey in progress.
+    destinations: Vec<Destination>,
+    pub(crate) agreement: Agreement,
+}
+
+/// What calls for a new survey when it changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Outline {
+    zones: usize,
+    own: Zone,
+    is_alone: bool,
+    /// Keys end with a life.
+    life: u32,
+}
+
+#[derive(Clone, Debug)]
+struct Destination {
+    region: Region,
+    /// Round trips in microseconds, in order.
+    samples: [u32; SAMPLES],
+    count: usize,
+    ping: Option<Ping>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Ping {
+    to: NodeId,
+    nonce: u32,
+    sent: Instant,
+}
+
+impl Survey {
+    pub(crate) fn new(entropy: &[u8; 32]) -> Self {
+        let (rng, agreement) = (Rng::new(entropy, "zones"), Agreement::default());
+        Self { rng, last: None, destinations: Vec::new(), agreement }
+    }
+
+    /// Ends the surveys: this node is no surveyor.
+    pub(crate) fn resign(&mut self) {
+        (self.last, self.destinations) = (None, Vec::new());
+    }
+
+    /// Begins a survey that is due, or goes on with it. Returns the next value of the key, if a survey has ended that
+    /// differs enough from `told`.
+    pub(crate) fn go_on<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        told: &[u8],
+    ) -> Option<Vec<u8>> {
+        let interval = cx.config.detector.probe_interval;
+        let outline = Outline::of(cx);
+        let since = self.last.map(|(began, _)| cx.now.saturating_duration_since(began));
+        let is_same = self.last.is_some_and(|(_, last)| last == outline);
+        let is_over = |intervals| since.is_none_or(|since| since >= interval * intervals);
+        if self.destinations.is_empty() {
+            if is_over(if is_same { PERIOD } else { MIN_PERIOD }) {
+                self.begin(cx, outline);
+            }
+        } else if is_over(LONGEST) || self.destinations.iter().all(|to| to.count == SAMPLES) {
+            return self.end(told);
+        }
+        let lost = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
+        for destination in &mut self.destinations {
+            if destination.ping.is_none_or(|ping| ping.sent < lost) {
+                destination.ping(cx, &mut self.rng);
+            }
+        }
+        None
+    }
+
+    fn begin<A: Address>(&mut self, cx: &Context<'_, A>, outline: Outline) {
+        let zones = &cx.table.zones;
+        let mut add = |region| {
+            let destination = Destination { region, samples: [0; SAMPLES], count: 0, ping: None };
+            self.destinations.push(destination);
+        };
+        if !outline.is_alone {
+            add(OWN_ZONE);
+        }
+        let mut next = zones.before(Zone(1));
+        for _ in 0..MAX_REGIONS {
+            let Some((zone, _)) = zones.all().get(next) else { break };
+            let region = zones.in_region(zone.region());
+            if *zone != outline.own || region.len() > 1 {
+                add(zone.region());
+            }
+            next = region.end;
+        }
+        self.last = Some((cx.now, outline));
+    }
+
+    /// Returns the value of the key, if it has to change. A destination that does not answer keeps its round trip.
+    fn end(&mut self, told: &[u8]) -> Option<Vec<u8>> {
+        let differs = |to: &Destination| match (to.median(), read(told, to.region)) {
+            (Some(now), Some(before)) => now.abs_diff(before) > MIN_CHANGE.max(before / 4),
+            (now, _) => now.is_some(),
+        };
+        let value = self.destinations.iter().any(differs).then(|| {
+            let mut value = Vec::new();
+            for to in &self.destinations {
+                let micros = to.median().or_else(|| read(told, to.region));
+                let mut bytes = [0; 7];
+                let entry = micros.map(|micros| (to.region.to_le_bytes(), micros));
+                let entry = entry.and_then(|entry| postcard::to_slice(&entry, &mut bytes).ok());
+                value.extend_from_slice(entry.unwrap_or_default());
+            }
+            value
+        });
+        self.destinations.clear();
+        value
+    }
+
+    /// Handles an ack. Returns the member that answered, if the ping was one of the survey.
+    pub(crate) fn on_ack<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        nonce: u32,
+    ) -> Option<NodeId> {
+        let is_it = |to: &&mut Destination| to.ping.is_some_and(|ping| ping.nonce == nonce);
+        let destination = self.destinations.iter_mut().find(is_it)?;
+        let ping = destination.ping.take()?;
+        destination.add(cx.now.saturating_duration_since(ping.sent));
+        destination.ping(cx, &mut self.rng);
+        Some(ping.to)
+    }
+}
+
+impl Outline {
+    fn of<A: Address>(cx: &Context<'_, A>) -> Self {
+        let (zones, own) = (&cx.table.zones, cx.table.own_zone());
+        let is_alone = zones.size(own) == 1;
+        Self { zones: zones.all().len(), own, is_alone, life: cx.table.local_tag() }
+    }
+}
+
+impl Destination {
+    /// Pings a random member of the destination, if a sample is missing.
+    fn ping<A: Address>(&mut self, cx: &mut Context<'_, A>, rng: &mut Rng) {
+        if self.count == SAMPLES {
+            return;
+        }
+        let (zones, own) = (&cx.table.zones, cx.table.own_zone());
+        let own = zones.before(own);
+        let number = if self.region == OWN_ZONE {
+            Some(own)
+        } else {
+            let others = zones.in_region(self.region).filter(|number| *number != own);
+            others.clone().nth(rng.below(others.count().max(1)))
+        };
+        if let Some(to) = number.and_then(|number| cx.table.sample_in(rng, number, None)) {
+            let nonce = rng.next_u32();
+            self.ping = Some(Ping { to, nonce, sent: cx.now });
+            cx.push(Effect::Ping { to, nonce, attach: None, ring: None });
+        }
+    }
+
+    fn add(&mut self, round_trip: Duration) {
+        let micros = u32::try_from(round_trip.as_micros()).unwrap_or(u32::MAX);
+        let place = self.samples[..self.count].partition_point(|sample| *sample < micros);
+        self.samples.copy_within(place..self.count, place + 1);
+        self.samples[place] = micros;
+        self.count += 1;
+    }
+
+    fn median(&self) -> Option<u32> {
+        (self.count >= MIN_SAMPLES).then(|| self.samples[self.count / 2])
+    }
+}

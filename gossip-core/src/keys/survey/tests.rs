@@ -1,0 +1,106 @@
+//! Tests of the index, of the key of round trips, and of the check of tags. Surveys run in the simulator.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use proptest::prelude::*;
+
+use super::agreement::Agreement;
+use crate::member::zone::label::Zone;
+use crate::member::zone::round_trips::read;
+use crate::member::{Claim, Level};
+use crate::membership::testing::{World, id, tagged};
+use crate::util::hash::Key;
+use crate::{Config, Instant, Tags};
+
+fn zone(path: &str) -> Zone {
+    Zone::of(Key::of_cluster("test"), &Tags::from_iter([("zone", path)]).to_meta())
+}
+
+fn learn(world: &mut World, index: u32, claim: &Claim<u32, impl AsRef<[u8]>>) {
+    world.table.merge(Instant::ORIGIN, id(index), claim, None, Duration::ZERO);
+}
+
+#[test]
+fn first_step_of_a_path_is_its_region() {
+    let [one, other, bare, far] = ["eu/a", "eu/b/7", "eu", "us/a"].map(zone);
+    assert!(one != other && one != bare);
+    assert_eq!([other, bare, far].map(|it| it.region() == one.region()), [true, true, false]);
+    assert_eq!(zone(""), Zone::NONE);
+    assert_eq!(Zone::of(Key::of_cluster("test"), b"zone=a"), Zone::NONE);
+}
+
+#[test]
+fn index_is_empty_until_a_member_has_a_zone() {
+    let mut world = World::new(Config::lan(), 9);
+    assert!(!world.table.zones.is_used());
+    learn(&mut world, 3, &tagged(3, 1, [("zone", "a")]));
+    let sizes: Vec<_> =
+        world.table.zones.all().iter().map(|(zone, all)| (*zone, all.len())).collect();
+    assert_eq!(sizes, [(Zone::NONE, 9), (zone("a"), 1)]);
+}
+
+#[test]
+fn old_member_keeps_messages_on_one_ring() {
+    let mut world = World::in_zones(0, &["a", "b"]);
+    assert!(world.table.zones.is_divided());
+    learn(&mut world, 2, &Claim { versions: [0, 0], ..tagged(2, 0, [("zone", "a")]) });
+    assert!(!world.table.zones.is_divided());
+    world.accuse(2, Level::Dead, 1);
+    assert!(world.table.zones.is_divided());
+}
+
+#[test]
+fn so_do_too_many_zones() {
+    let paths: Vec<_> = (0..1_100).map(|index| format!("r{}/{index}", index % 50)).collect();
+    assert!(World::in_zones(0, &paths[..1_024]).table.zones.is_divided());
+    let world = World::in_zones(0, &paths);
+    assert_eq!((world.table.zones.all().len(), world.table.zones.is_divided()), (1_024, false));
+}
+
+#[test]
+fn value_is_read_up_to_its_damage() {
+    let value = [7, 0, 0xac, 2, 0, 1, 5, 9, 0, 0x80];
+    assert_eq!([7, 256, 9, 1].map(|to| read(&value, to)), [Some(300), Some(5), None, None]);
+}
+
+#[test]
+fn many_disagreements_are_reported_once() {
+    let mut agreement = Agreement::default();
+    let mut reports = |wrong_of_eight: u64, wrong: u64| {
+        let millis = |probe: u64| if probe % 8 < wrong_of_eight { wrong } else { 42 };
+        let measured = (0..400).map(millis).map(Duration::from_millis);
+        measured.filter(|it| agreement.is_broken_by(*it, Duration::from_millis(40))).count()
+    };
+    assert_eq!([reports(2, 2), reports(8, 79), reports(8, 20)], [0; 3]);
+    let [near, busy] = [1, 15].map(Duration::from_millis);
+    let mut other = Agreement::default();
+    assert!(!(0..400).any(|_| other.is_broken_by(near, busy)));
+    assert_eq!([reports(5, 2), reports(8, 81), reports(0, 0), reports(8, 81)], [1, 0, 0, 1]);
+}
+
+proptest! {
+    #[test]
+    fn index_holds_the_live_members(
+        changes in prop::collection::vec((1..12u32, 0..6usize), 0..60),
+    ) {
+        let mut world = World::new(Config::lan().with(|config| config.members.max = 9), 4);
+        for (number, (index, change)) in (1..).zip(changes) {
+            match ["", "a/1", "a/2", "b"].get(change) {
+                Some(path) => learn(&mut world, index, &tagged(index, number, [("zone", *path)])),
+                None if change == 5 => _ = world.table.drop_least(&id(index)),
+                None if world.table.get(&id(index)).is_some() => world.accuse(index, Level::Dead, 1),
+                None => {}
+            }
+            let table = &world.table;
+            let listed = table.zones.all().iter().flat_map(|(zone, members)| {
+                members.numbers(0).map(|slot| (*zone, table.records.slot(slot).short))
+            });
+            let live = table.live().chain([table.local()]).filter(|_| table.zones.is_used());
+            let mut live: Vec<_> = live.map(|slot| (table.label(&slot.member), slot.short)).collect();
+            live.sort_unstable();
+            prop_assert_eq!(listed.collect::<Vec<_>>(), live);
+        }
+    }
+}

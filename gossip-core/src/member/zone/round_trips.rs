@@ -1,0 +1,55 @@
+//! The key in which one member of each region, its surveyor, tells the round trips from there.
+//!
+//! Its value is a list of destinations, each as two bytes and a varint of microseconds. A destination is a region, of
+//! which the own one stands for its other zones, or [`OWN_ZONE`].
+
+use core::time::Duration;
+
+use super::label::{Region, Zone};
+use crate::Address;
+use crate::keys::store::reserved::ROUND_TRIPS;
+use crate::keys::store::{Holder, Store};
+use crate::member::{Slot, Table};
+use crate::wire::Reader;
+
+/// The destination that stands for members of the same zone.
+pub(crate) const OWN_ZONE: Region = 0;
+
+/// Returns the surveyor of a region: the first member of its first zone with several, or else of its first zone.
+pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&Slot<A>> {
+    let zones = &table.zones.all()[table.zones.in_region(region)];
+    let (_, members) = zones.iter().find(|(_, members)| members.len() > 1).or(zones.first())?;
+    table.records.get(members.numbers(0).next()?)
+}
+
+/// Returns the microseconds to a destination in a value of the key.
+pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
+    let mut reader = Reader(value);
+    loop {
+        let (region, micros) = (Region::from_le_bytes(reader.array()?), reader.varint32()?);
+        if region == destination {
+            return Some(micros);
+        }
+    }
+}
+
+/// Returns the round trip between members of two zones, which is the same in both directions. While one surveyor has
+/// not told it, the other one's word counts.
+pub(crate) fn between<A: Address>(
+    table: &Table<A>,
+    store: &Store,
+    zones: [Zone; 2],
+) -> Option<Duration> {
+    let [one, other] = [zones[0].min(zones[1]), zones[0].max(zones[1])];
+    let told = |region, destination| {
+        let surveyor = Holder::Owner(surveyor(table, region)?.member.id);
+        read(store.hidden(surveyor, ROUND_TRIPS)?, destination)
+    };
+    let (from, to) = (one.region(), other.region());
+    let micros = match one {
+        Zone::NONE => None,
+        _ if one == other => told(from, OWN_ZONE),
+        _ => told(from, to).or_else(|| told(to, from)),
+    };
+    micros.map(|micros| Duration::from_micros(micros.into()))
+}

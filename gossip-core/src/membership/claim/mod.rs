@@ -1,0 +1,232 @@
+//! The own claim: how it grows, and how this node defends it and gives it up.
+
+mod conflict;
+pub(crate) mod draft;
+mod leave;
+pub(crate) mod message;
+mod refute;
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+
+use conflict::Rivalry;
+use leave::Farewell;
+use message::{Message, Standing};
+use refute::Absence;
+
+use super::context::{Machine, State};
+use super::effect::Effect;
+use crate::member::{Accusation, Claim, Meta, Phase};
+use crate::util::rng::Rng;
+use crate::{Address, Incarnation, Instant, NodeId, time};
+
+/// The shortest life that this node ends to void what others know of it.
+const MIN_LIFE: Duration = Duration::from_secs(10);
+
+/// The situation of this node, as far as it matters to its own claim.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Situation {
+    /// Whether this node has lately been slow, paused or out of reach, by its own evidence.
+    pub(crate) is_troubled: bool,
+    /// Whether this node hears from no member.
+    pub(crate) is_cut_off: bool,
+}
+
+/// The state of a node's defence of its own claim.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnClaim<A> {
+    rng: Rng,
+    farewell: Option<Farewell>,
+    rivalry: Rivalry<A>,
+    absence: Absence,
+    /// When this node last reported an accusation to the application.
+    reported: Option<Instant>,
+    /// Metadata that this node has yet to claim.
+    next_meta: Option<Meta>,
+    /// When this node last began a new life to void what others know of the former.
+    begun: Option<Instant>,
+}
+
+impl<A: Address> OwnClaim<A> {
+    pub(crate) fn new(entropy: &[u8; 32]) -> Self {
+        Self {
+            rng: Rng::new(entropy, "own"),
+            farewell: None,
+            rivalry: Rivalry::new(),
+            absence: Absence::default(),
+            reported: None,
+            next_meta: None,
+            begun: None,
+        }
+    }
+
+    /// Changes the address.
+    pub(crate) fn set_address(&mut self, state: &mut State<A>, address: A) {
+        if state.table.local().member.claim.address != address {
+            let own = own_incarnation(state);
+            self.outbid(state, own, |claim| claim.address = address);
+        }
+    }
+
+    /// Changes the metadata, now or when this node hears from members again.
+    pub(crate) fn set_meta(&mut self, state: &mut State<A>, meta: &[u8], situation: Situation) {
+        self.next_meta = Some(meta.into());
+        self.claim_meta(state, situation);
+    }
+
+    /// Returns this node's metadata: what it will claim, if a change waits.
+    pub(crate) fn meta<'a>(&'a self, state: &'a State<A>) -> &'a [u8] {
+        self.next_meta.as_ref().unwrap_or(&state.table.local().member.claim.meta)
+    }
+
+    pub(crate) fn has_next_meta(&self) -> bool {
+        self.next_meta.is_some()
+    }
+
+    /// Claims the metadata that waits. A node that hears no member, or is absent, claims nothing new:
+    /// a greater claim would refute accusations that are right.
+    pub(crate) fn claim_meta(&mut self, state: &mut State<A>, situation: Situation) {
+        if situation.is_cut_off || self.absence.is_absent() {
+            return;
+        }
+        let known = &state.table.local().member.claim.meta;
+        if let Some(meta) = self.next_meta.take().filter(|meta| meta != known) {
+            let own = own_incarnation(state);
+            self.outbid(state, own, |claim| claim.meta = meta);
+        }
+    }
+
+    /// Begins a new life, which voids all that others know of the present one. Returns whether it does:
+    /// not soon after the last, nor while this node hears no member, is absent or leaves.
+    pub(crate) fn begin_life(&mut self, state: &mut State<A>, situation: Situation) -> bool {
+        let is_recent = |at| state.now.saturating_duration_since(at) < MIN_LIFE;
+        let is_up = state.table.local().member.claim.phase == Phase::Up;
+        let must_wait = situation.is_cut_off || self.absence.is_absent() || !is_up;
+        if must_wait || self.begun.is_some_and(is_recent) {
+            return false;
+        }
+        self.begun = Some(state.now);
+        let ours = own_incarnation(state);
+        let next = ours.epoch.next().map(|epoch| Incarnation { epoch, number: 0, ..ours });
+        self.advance(state, next, |_| ());
+        own_incarnation(state) > ours
+    }
+
+    /// Handles this node's own record as another member knows it. Returns whether the sender should
+    /// receive the present one.
+    pub(crate) fn on_record(
+        &mut self,
+        state: &mut State<A>,
+        claim: &Claim<A, &[u8]>,
+        accusation: Option<&Accusation>,
+        situation: Situation,
+    ) -> bool {
+        let ours = &state.table.local().member.claim;
+        let theirs = claim.incarnation;
+        if claim.order(ours).is_le() {
+            return accusation
+                .is_some_and(|accusation| self.on_accusation(state, accusation, situation));
+        }
+        if claim.address == ours.address || claim.phase == Phase::Left {
+            // An earlier life of this node, whose clock went back, or a lie.
+            self.surpass(state, theirs);
+        } else if theirs.life() == ours.incarnation.life() {
+            self.on_copy(state, theirs, &claim.address);
+        } else {
+            self.question(state, theirs, claim.address.clone());
+        }
+        own_incarnation(state) > theirs
+    }
+
+    /// Handles a message about this node's claim. Returns whether the sender should receive this
+    /// node's record.
+    pub(crate) fn on_message(
+        &mut self,
+        state: &mut State<A>,
+        message: Message,
+        situation: Situation,
+    ) -> bool {
+        let Message::Standing(Standing { incarnation, left, accused }) = message;
+        let ours = own_incarnation(state);
+        if !incarnation.epoch.is_plausible_of_self(ours.epoch) {
+            state.stats.members.implausible += 1;
+            return false;
+        }
+        let has_left = state.table.local().member.claim.phase == Phase::Left;
+        let is_wrong = incarnation == ours && left && !has_left;
+        let is_same_life = incarnation.life() == ours.life();
+        if is_wrong || incarnation > ours && (left || is_same_life) {
+            self.surpass(state, incarnation);
+            return own_incarnation(state) > incarnation;
+        }
+        // The sender returns its whole record for this node's own. It tells the address of another
+        // life.
+        incarnation != ours
+            || accused.is_some_and(|level| {
+                let accusation = Accusation::nobodys(incarnation, level);
+                self.on_accusation(state, &accusation, situation)
+            })
+    }
+
+    /// Makes a claim that is larger than `than`, with a change.
+    fn outbid(
+        &mut self,
+        state: &mut State<A>,
+        than: Incarnation,
+        change: impl FnOnce(&mut Claim<A, Meta>),
+    ) {
+        let next = own_incarnation(state).max(than).next();
+        self.advance(state, next, change);
+    }
+
+    /// Moves the claim to `next`. `None` means that the incarnations are exhausted: this node keeps
+    /// its claim, and reports that.
+    fn advance(
+        &mut self,
+        state: &mut State<A>,
+        next: Option<Incarnation>,
+        change: impl FnOnce(&mut Claim<A, Meta>),
+    ) {
+        let Some(next) = next else {
+            state.stats.local.unrefutable += 1;
+            let address = state.table.local().member.claim.address.clone();
+            return self.report(state, address, false);
+        };
+        let now = state.now;
+        let before = state.table.local().member.claim.address.clone();
+        state.table.claim(now, |claim| {
+            claim.incarnation = next;
+            change(claim);
+        });
+        if state.table.local().member.claim.address != before {
+            self.rivalry.move_from(before);
+        }
+        state.cx().push(Effect::SpreadOwn);
+    }
+}
+
+impl<A: Address> Machine<A> for OwnClaim<A> {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        let farewell = self.farewell.as_ref().map(Farewell::next_timeout);
+        time::earliest([farewell, self.rivalry.next_timeout(), self.absence.next_timeout()])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        self.on_absence_timeout(state);
+        self.on_farewell_timeout(state);
+        self.on_rivalry_timeout(state);
+    }
+
+    fn postpone(&mut self, _: &State<A>, pause: Duration) {
+        self.rivalry.postpone(pause);
+    }
+}
+
+fn own_id<A: Address>(state: &State<A>) -> NodeId {
+    state.table.local().member.id
+}
+
+fn own_incarnation<A: Address>(state: &State<A>) -> Incarnation {
+    state.table.local().member.incarnation()
+}

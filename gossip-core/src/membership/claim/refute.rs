@@ -1,0 +1,169 @@
+//! Refutation of accusations, and the absence of a node that keeps dying.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::{OwnClaim, Situation, own_incarnation};
+use crate::id::ShortId;
+use crate::member::{Accusation, Level, Phase};
+use crate::membership::context::State;
+use crate::membership::detector::ACCUSERS_NEEDED;
+use crate::membership::effect::Effect;
+use crate::{Address, Event, Incarnation, Instant, LocalEvent};
+
+/// Time for which a node remembers its deaths.
+const DEATHS_REMEMBERED: Duration = Duration::from_secs(600);
+
+/// Absence after the second death and those that follow: this, times two to the number of deaths.
+const ABSENCE: Duration = Duration::from_secs(5);
+const MAX_ABSENCE: Duration = Duration::from_secs(300);
+
+/// Number of probe intervals after an accusation within which a reachable node is pinged.
+const UNPINGED_INTERVALS: u32 = 8;
+
+/// The deaths of a node, and its absence after them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Absence {
+    /// Times at which this node heard of its last deaths, latest first.
+    deaths: SmallVec<[Instant; 8]>,
+    /// When this node refutes a death, and the incarnation that it refutes.
+    returning: Option<(Instant, Incarnation)>,
+    /// When this node heard the first accusation since the last ping at its address.
+    unpinged_since: Option<Instant>,
+    /// Whether this node is absent because it is unreachable, so that a ping ends the absence.
+    awaits_ping: bool,
+}
+
+impl Absence {
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        self.returning.map(|(at, _)| at)
+    }
+
+    pub(super) fn is_absent(&self) -> bool {
+        self.returning.is_some()
+    }
+
+    /// Ends the absence without a refutation: a node that leaves need not return.
+    pub(super) fn cancel(&mut self) {
+        self.returning = None;
+    }
+
+    /// Returns whether this node was accused a while ago, and no ping has reached its address since.
+    fn is_unreachable<A>(&self, state: &State<A>) -> bool {
+        let timeout = state.config.detector.probe_interval * UNPINGED_INTERVALS;
+        self.unpinged_since.is_some_and(|since| since + timeout < state.now)
+    }
+}
+
+impl<A: Address> OwnClaim<A> {
+    /// Notes a ping at this node's address, other than a ping-back. A node that was unreachable returns at once.
+    pub(crate) fn on_reached(&mut self, now: Instant) {
+        self.absence.unpinged_since = None;
+        if let Some((at, _)) = self.absence.returning.as_mut().filter(|_| self.absence.awaits_ping)
+        {
+            *at = now;
+        }
+    }
+
+    /// Handles an accusation against this node. Returns whether the sender should receive this
+    /// node's record.
+    pub(super) fn on_accusation(
+        &mut self,
+        state: &mut State<A>,
+        accusation: &Accusation,
+        situation: Situation,
+    ) -> bool {
+        let (accused, ours) = (accusation.incarnation, own_incarnation(state));
+        let phase = state.table.local().member.claim.phase;
+        if accused.life() != ours.life() || phase == Phase::Left {
+            return false;
+        }
+        if accused < ours {
+            // The sender missed the refutation.
+            return state.rules.repeats_refutations;
+        }
+        let dead = accusation.level >= Level::Dead;
+        self.report_accusation(state, dead);
+        if phase == Phase::Leaving {
+            // A member that is dead while leaving has left. A suspicion is not refuted either: it
+            // may be a verdict elsewhere by now, and no member returns from having left.
+            if dead {
+                self.enter(state, Phase::Left, false);
+            }
+            return false;
+        }
+        // A suspicion that is as old as this node's death does not end its absence.
+        let absent = self.absence.returning.is_some_and(|(_, last)| accused <= last);
+        self.absence.unpinged_since.get_or_insert(state.now);
+        // For an unreachable node a suspicion counts as a death: it would refute most of them in time.
+        let is_grave = self.absence.is_unreachable(state)
+            || dead && situation.is_troubled && is_supported(state, accusation);
+        if (absent || is_grave) && self.stay_away(state, accused) {
+            return false;
+        }
+        self.refute(state, accused);
+        true
+    }
+
+    /// Counts an accusation of the present incarnation, and reports it at most once per interval.
+    fn report_accusation(&mut self, state: &mut State<A>, dead: bool) {
+        state.stats.local.accusations += 1;
+        let (now, interval) = (state.now, state.config.detector.probe_interval);
+        let is_recent = |at| now.saturating_duration_since(at) < interval;
+        if !self.reported.is_some_and(is_recent) {
+            self.reported = Some(now);
+            state.cx().emit(Event::Local(LocalEvent::Accused { dead }));
+        }
+    }
+
+    fn refute(&mut self, state: &mut State<A>, accused: Incarnation) {
+        state.stats.local.refutations += 1;
+        state.cx().push(Effect::Accused);
+        self.outbid(state, accused, |_| ());
+    }
+
+    /// Returns whether this node leaves its death unrefuted for now. A node that keeps dying, and knows
+    /// a reason for it, waits before it returns, so that others do not see it come and go.
+    fn stay_away(&mut self, state: &State<A>, accused: Incarnation) -> bool {
+        if let Some((_, last)) = &mut self.absence.returning {
+            *last = accused.max(*last);
+            return true;
+        }
+        if !state.rules.delays_returns {
+            return false;
+        }
+        let deaths = &mut self.absence.deaths;
+        deaths.retain(|at| state.now.saturating_duration_since(*at) < DEATHS_REMEMBERED);
+        deaths.truncate(deaths.inline_size() - 1);
+        deaths.insert(0, state.now);
+        if deaths.len() < 2 {
+            return false;
+        }
+        let absence = (ABSENCE * (1 << deaths.len())).min(MAX_ABSENCE);
+        self.absence.returning = Some((state.now + absence, accused));
+        self.absence.awaits_ping = self.absence.is_unreachable(state);
+        true
+    }
+
+    pub(super) fn on_absence_timeout(&mut self, state: &mut State<A>) {
+        let now = state.now;
+        let ours = own_incarnation(state);
+        if let Some((_, accused)) = self.absence.returning.take_if(|(at, _)| *at <= now)
+            && accused.life() == ours.life()
+            && accused >= ours
+        {
+            self.refute(state, accused);
+        }
+    }
+}
+
+/// Returns whether as many known and live members accuse this node as a verdict needs.
+fn is_supported<A: Address>(state: &State<A>, accusation: &Accusation) -> bool {
+    let known = |short: &&ShortId| {
+        let slot = state.table.by_short(**short);
+        slot.is_some_and(|slot| slot.member.status().is_live())
+    };
+    let needed = ACCUSERS_NEEDED.min(state.table.live().len());
+    accusation.accusers.as_slice().iter().filter(known).count() >= needed
+}

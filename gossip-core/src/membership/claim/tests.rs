@@ -1,0 +1,372 @@
+//! The own claim by itself.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::*;
+use crate::member::{Level, Status};
+use crate::membership::detector::draft::Draft as DetectorDraft;
+use crate::membership::testing::{World, claim, id};
+use crate::transport::draft::Draft;
+use crate::{Config, Epoch, Event, LocalEvent, OnConflict};
+
+/// The situation of a node without trouble.
+const CALM: Situation = Situation { is_troubled: false, is_cut_off: false };
+
+fn own(world: &World) -> Incarnation {
+    own_incarnation(world)
+}
+
+/// Returns the report of an accusation.
+fn accused(dead: bool) -> Event<u32> {
+    Event::Local(LocalEvent::Accused { dead })
+}
+
+/// Returns the report of another bearer of this node's id.
+fn conflict() -> Event<u32> {
+    Event::Local(LocalEvent::Conflict { address: 9 })
+}
+
+/// Returns the address, the target tag and the nonce of a ping to an address.
+fn rival_ping(effect: &Effect<u32>) -> Option<(u32, u32, u32)> {
+    match effect {
+        Effect::SendTo {
+            address,
+            draft: Draft::Detector(DetectorDraft::Ping { target_tag, nonce, .. }),
+        } => Some((*address, *target_tag, *nonce)),
+        _ => None,
+    }
+}
+
+/// Lets `own` hear of this node a claim of this incarnation, at this address.
+fn hear(
+    own: &mut OwnClaim<u32>,
+    world: &mut World,
+    incarnation: Incarnation,
+    address: u32,
+    accusation: Option<&Accusation>,
+) -> bool {
+    let Claim { phase, versions, .. } = claim(0, 0);
+    let claim = Claim { incarnation, phase, versions, address, meta: &[][..] };
+    own.on_record(world, &claim, accusation, CALM)
+}
+
+fn accusation(incarnation: Incarnation, level: Level) -> Accusation {
+    Accusation::new(incarnation, level, crate::id::ShortId(1))
+}
+
+#[test]
+fn accusation_is_refuted_once() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let before = own(&world);
+    let suspect = accusation(before, Level::Suspect);
+    assert!(hear(&mut claim, &mut world, before, 0, Some(&suspect)));
+    assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
+    assert_eq!(world.reported(), [accused(false)]);
+    assert_eq!(own(&world).number, before.number + 1);
+    // The sender that repeats it has missed the refutation.
+    assert!(hear(&mut claim, &mut world, before, 0, Some(&suspect)));
+    assert_eq!(world.effects(), []);
+    assert_eq!(world.stats.local.refutations, 1);
+}
+
+#[test]
+fn accusations_are_reported_once_per_interval() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut reports = Vec::new();
+    for level in [Level::Suspect, Level::Dead, Level::Dead, Level::Suspect] {
+        let accused = own(&world);
+        hear(&mut claim, &mut world, accused, 0, Some(&accusation(accused, level)));
+        reports.push(world.reported());
+        world.wait(world.config.detector.probe_interval.as_millis() as u64 / 2);
+    }
+    assert_eq!(reports, [vec![accused(false)], vec![], vec![accused(true)], vec![]]);
+    assert_eq!(world.stats.local.accusations, 4);
+}
+
+#[test]
+fn larger_claim_of_this_life_is_outbid() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let larger = Incarnation { number: 41, ..own(&world) };
+    assert!(hear(&mut claim, &mut world, larger, 9, None));
+    assert_eq!(world.effects(), [Effect::SpreadOwn]);
+    assert_eq!(own(&world), Incarnation { number: 42, ..larger });
+}
+
+#[test]
+fn earlier_life_at_own_address_is_outlived() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let earlier = Incarnation { epoch: Epoch::new(7).unwrap(), nonce: 5, number: 3 };
+    assert!(hear(&mut claim, &mut world, earlier, 0, None));
+    assert_eq!(own(&world).epoch, Epoch::new(8).unwrap());
+    assert_eq!(own(&world).nonce, 0, "it is still this life");
+}
+
+/// Runs timeouts until nothing is left to do. Answers each ping to a rival if `answers`.
+fn duel(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effect<u32>> {
+    let mut done = world.effects();
+    while let Some(at) = claim.next_timeout(world) {
+        world.now = at;
+        claim.on_timeout(world);
+        for effect in world.effects() {
+            if let Some((.., nonce)) = rival_ping(&effect) {
+                assert!(!claim.on_rival_ack(world, nonce ^ 1));
+                assert!(!answers || claim.on_rival_ack(world, nonce));
+            }
+            done.push(effect);
+        }
+        done.extend(world.effects());
+    }
+    done
+}
+
+fn life(epoch: u64) -> Incarnation {
+    Incarnation { epoch: Epoch::new(epoch).unwrap(), nonce: 5, number: 3 }
+}
+
+#[test]
+fn silent_rival_is_surpassed() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    assert!(!hear(&mut claim, &mut world, life(7), 9, None));
+    let done = duel(&mut claim, &mut world, false);
+    let target_tag = world.table.target_tag(&id(0), life(7));
+    let pings = done[..4].iter().filter_map(rival_ping);
+    assert_eq!(pings.map(|(to, tag, _)| (to, tag)).collect::<Vec<_>>(), [(9, target_tag); 4]);
+    assert_eq!(done[4..], [Effect::SpreadOwn]);
+    assert!(own(&world) > life(7));
+}
+
+#[test]
+fn live_rival_is_reported_hourly_and_surpassed() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let mut reports = Vec::new();
+    let start = world.now;
+    for epoch in (7..).step_by(5).take(200) {
+        let asked = world.now;
+        hear(&mut claim, &mut world, life(epoch), 9, None);
+        let done = duel(&mut claim, &mut world, true);
+        assert_eq!(done.last(), Some(&Effect::SpreadOwn));
+        assert!(world.now.saturating_duration_since(asked) <= Duration::from_secs(64));
+        reports.extend(world.reported().contains(&conflict()).then_some(asked));
+    }
+    let hours = world.now.saturating_duration_since(start).as_secs().div_ceil(3_600);
+    assert_eq!(reports.len() as u64, hours);
+    assert!(hours > 2, "duels take longer each time");
+}
+
+#[test]
+fn live_rival_stops_node_that_wants_it() {
+    let config = Config::lan().with(|config| config.on_conflict = OnConflict::Stop);
+    let mut world = World::new(config, 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let before = own(&world);
+    hear(&mut claim, &mut world, life(7), 9, None);
+    let done = duel(&mut claim, &mut world, true);
+    assert_eq!((done.last(), world.reported()), (Some(&Effect::Stop), vec![conflict()]));
+    assert_eq!(own(&world), before);
+}
+
+#[test]
+fn rivals_out_of_reach_are_reported() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    for epoch in [7, 9, 11, 13] {
+        hear(&mut claim, &mut world, life(epoch), 9, None);
+        duel(&mut claim, &mut world, false);
+    }
+    assert_eq!(world.reported(), [conflict()]);
+}
+
+#[test]
+fn copy_of_this_process_is_reported() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let before = own(&world);
+    assert!(hear(&mut claim, &mut world, Incarnation { number: 7, ..before }, 9, None));
+    let done = duel(&mut claim, &mut world, true);
+    assert!(world.reported() == [conflict()] && !done.contains(&Effect::Stop));
+    assert_eq!(own(&world).number, 8);
+}
+
+#[test]
+fn former_address_is_no_rival() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    claim.set_address(&mut world, 50);
+    assert_eq!(world.effects(), [Effect::SpreadOwn]);
+    let before = own(&world);
+    hear(&mut claim, &mut world, Incarnation { number: 41, ..before }, 0, None);
+    assert_eq!(duel(&mut claim, &mut world, false), [Effect::SpreadOwn]);
+}
+
+#[test]
+fn question_that_returns_ends_the_duel() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    hear(&mut claim, &mut world, life(7), 9, None);
+    claim.on_timeout(&mut world);
+    let (.., nonce) = rival_ping(&world.effects()[0]).unwrap();
+    assert!(claim.on_ping(&mut world, nonce));
+    assert_eq!(world.effects(), [Effect::SpreadOwn]);
+    assert!(own(&world) > life(7));
+}
+
+#[test]
+fn implausible_standing_changes_nothing() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let before = own(&world);
+    let incarnation = Incarnation { epoch: Epoch::on_wire((1 << 48) - 1).unwrap(), ..before };
+    let left = Message::Standing(Standing { incarnation, left: true, accused: None });
+    assert!(!claim.on_message(&mut world, left, CALM));
+    assert_eq!((own(&world), world.stats.members.implausible), (before, 1));
+}
+
+#[test]
+fn leaver_waits_for_witnesses_of_both_stages() {
+    let mut world = World::new(Config::lan(), 30);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    claim.leave(&mut world, false);
+    for (status, last) in [(Status::Leaving, false), (Status::Left, true)] {
+        assert_eq!(world.table.local().member.status(), status);
+        let begun = world.effects();
+        assert_eq!(begun[0], Effect::SpreadOwn);
+        for (index, ping) in (1..).zip(&begun[1..4]) {
+            let &Effect::Ping { to, nonce, .. } = ping else { panic!("{ping:?}") };
+            claim.on_farewell_ack(&mut world, to, nonce ^ 1);
+            claim.on_farewell_ack(&mut world, to, nonce);
+            assert!(index == 3 || world.effects.is_empty());
+        }
+        assert_eq!(world.effects.back() == Some(&Effect::Leave), last);
+    }
+}
+
+/// Acknowledges the pings among these effects of a leaver. Returns their receivers.
+fn acknowledge(
+    claim: &mut OwnClaim<u32>,
+    world: &mut World,
+    effects: &[Effect<u32>],
+) -> Vec<NodeId> {
+    let pings = effects.iter().filter_map(|effect| match *effect {
+        Effect::Ping { to, nonce, .. } => Some((to, nonce)),
+        _ => None,
+    });
+    pings
+        .inspect(|(to, nonce)| claim.on_farewell_ack(world, *to, *nonce))
+        .map(|(to, _)| to)
+        .collect()
+}
+
+#[test]
+fn witnesses_that_leave_too_do_not_count() {
+    let mut world = World::new(Config::lan(), 60);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    claim.leave(&mut world, false);
+    let pings = world.effects();
+    world.leave((1..=60).filter(|index| index % 15 != 0));
+    acknowledge(&mut claim, &mut world, &pings);
+    assert_eq!(world.table.local().member.status(), Status::Leaving, "these leave too");
+
+    let mut done = Vec::new();
+    while !done.contains(&Effect::Leave) {
+        world.now = claim.next_timeout(&world).unwrap();
+        claim.on_timeout(&mut world);
+        done = world.effects();
+        let told = acknowledge(&mut claim, &mut world, &done);
+        assert!(told.iter().all(|to| (1..5).any(|index| *to == id(15 * index))), "{told:?}");
+        done.extend(world.effects.iter().cloned());
+    }
+    // After the second round of the first stage, and after the news has spread.
+    let interval = world.config.rumors.interval;
+    assert_eq!(world.now, Instant::ORIGIN + interval * 2);
+}
+
+#[test]
+fn leavers_are_witnesses_where_all_leave() {
+    let mut world = World::new(Config::lan(), 4);
+    world.leave(1..=4);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    claim.leave(&mut world, false);
+    let pings = world.effects();
+    acknowledge(&mut claim, &mut world, &pings);
+    assert_eq!(world.table.local().member.status(), Status::Left);
+}
+
+#[test]
+fn leaver_gives_up_after_its_timeout() {
+    for (is_waiting, first_stage) in [(false, 3_000), (true, 4_600)] {
+        let mut world = World::new(Config::lan(), 30);
+        let mut claim = OwnClaim::new(&[1; 32]);
+        let start = world.now;
+        claim.leave(&mut world, is_waiting);
+        while world.table.local().member.claim.phase == Phase::Leaving {
+            world.now = claim.next_timeout(&world).unwrap();
+            claim.on_timeout(&mut world);
+        }
+        assert_eq!(world.now, start + Duration::from_millis(first_stage));
+        while !world.effects().contains(&Effect::Leave) {
+            world.now = claim.next_timeout(&world).unwrap();
+            claim.on_timeout(&mut world);
+        }
+        assert_eq!(world.now, start + world.config.leave_timeout);
+    }
+}
+
+#[test]
+fn standing_is_answered_like_a_record() {
+    let dead = |incarnation| {
+        Message::Standing(Standing { incarnation, left: false, accused: Some(Level::Dead) })
+    };
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let first = own(&world);
+    assert!(claim.on_message(&mut world, dead(first), CALM));
+    assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
+    assert_eq!(world.reported(), [accused(true)]);
+    assert!(claim.on_message(&mut world, dead(first), CALM), "the sender missed the refutation");
+    assert_eq!(world.effects(), []);
+    let larger = Incarnation { number: 41, ..first };
+    assert!(claim.on_message(&mut world, dead(larger), CALM));
+    assert_eq!(own(&world).number, 42);
+    let other = Incarnation { epoch: Epoch::new(9).unwrap(), ..first };
+    assert!(claim.on_message(&mut world, dead(other), CALM), "the sender returns its record");
+    assert_eq!(own(&world).number, 42);
+    let left = Message::Standing(Standing { incarnation: other, left: true, accused: None });
+    world.wait(1_000);
+    assert!(claim.on_message(&mut world, left, CALM));
+    assert_eq!(own(&world).epoch, Epoch::new(10).unwrap());
+}
+
+#[test]
+fn metadata_waits_while_no_member_is_heard() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    let before = own(&world);
+    let cut_off = Situation { is_cut_off: true, ..CALM };
+    claim.set_meta(&mut world, b"one", cut_off);
+    claim.set_meta(&mut world, b"two", cut_off);
+    assert_eq!((own(&world), claim.has_next_meta()), (before, true));
+    claim.claim_meta(&mut world, CALM);
+    assert_eq!((own(&world).number, claim.has_next_meta()), (before.number + 1, false));
+    assert_eq!(world.table.local().member.meta(), b"two");
+    claim.set_meta(&mut world, b"two", CALM);
+    assert_eq!(own(&world).number, before.number + 1, "nothing changed");
+}
+
+#[test]
+fn deaths_without_own_evidence_are_refuted() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut claim = OwnClaim::new(&[1; 32]);
+    for _ in 0..20 {
+        let dead = accusation(own(&world), Level::Dead);
+        let accused = own(&world);
+        assert!(hear(&mut claim, &mut world, accused, 0, Some(&dead)));
+    }
+    assert_eq!(world.stats.local.refutations, 20);
+}

@@ -1,0 +1,268 @@
+//! Isolation: a node that reaches no member must not judge others.
+//!
+//! A node doubts itself after three silent members in a row (both peers, in a cluster of three), or where relays are
+//! silent as well. It sets the failed probes aside and pings the members that it heard last. If one of them answers,
+//! the probes count. If none does, its local health falls.
+//!
+//! If it was the silent members that raised the doubt, the node then *searches*: it accuses nobody, and pings all
+//! members in turn. It reports that it is isolated once the first rounds of the search have found nobody.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::FailureDetector;
+use super::probe::Probe;
+use super::timing::ack_timeout;
+use crate::membership::context::Context;
+use crate::membership::effect::Effect;
+use crate::util::rtt::Rtt;
+use crate::{Address, DetectorEvent, Instant, NodeId};
+
+/// Number of members in a row that must be silent before a node doubts itself.
+const SILENT: usize = 3;
+
+/// Number of failed probes that wait while a node doubts itself.
+const MAX_WAITING: usize = 32;
+
+/// Number of members that a searching node pings per round.
+const SEARCHED: usize = 8;
+
+/// Number of unanswered search rounds after which a node is isolated. A node whose recent contacts have crashed, or
+/// whose pings were lost, finds another member in these.
+const CONFIRMING_ROUNDS: u8 = 3;
+
+/// The reach of one node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Isolation {
+    /// The members that answered no probe since the last ack.
+    silent: SmallVec<[NodeId; SILENT]>,
+    doubt: Option<Doubt>,
+    reach: Reach,
+    /// The connectivity epoch: the number of searches that ended.
+    connectivity: u32,
+    /// The place of the search in the list of live members.
+    place: usize,
+    /// When this node last pinged a member back.
+    pinged_back: Option<Instant>,
+}
+
+/// Whether members answer a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Reach {
+    #[default]
+    Connected,
+    /// The node has begun `rounds` search rounds, and waits for an answer to the last one.
+    Unconfirmed {
+        rounds: u8,
+        until: Instant,
+    },
+    Isolated,
+}
+
+/// The time in which a node doubts itself.
+#[derive(Clone, Debug)]
+struct Doubt {
+    until: Instant,
+    /// The failed probes, which count if a member answers.
+    probes: Vec<Probe>,
+}
+
+impl Isolation {
+    pub(super) fn is_isolated(&self) -> bool {
+        self.reach == Reach::Isolated
+    }
+
+    /// Returns whether this node is isolated, or about to confirm that.
+    pub(super) fn is_searching(&self) -> bool {
+        self.reach != Reach::Connected
+    }
+
+    /// Returns the connectivity epoch. A probe that began in an earlier one may have failed because
+    /// this node was cut off.
+    pub(super) fn connectivity(&self) -> u32 {
+        self.connectivity
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        match self.reach {
+            Reach::Unconfirmed { until, .. } => Some(until),
+            _ => self.doubt.as_ref().map(|doubt| doubt.until),
+        }
+    }
+
+    pub(super) fn postpone(&mut self, pause: Duration) {
+        if let Some(doubt) = &mut self.doubt {
+            doubt.until = doubt.until + pause;
+        }
+        if let Reach::Unconfirmed { until, .. } = &mut self.reach {
+            *until = *until + pause;
+        }
+    }
+
+    /// Notes the failed probe of `target`, one of `peers` live members.
+    /// Returns whether the node begins to doubt itself.
+    fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
+        if self.silent.contains(&target) || self.silent.len() == SILENT {
+            return false;
+        }
+        self.silent.push(target);
+        self.are_enough_silent(peers)
+    }
+
+    /// Returns whether three of `peers` live members are silent, or both of two. The silence of a single peer is
+    /// taken for its crash, or the survivor of two nodes could never take over.
+    fn are_enough_silent(&self, peers: usize) -> bool {
+        peers > 1 && self.silent.len() >= peers.min(SILENT)
+    }
+}
+
+impl FailureDetector {
+    /// Sets the failure of a full probe aside if this node searches or doubts itself. Returns
+    /// whether it did.
+    pub(super) fn set_aside<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) -> bool {
+        // A member that has never answered may not exist. Its silence counts only if too few others have answered,
+        // as right after a join.
+        let verified = || cx.table.live().filter(|slot| slot.is_verified());
+        if !cx.table.is_verified(&probe.target.id) && verified().nth(SILENT).is_some() {
+            return false;
+        }
+        if self.isolation.is_searching() {
+            cx.stats.detector.accusations_withheld += 1;
+            return true;
+        }
+        let is_current = probe.connectivity == self.isolation.connectivity;
+        let peers = cx.table.live().len();
+        let is_enough = is_current && self.isolation.on_silence(probe.target.id, peers);
+        if is_enough || probe.doubt > 0 && self.isolation.doubt.is_none() {
+            self.doubt(cx);
+        }
+        match &mut self.isolation.doubt {
+            Some(doubt) if doubt.probes.len() < MAX_WAITING => {
+                doubt.probes.push(probe.clone());
+                true
+            }
+            Some(_) => {
+                cx.stats.detector.accusations_withheld += 1;
+                true
+            }
+            None => false,
+        }
+    }
+
+    /// Pings the members that this node heard last, even silent ones: a small cluster has no others.
+    fn doubt<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let live =
+            |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.member.status().is_live());
+        let contacts: SmallVec<[NodeId; 4]> = self.quorum.contacts().filter(live).collect();
+        for to in contacts {
+            cx.greet(to, None);
+        }
+        let until = cx.now + self.health.stretch(ack_timeout(cx, Rtt::UNKNOWN));
+        let probes = self.isolation.doubt.take().map_or(Vec::new(), |doubt| doubt.probes);
+        self.isolation.doubt = Some(Doubt { until, probes });
+    }
+
+    /// Ends a doubt or a search round that no member has answered.
+    pub(super) fn on_isolation_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if let Some(doubt) = self.isolation.doubt.take_if(|doubt| doubt.until <= cx.now) {
+            self.on_unanswered_doubt(cx, doubt);
+        } else if let Reach::Unconfirmed { rounds, until } = self.isolation.reach
+            && until <= cx.now
+        {
+            self.confirm_isolation(cx, rounds);
+        }
+    }
+
+    /// Concludes that this node is slow, and begins the search if enough members are silent.
+    fn on_unanswered_doubt<A: Address>(&mut self, cx: &mut Context<'_, A>, doubt: Doubt) {
+        if self.isolation.are_enough_silent(cx.table.live().len()) {
+            self.confirm_isolation(cx, 0);
+        }
+        for probe in doubt.probes {
+            self.health.worsen(probe.doubt);
+            if self.isolation.is_searching() {
+                cx.stats.detector.accusations_withheld += 1;
+                self.keep_probing(cx, &probe.target.id, probe.connectivity);
+            } else {
+                self.on_proven_failure(cx, &probe);
+            }
+        }
+    }
+
+    /// Begins the next search round after `rounds` unanswered ones, or reports the isolation.
+    fn confirm_isolation<A: Address>(&mut self, cx: &mut Context<'_, A>, rounds: u8) {
+        if rounds < CONFIRMING_ROUNDS {
+            let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
+            self.isolation.reach = Reach::Unconfirmed { rounds: rounds + 1, until };
+            self.search(cx);
+        } else {
+            self.isolation.reach = Reach::Isolated;
+            cx.push(Effect::Report(DetectorEvent::Isolated));
+        }
+    }
+
+    /// Notes that a member answered a ping of this node: this node is not cut off.
+    pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.isolation.silent.clear();
+        if self.isolation.is_searching() {
+            if self.isolation.is_isolated() {
+                cx.push(Effect::Report(DetectorEvent::Reconnected));
+            }
+            self.isolation.reach = Reach::Connected;
+            self.isolation.connectivity = self.isolation.connectivity.wrapping_add(1);
+        }
+        if let Some(doubt) = self.isolation.doubt.take() {
+            for probe in doubt.probes {
+                self.on_proven_failure(cx, &probe);
+            }
+        }
+    }
+
+    /// Notes a packet of a verified member. A searching node pings the member back.
+    pub(crate) fn on_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
+        self.quorum.on_heard(cx.now, id);
+        let recent = |at| cx.now.saturating_duration_since(at) < cx.config.detector.probe_timeout;
+        if self.isolation.is_searching() && !self.isolation.pinged_back.is_some_and(recent) {
+            self.isolation.pinged_back = Some(cx.now);
+            cx.greet(id, None);
+        }
+    }
+
+    /// Pings the next members of the list while this node searches.
+    pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if !self.isolation.is_searching() {
+            return;
+        }
+        let slots = cx.table.live_slots();
+        for _ in 0..SEARCHED.min(slots.len()) {
+            self.isolation.place = (self.isolation.place + 1) % slots.len();
+            if let Some(slot) = cx.table.records.get(slots[self.isolation.place]) {
+                cx.greet(slot.member.id, None);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::membership::testing::id;
+
+    #[test]
+    fn three_silent_members_raise_doubt_once() {
+        let mut isolation = Isolation::default();
+        let told = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
+        assert_eq!(told, [false, false, false, false, true, false]);
+    }
+
+    #[test]
+    fn all_peers_of_small_cluster_raise_doubt_unless_there_is_one() {
+        for (peers, expected) in [(1, None), (2, Some(2)), (3, Some(3))] {
+            let mut isolation = Isolation::default();
+            let raised = (1..=peers).find(|&index| isolation.on_silence(id(index), peers as usize));
+            assert_eq!(raised, expected);
+        }
+    }
+}

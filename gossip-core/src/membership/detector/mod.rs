@@ -1,0 +1,276 @@
+//! Failure detection: the schedule of probes, suspicions and verdicts.
+//!
+//! Each interval a node probes a member: directly, then through relays and by request. A member that
+//! does not answer is suspected. All members hear of it, and the suspect is dead unless it refutes
+//! in time.
+
+mod belief;
+pub(crate) mod draft;
+pub(crate) mod handle;
+mod health;
+mod isolation;
+pub(crate) mod message;
+mod probe;
+mod quorum;
+mod relay;
+mod replaced;
+mod rings;
+pub(crate) mod rules;
+mod schedule;
+mod suspicion;
+mod target;
+mod timeout;
+pub(crate) mod timing;
+mod trouble;
+mod verdict;
+
+use core::time::Duration;
+
+use health::LocalHealth;
+use isolation::Isolation;
+use probe::Probe;
+use quorum::Quorum;
+use relay::Relay;
+pub(crate) use rings::RINGS;
+#[cfg(all(test, feature = "signed"))]
+pub(crate) use rings::distance as ring_distance;
+use schedule::Schedule;
+pub(crate) use suspicion::ACCUSERS_NEEDED;
+use suspicion::Suspicion;
+use target::ProbeTarget;
+use trouble::Trouble;
+use verdict::Verdicts;
+pub use verdict::{FailedProbe, Verdict};
+
+use super::context::{Context, Machine, State};
+use crate::member::Table;
+use crate::util::deadline::Deadlines;
+use crate::util::hash::Key;
+use crate::util::rng::Rng;
+use crate::{Address, Config, Instant, NodeId, Status, time};
+
+/// Number of probe intervals without any packet of a member after which a node is cut off.
+const SILENT_INTERVALS: u32 = 4;
+
+/// Number of pings in progress on behalf of other members.
+const MAX_RELAYS: usize = 512;
+
+/// The detector of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct FailureDetector {
+    rng: Rng,
+    schedule: Schedule,
+    probes: Deadlines<u32, Probe>,
+    relays: Deadlines<u32, Relay>,
+    suspicions: Deadlines<NodeId, Suspicion>,
+    verdicts: Verdicts,
+    /// When the next death that nobody has signed is worth a probe.
+    next_unsigned_probe: Instant,
+    quorum: Quorum,
+    isolation: Isolation,
+    health: LocalHealth,
+    trouble: Trouble,
+}
+
+impl FailureDetector {
+    pub(crate) fn new(now: Instant, config: &Config, entropy: &[u8; 32], secret: Key) -> Self {
+        let mut rng = Rng::new(entropy, "detector");
+        Self {
+            schedule: Schedule::new(now, config, &mut rng),
+            rng,
+            probes: Deadlines::new(secret),
+            relays: Deadlines::new(secret),
+            suspicions: Deadlines::new(secret),
+            verdicts: Verdicts::new(secret),
+            next_unsigned_probe: now,
+            quorum: Quorum::default(),
+            isolation: Isolation::default(),
+            health: LocalHealth::new(config.detector.max_local_health),
+            trouble: Trouble::default(),
+        }
+    }
+
+    /// Returns Lifeguard's local health score: 0 is healthy.
+    pub(crate) fn health(&self) -> u8 {
+        self.health.score()
+    }
+
+    /// Returns the round trip to a member, if this node watches it and has measured one.
+    pub(crate) fn rtt(&self, id: &NodeId) -> Option<Duration> {
+        self.schedule.target(*id).rtt.smooth()
+    }
+
+    /// Returns whether no member answers this node.
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.isolation.is_isolated()
+    }
+
+    /// Returns a random target for one probe in eight, and for each during a search: the watched
+    /// members may all be dead, and members may hide from their watchers.
+    fn random_target<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        due: ProbeTarget,
+    ) -> Option<ProbeTarget> {
+        let is_random = self.isolation.is_searching() || self.schedule.skips(&mut self.rng, due);
+        let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
+        target.map(ProbeTarget::unwatched)
+    }
+
+    /// Resumes the probes after a `pause` in which this node could not send.
+    pub(crate) fn resume<A: Address>(&mut self, cx: &Context<'_, A>, pause: Duration) {
+        self.trouble.note(cx.now);
+        if cx.rules.waits_for_outbox {
+            self.extend(pause);
+        }
+    }
+
+    fn extend(&mut self, pause: Duration) {
+        self.probes.postpone(pause, |probe| probe.postpone(pause));
+        self.relays.postpone(pause, |_| ());
+        self.suspicions.postpone(pause, |suspicion| suspicion.postpone(pause));
+        self.isolation.postpone(pause);
+        self.schedule.postpone(pause);
+    }
+
+    /// Handles a change of a member's status or of the accusation against it. `came_up` if it is
+    /// live now and was not before.
+    pub(crate) fn on_change<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: NodeId,
+        came_up: bool,
+    ) {
+        let Some(slot) = cx.table.get(&id) else { return };
+        match (slot.member.status(), slot.member.accusation.as_deref()) {
+            (Status::Suspect, Some(accusation)) => self.suspect(cx, id, accusation),
+            (Status::Dead, _) => self.record_verdict(cx, id),
+            _ => {
+                self.suspicions.remove(&id);
+                self.verdicts.remove(&id);
+            }
+        }
+        if cx.table.live().len() == 0 {
+            // Nobody is left whose answers would tell how this node does.
+            self.health.improve(u8::MAX);
+        }
+        self.schedule.on_change(cx, &mut self.rng, id, came_up);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn has_heard(&self, id: NodeId) -> bool {
+        self.quorum.has_heard(id)
+    }
+
+    /// Handles the first answer of a member from the address that it claims.
+    pub(crate) fn on_verified<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
+        cx.paths.on_unverified(true);
+        if let Some(slot) = cx.table.get(id) {
+            self.schedule.on_verified(cx, &mut self.rng, slot);
+            self.accuse_replaced(cx, slot);
+        }
+    }
+
+    /// Forgets a member that the table has dropped.
+    pub(crate) fn on_dropped<A: Address>(&mut self, cx: &Context<'_, A>, id: NodeId) {
+        self.suspicions.remove(&id);
+        self.verdicts.remove(&id);
+        self.schedule.on_change(cx, &mut self.rng, id, false);
+    }
+
+    /// Lowers the local health: this node was accused. Accusations count once per interval.
+    pub(crate) fn on_accused(&mut self, cx: &Context<'_, impl Address>) {
+        if self.trouble.counts_accusation(cx.now, cx.config.detector.probe_interval) {
+            self.health.worsen(1);
+        }
+    }
+
+    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence.
+    pub(crate) fn is_troubled<A>(&self, state: &State<A>) -> bool {
+        let unvisited = self.schedule.silence(state.now) > state.config.detector.probe_interval * 8;
+        unvisited || self.isolation.is_searching() || self.trouble.is_recent(state.now)
+    }
+
+    /// Returns whether this node hears from no member.
+    pub(crate) fn is_cut_off<A: Address>(&self, state: &State<A>) -> bool {
+        let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
+        let patience = state.config.detector.probe_interval * SILENT_INTERVALS;
+        self.isolation.is_searching()
+            || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > patience)
+    }
+
+    /// Notes the visit of a watcher in this ring. Returns the time until it should come again.
+    pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
+        match &mut self.schedule {
+            Schedule::Rings(rings) if ring < RINGS => {
+                Some(rings.appointment(cx.now, cx.config.detector.probe_interval, ring))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns why a member is suspected or dead.
+    pub(crate) fn why<A: Address>(&self, table: &Table<A>, id: &NodeId) -> Option<Verdict> {
+        let member = &table.get(id)?.member;
+        let accusation = member.accusation.as_deref()?;
+        let (suspected, declared, probe) = match (self.verdicts.get(id), self.suspicions.get(id)) {
+            (Some(verdict), _) => (verdict.suspected, Some(verdict.declared), verdict.probe),
+            (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
+            (None, None) => return None,
+        };
+        let accusers = accusation.accusers.as_slice().iter();
+        let known = accusers.filter_map(|&short| table.by_short(short));
+        let accusers = known.map(|slot| slot.member.id).collect();
+        Some(Verdict { accusers, suspected, declared, probe })
+    }
+}
+
+#[cfg(test)]
+mod tests;
+
+/// Returns whether suspicions wait while this node cannot send, since their last probe cannot leave.
+fn judges_later<A>(state: &State<A>) -> bool {
+    state.is_blocked && state.rules.waits_for_outbox
+}
+
+impl<A: Address> Machine<A> for FailureDetector {
+    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+        let doubt = self.isolation.next_timeout();
+        let probing =
+            time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), doubt]);
+        let suspicions = self.suspicions.next().filter(|_| !judges_later(state));
+        time::earliest([probing.filter(|_| !state.is_blocked), self.relays.next(), suspicions])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        let judges_later = judges_later(state);
+        let cx = &mut state.cx();
+        while !cx.is_blocked
+            && let Some((nonce, probe)) = self.probes.pop(cx.now)
+        {
+            self.on_probe_timeout(cx, nonce, probe);
+        }
+        while let Some((nonce, relay)) = self.relays.pop(cx.now) {
+            self.on_relay_timeout(cx, nonce, relay);
+        }
+        while !judges_later && let Some((id, suspicion)) = self.suspicions.pop(cx.now) {
+            self.on_suspicion_timeout(cx, id, suspicion);
+        }
+        if !cx.is_blocked {
+            self.on_isolation_timeout(cx);
+        }
+        let interval = self.health.stretch(cx.config.detector.probe_interval);
+        while !cx.is_blocked
+            && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
+        {
+            self.search(cx);
+            let target = self.random_target(cx, target).unwrap_or(target);
+            self.probe(cx, target);
+        }
+    }
+
+    fn postpone(&mut self, state: &State<A>, pause: Duration) {
+        self.trouble.note(state.now);
+        self.extend(pause);
+    }
+}

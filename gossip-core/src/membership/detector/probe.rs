@@ -1,0 +1,364 @@
+//! Probes: direct pings, then indirect ones and a request, until one is answered.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::FailureDetector;
+use super::draft::Draft;
+use super::quorum::is_reachable;
+use super::relay::relayed;
+use super::target::ProbeTarget;
+use super::timing::{Timing, answer_time};
+use super::verdict::FailedProbe;
+use crate::id::ShortId;
+use crate::member::zone::label::Zone;
+use crate::member::zone::round_trips;
+use crate::member::{Slot, Table};
+use crate::membership::context::Context;
+use crate::membership::effect::Effect;
+use crate::transport::draft::RequestKind;
+use crate::util::rtt::Rtt;
+use crate::{Address, DetectorEvent, Incarnation, Instant, NodeId, Status};
+
+/// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
+/// round trip, however late it comes.
+pub(super) const LATER: u32 = 1;
+
+/// A probe in progress. The nonce of its first ping identifies it.
+#[derive(Clone, Debug)]
+pub(crate) struct Probe {
+    pub(super) target: ProbeTarget,
+    /// The target's incarnation when the probe began. A failure counts only against this one.
+    pub(super) incarnation: Incarnation,
+    begun: Instant,
+    /// The connectivity epoch in which the probe began.
+    pub(super) connectivity: u32,
+    timing: Timing,
+    /// When the probe has failed.
+    end: Instant,
+    /// Whether this is a full probe, and not just another ping to a suspect.
+    pub(super) is_full_probe: bool,
+    remaining: Effort,
+    pings: u8,
+    /// Number of relays asked.
+    pub(super) relays: u8,
+    /// Number of relays that reported no answer. A silent relay hints that this node is cut off.
+    nacks: u8,
+    /// Number of relays that had time for a nack.
+    pub(super) nacks_expected: u8,
+    /// The points of local health that its failure costs, unless a member answers this node.
+    pub(super) doubt: u8,
+    /// Whether a relay in the zone of the target has sent a nack, if one was asked.
+    zone_answered: Option<bool>,
+    /// The last relay that reported an answer of the target.
+    voucher: Option<ShortId>,
+}
+
+/// The steps of a probe that are still to be taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Effort {
+    /// Direct pings.
+    pings: u8,
+    /// Rounds of indirect pings.
+    rounds: u8,
+}
+
+impl Probe {
+    pub(super) fn postpone(&mut self, pause: Duration) {
+        self.begun = self.begun + pause;
+        self.end = self.end + pause;
+    }
+
+    pub(super) fn evidence<A>(&self, cx: &Context<'_, A>) -> FailedProbe {
+        FailedProbe {
+            ended: cx.now,
+            pings: self.pings,
+            relays: self.relays,
+            nacks: self.nacks,
+            by_request: cx.config.requests.enabled,
+            rtt: self.target.rtt.smooth(),
+            zone_answered: self.zone_answered,
+        }
+    }
+}
+
+impl FailureDetector {
+    /// Begins a full probe. Returns its nonce.
+    pub(super) fn probe<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        target: ProbeTarget,
+    ) -> Option<u32> {
+        let slot = cx.table.get(&target.id);
+        let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+        let timing = self.timing(cx, target);
+        // Nobody expects a suspect to answer the first ping.
+        let timing = if is_suspect { timing } else { timing.patient(cx, target.rtt) };
+        cx.stats.detector.probes += 1;
+        self.begin(cx, target, timing, cx.rules.rounds)
+    }
+
+    /// Begins one more ping to a suspect, which fails after `length`. Returns its nonce.
+    pub(super) fn ping_again<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        target: ProbeTarget,
+        length: Duration,
+    ) -> Option<u32> {
+        self.begin(cx, target, Timing::one_ping(length), 0)
+    }
+
+    /// Returns the course of a full probe of a suspect.
+    pub(super) fn timing<A>(&self, cx: &Context<'_, A>, target: ProbeTarget) -> Timing {
+        Timing::of(cx, target.rtt, self.health.factor())
+    }
+
+    fn begin<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        target: ProbeTarget,
+        timing: Timing,
+        rounds: u8,
+    ) -> Option<u32> {
+        let member = &cx.table.get(&target.id)?.member;
+        let is_suspect = member.status() == Status::Suspect;
+        let nonce = self.rng.next_u32();
+        let probe = Probe {
+            target,
+            incarnation: member.incarnation(),
+            begun: cx.now,
+            connectivity: self.isolation.connectivity(),
+            timing,
+            end: cx.now + timing.length,
+            is_full_probe: rounds > 0,
+            remaining: Effort { pings: timing.pings, rounds },
+            pings: 0,
+            relays: 0,
+            nacks: 0,
+            nacks_expected: 0,
+            doubt: 0,
+            zone_answered: None,
+            voucher: None,
+        };
+        if cx.is_blocked {
+            // The probe begins once the node can send again.
+            self.probes.set(nonce, cx.now, probe);
+        } else {
+            self.ping(cx, nonce, probe, is_suspect);
+        }
+        Some(nonce)
+    }
+
+    fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
+        let ProbeTarget { id: to, ring, .. } = probe.target;
+        let attach = (is_suspect && cx.rules.tells_suspects).then_some(to);
+        let Timing { first_gap, gap, .. } = probe.timing;
+        let (sent, gap) = if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ LATER, gap) };
+        cx.push(Effect::Ping { to, nonce: sent, attach, ring });
+        probe.remaining.pings -= 1;
+        probe.pings += 1;
+        self.probes.set(nonce, cx.now + gap, probe);
+    }
+
+    pub(super) fn on_probe_timeout<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        nonce: u32,
+        mut probe: Probe,
+    ) {
+        match probe.remaining {
+            // A probe takes all its steps, however late they are.
+            Effort { pings: 1.., .. } => {
+                let slot = cx.table.get(&probe.target.id);
+                let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+                self.ping(cx, nonce, probe, is_suspect);
+            }
+            Effort { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
+            _ if probe.end <= cx.now => self.fail(cx, &mut probe),
+            _ => self.probes.set(nonce, probe.end, probe),
+        }
+    }
+
+    fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
+        let target = probe.target.id;
+        let count = usize::from(cx.config.detector.indirect_probes);
+        let mut relays = self.relays_for(cx, target, count);
+        let left = probe.end.saturating_duration_since(cx.now);
+        // The last round is left to all members: the way to the whole zone may be broken.
+        if probe.remaining.rounds > 1
+            && self.add_relay_in_zone(cx, target, &mut relays)
+            && left >= cx.rules.nack_after + zone_time(cx, probe.target)
+        {
+            probe.zone_answered.get_or_insert(false);
+        }
+        for &relay in &relays {
+            let nonce = relayed(cx.table, &relay, nonce);
+            cx.send(relay, Draft::PingRequest { target, nonce });
+        }
+        if probe.remaining.rounds == cx.rules.rounds {
+            cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
+        }
+        probe.relays += relays.len() as u8;
+        // A nack would come too late in the last of several rounds, or from far away.
+        let is_in_time = left >= cx.rules.nack_after + answer_time(cx, Rtt::UNKNOWN);
+        if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
+            probe.nacks_expected += relays.len() as u8;
+        }
+        let next = cx.now + left / u32::from(probe.remaining.rounds);
+        probe.remaining.rounds -= 1;
+        self.probes.set(nonce, next, probe);
+    }
+
+    /// Draws relays for a probe: members that have answered this node lately, or any others where its
+    /// rules know no rings or too few have answered.
+    fn relays_for<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        target: NodeId,
+        count: usize,
+    ) -> SmallVec<[NodeId; 8]> {
+        let is_up = |slot: &Slot<A>| slot.member.id != target && slot.member.status() == Status::Up;
+        if cx.rules.isolates {
+            let mut known: SmallVec<[NodeId; 32]> = cx
+                .table
+                .live()
+                .filter(|slot| is_up(slot) && is_reachable(cx, slot))
+                .map(|slot| slot.member.id)
+                .take(32)
+                .collect();
+            if known.len() >= count {
+                return (0..count)
+                    .map(|_| known.swap_remove(self.rng.below(known.len())))
+                    .collect();
+            }
+        }
+        cx.table.sample(&mut self.rng, count, is_up)
+    }
+
+    /// Sees to it that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target
+    /// over no long link. Returns whether a member could be one, if only it were not suspected.
+    fn add_relay_in_zone<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        target: NodeId,
+        relays: &mut [NodeId],
+    ) -> bool {
+        let zone = cx.table.zone(&target);
+        if zone == Zone::NONE || relays.iter().any(|relay| cx.table.zone(relay) == zone) {
+            return zone != Zone::NONE;
+        }
+        let Some(relay) = relays.first_mut() else { return false };
+        let near = cx.table.sample_in(&mut self.rng, cx.table.zones.before(zone), Some(target));
+        *relay = near.unwrap_or(*relay);
+        cx.table.zones.size(zone) > 1 + usize::from(zone == cx.table.own_zone())
+    }
+
+    /// Handles an ack. Returns the member that answered, if `nonce` belongs to a probe or relay in
+    /// progress.
+    pub(crate) fn on_ack<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        nonce: u32,
+        by_request: bool,
+        appointment: Option<Duration>,
+    ) -> Option<NodeId> {
+        let is_later =
+            self.probes.get(&nonce).is_none() && self.probes.get(&(nonce ^ LATER)).is_some();
+        let nonce = if is_later { nonce ^ LATER } else { nonce };
+        let is_late = |probe: &Probe| probe.end < cx.now;
+        if !cx.rules.accepts_late_acks && self.probes.get(&nonce).is_some_and(is_late) {
+            return None;
+        }
+        if self.relays.get(&nonce).is_some() || self.probes.get(&nonce).is_some() {
+            self.on_reached(cx);
+        }
+        if let Some(relay) = self.relays.remove(&nonce) {
+            cx.send(relay.origin, Draft::IndirectAck { nonce: relay.nonce });
+            return Some(relay.target);
+        }
+        let probe = self.probes.remove(&nonce)?;
+        self.health.improve(1);
+        cx.stats.detector.probes_rescued_by_request += u64::from(by_request);
+        let id = probe.target.id;
+        let is_first = !is_later && !by_request;
+        let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
+        if let Some(rtt) = rtt {
+            cx.paths.on_answer(rtt);
+        }
+        if self.schedule.on_ack(cx, probe.target, rtt, appointment, by_request) {
+            cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));
+        }
+        self.clear_evidence(cx, &id);
+        Some(id)
+    }
+
+    /// Handles the report of a relay that the target of a probe answered. Two relays must report that
+    /// of a suspect, where at least three are asked: one of them may lie.
+    pub(crate) fn on_indirect_ack<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        relay: NodeId,
+        nonce: u32,
+    ) {
+        let Some(probe) = self.probes.get_mut(&nonce) else { return };
+        let relay = cx.table.short(&relay);
+        let is_second = probe.voucher.replace(relay).is_some_and(|other| other != relay);
+        let slot = cx.table.get(&probe.target.id);
+        let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+        let are_many = cx.rules.isolates && probe.relays > 2;
+        if is_second || !is_suspect || !are_many {
+            self.on_ack(cx, nonce ^ LATER, false, None);
+        }
+    }
+
+    /// Handles the report of a relay that the target has not answered. The nonce is the one that the relay got.
+    pub(crate) fn on_nack<A: Address>(&mut self, table: &Table<A>, relay: NodeId, nonce: u32) {
+        if let Some(probe) = self.probes.get_mut(&relayed(table, &relay, nonce)) {
+            probe.nacks = probe.nacks.saturating_add(1).min(probe.relays);
+            let zone = table.zone(&probe.target.id);
+            if zone != Zone::NONE && zone == table.zone(&relay) {
+                probe.zone_answered = Some(true);
+            }
+        }
+    }
+
+    fn fail<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &mut Probe) {
+        let slot = cx.table.get(&probe.target.id);
+        let live = slot.filter(|slot| slot.member.status().is_live());
+        let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
+        if probe.is_full_probe {
+            cx.stats.detector.probes_failed += 1;
+            // Lifeguard's LHA-Probe: this node may also have missed relays that sent no nack.
+            // Without relays there is no comparison, and the failure itself counts.
+            let missing = probe.nacks_expected.saturating_sub(probe.nacks);
+            let missing = missing.min(cx.config.detector.indirect_probes);
+            let missing = if probe.relays > 0 { missing } else { 1 };
+            // A member that has never answered proves nothing about this node.
+            let missing = if slot.is_some_and(Slot::is_verified) { missing } else { 0 };
+            if slot.is_some_and(|slot| !slot.is_verified()) {
+                cx.paths.on_unverified(false);
+            }
+            if missing > 0 {
+                self.trouble.note(cx.now);
+            }
+            if cx.rules.isolates {
+                probe.doubt = missing;
+            } else {
+                self.health.worsen(missing);
+            }
+        }
+        if is_same && probe.is_full_probe {
+            self.on_failure(cx, probe);
+        } else if is_same {
+            self.keep_probing(cx, &probe.target.id, probe.connectivity);
+        }
+    }
+}
+
+/// Returns the time in which a member in the zone of a target usually answers.
+fn zone_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
+    let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
+    let told = round_trips::between(cx.table, cx.store, zones);
+    told.map_or(answer_time(cx, target.rtt), |rtt| rtt * 5 / 4)
+}

@@ -1,0 +1,104 @@
+//! The connectivity of this node itself. A node that is cut off must not judge others.
+
+use smallvec::SmallVec;
+
+use crate::member::Slot;
+use crate::membership::context::Context;
+use crate::{Instant, NodeId};
+
+/// Number of other members that a node must have heard from since a suspicion began, before it may
+/// declare the suspect dead.
+pub(super) const WITNESSES: usize = 3;
+
+/// Number of probe intervals for which a member that answered counts as reachable: two rounds of the
+/// rings.
+const REACHABLE: u32 = 16;
+
+/// Recent contacts of this node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Quorum {
+    /// The members heard from last, latest first. One more than needed, since one may be the
+    /// suspect.
+    heard: SmallVec<[(NodeId, Instant); WITNESSES + 1]>,
+}
+
+impl Quorum {
+    /// Notes a packet of a verified member.
+    pub(super) fn on_heard(&mut self, now: Instant, id: NodeId) {
+        match self.heard.iter().position(|(other, _)| *other == id) {
+            Some(index) => self.heard[..=index].rotate_right(1),
+            None => {
+                self.heard.truncate(WITNESSES);
+                self.heard.insert(0, (id, now));
+            }
+        }
+        self.heard[0].1 = now;
+    }
+
+    /// Returns the members heard from last, latest first.
+    pub(super) fn contacts(&self) -> impl Iterator<Item = NodeId> {
+        self.heard.iter().map(|(id, _)| *id)
+    }
+
+    /// Returns when any member was last heard from, if one ever was.
+    pub(super) fn last_heard(&self) -> Option<Instant> {
+        self.heard.first().map(|(_, at)| *at)
+    }
+
+    #[cfg(test)]
+    pub(super) fn has_heard(&self, id: NodeId) -> bool {
+        self.heard.iter().any(|(other, _)| *other == id)
+    }
+
+    /// Returns whether enough other members were heard from since then to judge a suspect. Of the
+    /// `peers` live members, `reachable` others are not suspected and have answered lately.
+    ///
+    /// Two members lost at once cannot be witnesses for each other. The lone survivor of three has
+    /// no witness and declares no member dead.
+    pub(super) fn is_met(
+        &self,
+        since: Instant,
+        suspect: NodeId,
+        reachable: usize,
+        peers: usize,
+    ) -> bool {
+        let needed = if peers > 1 { reachable.clamp(1, WITNESSES) } else { 0 };
+        let heard = |&&(id, at): &&(NodeId, Instant)| id != suspect && at >= since;
+        self.heard.iter().filter(heard).count() >= needed
+    }
+}
+
+/// Returns whether a member has answered this node lately.
+pub(super) fn is_reachable<A>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
+    let lately = cx.config.detector.probe_interval * REACHABLE;
+    slot.answered(cx.now).is_some_and(|ago| ago < lately)
+}
+
+#[cfg(test)]
+mod tests {
+    use core::time::Duration;
+
+    use super::*;
+    use crate::membership::testing::id;
+
+    fn at(seconds: u64) -> Instant {
+        Instant::ORIGIN + Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn quorum_needs_three_recent_contacts() {
+        let mut quorum = Quorum::default();
+        for (index, second) in [(1, 1), (2, 2), (9, 3), (9, 4), (3, 5)] {
+            quorum.on_heard(at(second), id(index));
+        }
+        assert!(quorum.is_met(at(1), id(9), 3, 50));
+        assert!(!quorum.is_met(at(2), id(9), 3, 50));
+        assert!(quorum.is_met(at(2), id(7), 3, 50));
+        quorum.on_heard(at(6), id(1));
+        assert!(quorum.is_met(at(2), id(9), 3, 50));
+        // With fewer healthy members all of them, and at least one. The last of two needs none.
+        assert!(quorum.is_met(at(6), id(9), 1, 4));
+        assert!(!quorum.is_met(at(7), id(9), 0, 4));
+        assert!(quorum.is_met(at(7), id(9), 0, 1));
+    }
+}

@@ -1,0 +1,57 @@
+//! The proof that an old life is over: another member answers at its address.
+
+use smallvec::SmallVec;
+
+use super::FailureDetector;
+use super::suspicion::{Suspicion, raise};
+use super::timeout::time_for;
+use super::verdict::FailedProbe;
+use crate::member::Slot;
+use crate::membership::context::Context;
+use crate::{Address, Incarnation, NodeId};
+
+/// Number of members that a node accuses at once because another one answered at their address.
+const MAX_REPLACED: usize = 16;
+
+impl FailureDetector {
+    /// Accuses the other live members at the address of a member that has just answered there for
+    /// the first time: one address is the place of one process. The accused may still refute, and a
+    /// verdict needs a failed last probe.
+    pub(super) fn accuse_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
+        let is_replaced =
+            |slot: &&Slot<A>| slot.member.id != new.member.id && slot.member.status().is_live();
+        let there = cx.table.at_address(&new.member.claim.address);
+        let replaced = there.filter(is_replaced).take(MAX_REPLACED);
+        let replaced: SmallVec<[_; MAX_REPLACED]> =
+            replaced.map(|slot| (slot.member.id, slot.member.incarnation())).collect();
+        for (id, incarnation) in replaced {
+            cx.stats.detector.members_replaced += 1;
+            self.accuse_at_once(cx, id, incarnation);
+        }
+    }
+
+    /// Begins a suspicion that this node announces without delay.
+    fn accuse_at_once<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: NodeId,
+        incarnation: Incarnation,
+    ) {
+        let connectivity = self.isolation.connectivity();
+        let known = self.suspicions.remove(&id);
+        let known = known.filter(|known| known.incarnation == incarnation);
+        let mut suspicion = known.unwrap_or_else(|| {
+            let target = self.schedule.target(id);
+            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity);
+            suspicion.expires_at = cx.now + time_for(cx, &id, 1);
+            suspicion
+        });
+        let was_private = suspicion.private_until.take().is_some();
+        let is_first = suspicion.evidence.replace(FailedProbe::misdirected(cx.now)).is_none();
+        self.reschedule(cx, suspicion);
+        if is_first || was_private {
+            raise(cx, id, incarnation);
+        }
+        self.keep_probing(cx, &id, connectivity);
+    }
+}

@@ -1,0 +1,67 @@
+//! The messages that joining wants to send.
+
+use super::message::{JOIN, Join, WELCOME, Welcome};
+use crate::keys::message::Reading;
+use crate::member::Slot;
+use crate::member::message::write_record;
+use crate::membership::context::Context;
+use crate::util::rng::Rng;
+use crate::wire::{NOT_A_RUMOR, Writer};
+use crate::{Address, NodeId};
+
+/// Number of members that a joiner is told about.
+const INTRODUCED: usize = 24;
+
+/// A message of joining, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Draft {
+    Join { nonce: u32 },
+    Welcome { nonce: u32, admitted: bool },
+}
+
+impl Draft {
+    /// Writes the message. `receiver` is the joiner, if this node knows it.
+    pub(crate) fn write<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        rng: &mut Rng,
+        receiver: Option<NodeId>,
+        writer: &mut Writer<'_>,
+    ) {
+        match *self {
+            Self::Join { nonce } => {
+                write_record(writer, cx.table, cx.table.local(), 0, cx.now);
+                writer.put(JOIN, &Join { nonce });
+                // The answer may have three times the length of the question.
+                writer.pad(cx.config.datagram_budget / 3 + 1);
+            }
+            Self::Welcome { nonce, admitted } => {
+                let id = cx.table.local().member.id;
+                let has_keys = cx.store.records.len() + cx.store.history.len() > 0;
+                let stamp = Reading((admitted && has_keys).then(|| cx.store.clock.reading(cx.now)));
+                writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
+                if admitted {
+                    introduce(cx, rng, receiver, writer);
+                }
+            }
+        }
+    }
+}
+
+/// Writes this node's record, and those of some members to begin with.
+fn introduce<A: Address>(
+    cx: &Context<'_, A>,
+    rng: &mut Rng,
+    receiver: Option<NodeId>,
+    writer: &mut Writer<'_>,
+) {
+    write_record(writer, cx.table, cx.table.local(), NOT_A_RUMOR, cx.now);
+    for _ in 0..INTRODUCED.div_ceil(8) {
+        let is_other = |slot: &Slot<A>| Some(slot.member.id) != receiver;
+        for id in cx.table.sample(rng, 8, is_other) {
+            if let Some(slot) = cx.table.get(&id) {
+                write_record(writer, cx.table, slot, NOT_A_RUMOR, cx.now);
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Joins and welcomes that arrive.
+
+use super::draft::Draft as JoinDraft;
+use super::message::Message;
+use crate::Address;
+use crate::id::ShortId;
+use crate::node::Node;
+use crate::transport::draft::Draft;
+use crate::transport::source::{Reply, Source};
+
+impl<A: Address> Node<A> {
+    pub(crate) fn on_join_message(
+        &mut self,
+        message: Message,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+        sender: ShortId,
+    ) {
+        match message {
+            Message::Join(join) => {
+                // The joiner's record came with the same datagram. The joiner may also be this
+                // node itself, at another of its addresses.
+                let admitted = source.member.is_some() || sender == self.own_id;
+                reply.limit_bytes();
+                let welcome = JoinDraft::Welcome { nonce: join.nonce, admitted };
+                self.respond(source, reply, Draft::Join(welcome));
+            }
+            Message::Welcome(welcome) => {
+                self.seeds.on_welcome(&mut self.state.cx(), welcome);
+            }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Messages of joining.
+
+use serde::{Deserialize, Serialize};
+
+use crate::NodeId;
+use crate::keys::message::Reading;
+use crate::wire::{Reader, Unread, take};
+
+/// Kinds of the messages of joining.
+pub(crate) const ROOM: u8 = 0x50;
+pub(crate) const JOIN: u8 = ROOM;
+pub(crate) const WELCOME: u8 = ROOM | 1;
+
+/// A message of joining.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message {
+    Join(Join),
+    Welcome(Welcome),
+}
+
+impl Message {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
+        match kind {
+            JOIN => take(body).map(Self::Join),
+            WELCOME => Welcome::read(body).map(Self::Welcome).ok_or(Unread::Malformed),
+            _ => Err(Unread::Unknown),
+        }
+    }
+}
+
+/// A request to be admitted and told about some members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Join {
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) nonce: u32,
+}
+
+/// The answer to a join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Welcome {
+    /// The nonce of the join.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) nonce: u32,
+    /// The id of the sender.
+    pub(crate) id: NodeId,
+    /// Whether the sender admitted the joiner. It refuses if its table is full.
+    pub(crate) admitted: bool,
+    /// The reading of its hybrid clock, if it holds or has seen any key.
+    pub(crate) stamp: Reading,
+}
+
+impl Welcome {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (nonce, id, admitted) = (reader.fixed32()?, NodeId(reader.array()?), reader.flag()?);
+        Some(Self { nonce, id, admitted, stamp: Reading::take(&mut reader) })
+    }
+}

@@ -1,0 +1,279 @@
+//! Joining: how a node becomes part of a cluster, and finds it again after a partition.
+
+pub(crate) mod draft;
+mod handle;
+pub(crate) mod message;
+mod round;
+#[cfg(test)]
+mod tests;
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use draft::Draft;
+use message::Welcome;
+use round::Round;
+
+use super::context::{Context, Machine, State};
+use super::effect::Effect;
+use crate::member::{Slot, Table};
+use crate::util::rng::Rng;
+use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId};
+
+/// Number of silent seeds of earlier joins that a node keeps contacting.
+const MAX_SILENT: usize = 64;
+
+/// Number of silent seeds that a join asks again at once. Datagrams for machines that are off wait in the socket
+/// for seconds, and more of them would fill it.
+const MAX_RETRIED: usize = 8;
+
+/// The joins in progress, and the seeds that a node keeps contacting.
+#[derive(Clone, Debug)]
+pub(crate) struct Seeds<A> {
+    pub(crate) rng: Rng,
+    joins: Vec<Join<A>>,
+    join_count: u64,
+    /// Addresses that the node contacts as long as no live member is there.
+    fixed: Vec<A>,
+    /// Seeds of joins that did not answer, latest last. The node contacts them in the same way.
+    silent: VecDeque<A>,
+    /// Nonce of the joins sent to both.
+    nonce: u32,
+    /// The dead members that the node keeps contacting.
+    dead: Round,
+    /// Where the search for the next address begins.
+    place: usize,
+    /// Whether the next contact is an address, if there is a choice.
+    prefers_seed: bool,
+    next: Instant,
+}
+
+#[derive(Clone, Debug)]
+struct Join<A> {
+    id: JoinId,
+    seeds: Vec<Seed<A>>,
+    /// Number of datagrams sent to them.
+    asked: usize,
+    next: Instant,
+    end: Instant,
+}
+
+#[derive(Clone, Debug)]
+struct Seed<A> {
+    address: A,
+    nonce: u32,
+    /// The node that admitted this one.
+    admitted_by: Option<NodeId>,
+    /// The outcome if no node admits this one. A seed that refused is asked again, since this node
+    /// may meanwhile claim more.
+    error: JoinError,
+}
+
+impl<A> Seed<A> {
+    /// Returns the outcome at the end of the join.
+    fn outcome(&self) -> Result<NodeId, JoinError> {
+        self.admitted_by.ok_or(self.error)
+    }
+}
+
+impl<A: Address> Seeds<A> {
+    pub(crate) fn new(now: Instant, config: &Config, entropy: &[u8; 32]) -> Self {
+        let mut rng = Rng::new(entropy, "seeds");
+        let nonce = rng.next_u32();
+        let phase = rng.below(config.join.reconnect_interval.as_micros() as usize) as u64;
+        let next = now + Duration::from_micros(phase);
+        Self {
+            rng,
+            joins: Vec::new(),
+            join_count: 0,
+            fixed: Vec::new(),
+            silent: VecDeque::new(),
+            nonce,
+            dead: Round::default(),
+            place: 0,
+            prefers_seed: false,
+            next,
+        }
+    }
+
+    /// Replaces the addresses that the node contacts as long as no live member is there. A node without a live peer
+    /// contacts the new ones at once, unless a join does.
+    pub(crate) fn set(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) {
+        let known = core::mem::replace(&mut self.fixed, addresses);
+        if cx.table.live().len() > 0 {
+            return;
+        }
+        let (own, joining) = (cx.table.local().member.claim.address.clone(), self.unanswered());
+        let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
+        for seed in self.fixed.iter().filter(is_new) {
+            cx.push(ask(seed, self.nonce));
+            self.next = self.next.min(cx.now + retry_interval(cx));
+        }
+    }
+
+    /// Handles the death of a member.
+    pub(crate) fn on_dead(&mut self, table: &Table<A>, id: &NodeId) {
+        self.dead.add(table, id);
+    }
+
+    /// Returns whether no join is in progress.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.joins.is_empty()
+    }
+
+    /// Returns the seeds of all joins in progress that have not admitted this node.
+    pub(crate) fn unanswered(&self) -> Vec<A> {
+        let seeds = self.joins.iter().flat_map(|join| &join.seeds);
+        let silent = seeds.filter(|seed| seed.admitted_by.is_none());
+        silent.map(|seed| seed.address.clone()).collect()
+    }
+
+    /// Begins a join.
+    pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
+        let own = &cx.table.local().member;
+        let rng = &mut self.rng;
+        let seeds = addresses.into_iter().map(|address| {
+            let admitted_by = (address == own.claim.address).then_some(own.id);
+            Seed { address, nonce: rng.next_u32(), admitted_by, error: JoinError::NoAnswer }
+        });
+        let seeds = seeds.collect();
+        self.join_count += 1;
+        let id = JoinId(self.join_count);
+        let end = cx.now + cx.config.join.timeout;
+        self.joins.push(Join { id, seeds, asked: 0, next: cx.now, end });
+        self.try_joins(cx);
+        id
+    }
+
+    /// Handles the answer of a seed.
+    pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, welcome: Welcome) {
+        let seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
+        let asked = seeds.into_iter().find(|seed| seed.nonce == welcome.nonce);
+        match asked {
+            Some(seed) if welcome.admitted => seed.admitted_by = Some(welcome.id),
+            Some(seed) => seed.error = JoinError::Refused,
+            None if welcome.nonce == self.nonce => {}
+            None => return,
+        }
+        if welcome.admitted {
+            cx.push(Effect::CatchUp { seed: welcome.id, stamp: welcome.stamp });
+        }
+        self.try_joins(cx);
+    }
+
+    /// Notes that a node of another cluster or version is at this address.
+    pub(crate) fn on_foreign(&mut self, address: &A) {
+        for seed in self.joins.iter_mut().flat_map(|join| &mut join.seeds) {
+            if seed.address == *address && seed.error == JoinError::NoAnswer {
+                seed.error = JoinError::OtherCluster;
+            }
+        }
+    }
+
+    /// Ends all joins: this node stops.
+    pub(crate) fn stop(&mut self, cx: &mut Context<'_, A>) {
+        self.finish_joins(cx, |_| true);
+    }
+
+    /// Contacts the seeds that have not admitted this node, first all and then some in turn, and ends the joins that
+    /// are over.
+    fn try_joins(&mut self, cx: &mut Context<'_, A>) {
+        let now = cx.now;
+        for join in self.joins.iter_mut().filter(|join| join.next <= now && now < join.end) {
+            let silent = join.seeds.iter().filter(|seed| seed.admitted_by.is_none());
+            let count = silent.clone().count();
+            let at_once = if join.asked == 0 { count } else { count.min(MAX_RETRIED) };
+            let next = join.asked % count.max(1);
+            for seed in silent.cycle().skip(next).take(at_once) {
+                cx.push(ask(&seed.address, seed.nonce));
+            }
+            join.asked += at_once;
+            join.next = cx.now + cx.config.detector.probe_timeout;
+        }
+        let is_done = |join: &Join<A>| join.seeds.iter().all(|seed| seed.admitted_by.is_some());
+        let now = cx.now;
+        self.finish_joins(cx, |join| join.end <= now || is_done(join));
+    }
+
+    fn finish_joins(&mut self, cx: &mut Context<'_, A>, is_over: impl Fn(&Join<A>) -> bool) {
+        let Self { joins, silent, .. } = self;
+        for Join { id, seeds, .. } in joins.extract_if(.., |join| is_over(join)) {
+            // A node of another cluster may give way to one of this cluster.
+            let absent =
+                |seed: &&Seed<A>| seed.outcome().is_err_and(|error| error != JoinError::Refused);
+            seeds.iter().filter(absent).for_each(|seed| keep(silent, &seed.address));
+            let outcome = |seed: &Seed<A>| (seed.address.clone(), seed.outcome());
+            let outcomes = seeds.iter().map(outcome).collect();
+            cx.emit(Event::Join(JoinEvent::Finished { id, outcomes }));
+        }
+    }
+
+    /// Contacts a dead member, or a seed where no live member is: in turn, if there are both. After a
+    /// partition both sides do so, and the first answer joins the halves.
+    fn reconnect(&mut self, cx: &mut Context<'_, A>) {
+        let seed = self.next_absent(cx.table);
+        self.prefers_seed = !self.prefers_seed && seed.is_some();
+        let dead = (!self.prefers_seed).then(|| self.dead.take(cx.table, &mut self.rng)).flatten();
+        if let Some(to) = dead {
+            cx.greet(to, Some(to));
+        } else if let Some((place, to)) = seed {
+            self.place = place + 1;
+            cx.push(ask(&to, self.nonce));
+        }
+    }
+
+    /// Returns the next address in turn without a live member, and its place.
+    fn next_absent(&self, table: &Table<A>) -> Option<(usize, A)> {
+        let seeds = self.fixed.iter().chain(&self.silent).enumerate();
+        let later = seeds.clone().skip(self.place);
+        let mut seeds = later.chain(seeds.take(self.place));
+        let absent = |seed: &A| !table.records.iter().any(|slot| is_live_at(slot, seed));
+        seeds.find(|(_, seed)| absent(seed)).map(|(place, seed)| (place, seed.clone()))
+    }
+}
+
+impl<A: Address> Machine<A> for Seeds<A> {
+    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+        let joins = self.joins.iter().map(|join| join.next.min(join.end));
+        let has_seeds = !self.fixed.is_empty() || !self.silent.is_empty();
+        let missing = has_seeds || state.table.has_departed();
+        joins.chain(missing.then_some(self.next)).min()
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        let cx = &mut state.cx();
+        self.try_joins(cx);
+        if self.next <= cx.now {
+            self.next = cx.now + retry_interval(cx);
+            self.reconnect(cx);
+        }
+    }
+
+    // The application waits for the end of a join.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}
+
+/// Returns the time between two contacts, which is shorter for a node without a live peer.
+fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
+    let (alone, interval) = (cx.table.live().len() == 0, cx.config.join.reconnect_interval);
+    if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
+}
+
+/// Asks the node at an address to admit this one.
+fn ask<A: Address>(address: &A, nonce: u32) -> Effect<A> {
+    Effect::SendTo { address: address.clone(), draft: Draft::Join { nonce }.into() }
+}
+
+/// Keeps the seed of a join. The oldest one gives way to it.
+fn keep<A: Address>(silent: &mut VecDeque<A>, seed: &A) {
+    silent.retain(|other| other != seed);
+    if silent.len() == MAX_SILENT {
+        silent.pop_front();
+    }
+    silent.push_back(seed.clone());
+}
+
+fn is_live_at<A: Address>(slot: &Slot<A>, address: &A) -> bool {
+    slot.member.status().is_live() && slot.member.claim.address == *address
+}

@@ -1,0 +1,291 @@
+//! Joining by itself.
+
+use super::*;
+use crate::keys::message::Reading;
+use crate::membership::testing::{World, id};
+use crate::transport::draft as outbox;
+
+fn seeds(world: &World) -> Seeds<u32> {
+    Seeds::new(world.now, &world.config, &[3; 32])
+}
+
+fn answer(nonce: u32, seed: u32, admitted: bool) -> Welcome {
+    Welcome { nonce, id: id(seed), admitted, stamp: Reading(None) }
+}
+
+fn catch_up(seed: u32) -> Effect<u32> {
+    Effect::CatchUp { seed: id(seed), stamp: Reading(None) }
+}
+
+/// Takes what the node asks of the seeds: address and nonce.
+fn asked(world: &mut World) -> Vec<(u32, u32)> {
+    let join = |effect| match effect {
+        Effect::SendTo { address, draft: outbox::Draft::Join(Draft::Join { nonce }) } => {
+            (address, nonce)
+        }
+        other => panic!("{other:?}"),
+    };
+    world.effects().into_iter().map(join).collect()
+}
+
+/// Returns the report of the end of a join.
+fn finished(id: JoinId, outcomes: &[(u32, Result<NodeId, JoinError>)]) -> Event<u32> {
+    Event::Join(JoinEvent::Finished { id, outcomes: outcomes.into() })
+}
+
+/// Returns the receiver of a ping, and the member with the record in it.
+fn pinged(effect: &Effect<u32>) -> Option<(NodeId, NodeId)> {
+    match *effect {
+        Effect::Ping { to, attach, .. } => Some((to, attach?)),
+        _ => None,
+    }
+}
+
+#[test]
+fn join_contacts_silent_seeds_again() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    let join = seeds.join(&mut world.cx(), [7, 8].into());
+    let first = asked(&mut world);
+    assert_eq!(first.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [7, 8]);
+
+    let welcome = answer(first[0].1, 7, true);
+    seeds.on_welcome(&mut world.cx(), welcome);
+    assert_eq!(world.effects(), [catch_up(7)]);
+
+    world.now = seeds.next_timeout(&world).unwrap();
+    seeds.on_timeout(&mut world);
+    assert_eq!(asked(&mut world), first[1..], "only the silent one, by the same nonce");
+
+    world.now = world.now + world.config.join.timeout;
+    seeds.on_timeout(&mut world);
+    let outcomes = [(7, Ok(id(7))), (8, Err(JoinError::NoAnswer))];
+    assert_eq!(world.reported(), [finished(join, &outcomes)]);
+    assert_eq!(asked(&mut world), [(8, seeds.nonce)]);
+    assert!(seeds.is_idle());
+}
+
+#[test]
+fn many_silent_seeds_are_asked_again_in_turn() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    seeds.join(&mut world.cx(), (1..=20).collect());
+    let mut round = || {
+        let asked = asked(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>();
+        world.now = world.now + world.config.detector.probe_timeout;
+        seeds.try_joins(&mut world.cx());
+        asked
+    };
+    let rounds = [(); 4].map(|()| round());
+    assert_eq!(rounds[0], Vec::from_iter(1..=20));
+    assert_eq!(
+        rounds[1..],
+        [Vec::from_iter(1..=8), (9..=16).collect(), [17, 18, 19, 20, 1, 2, 3, 4].into()]
+    );
+}
+
+#[test]
+fn own_address_answers_with_own_id() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    let join = seeds.join(&mut world.cx(), [0].into());
+    assert_eq!(world.reported(), [finished(join, &[(0, Ok(id(0)))])]);
+}
+
+#[test]
+fn refusal_counts_at_end_of_join() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    let join = seeds.join(&mut world.cx(), [7, 8].into());
+    let seeds_asked = asked(&mut world);
+    let [(_, first), (_, second)] = seeds_asked[..] else { panic!("{seeds_asked:?}") };
+    let forged = answer(first.wrapping_add(1), 9, true);
+    seeds.on_welcome(&mut world.cx(), forged);
+    for (nonce, index) in [(first, 7), (second, 8)] {
+        let refusal = answer(nonce, index, false);
+        seeds.on_welcome(&mut world.cx(), refusal);
+    }
+    assert_eq!(world.effects(), []);
+
+    world.now = world.now + world.config.detector.probe_timeout;
+    seeds.on_timeout(&mut world);
+    assert_eq!(asked(&mut world), seeds_asked, "both are asked again");
+    seeds.on_welcome(&mut world.cx(), answer(first, 7, true));
+    seeds.on_welcome(&mut world.cx(), answer(first, 7, false));
+    assert_eq!(world.effects(), [catch_up(7)], "late refusals are void");
+
+    world.now = world.now + world.config.join.timeout;
+    seeds.on_timeout(&mut world);
+    let outcomes = [(7, Ok(id(7))), (8, Err(JoinError::Refused))];
+    assert_eq!(world.reported(), [finished(join, &outcomes)]);
+}
+
+#[test]
+fn node_of_another_cluster_is_no_silence() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    let join = seeds.join(&mut world.cx(), [7, 8, 9].into());
+    let nonces: Vec<_> = asked(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
+    (7..=9).for_each(|address| seeds.on_foreign(&address));
+    // A sender that forges an address cannot spoil the answer of the seed there.
+    seeds.on_welcome(&mut world.cx(), answer(nonces[1], 8, true));
+    seeds.on_welcome(&mut world.cx(), answer(nonces[2], 9, false));
+    seeds.on_foreign(&9);
+    assert_eq!(world.effects(), [catch_up(8)]);
+
+    world.now = world.now + world.config.join.timeout;
+    seeds.on_timeout(&mut world);
+    let foreign = (7, Err(JoinError::OtherCluster));
+    let outcomes = [foreign, (8, Ok(id(8))), (9, Err(JoinError::Refused))];
+    assert_eq!(world.reported(), [finished(join, &outcomes)]);
+    assert_eq!(asked(&mut world), [(7, seeds.nonce)]);
+}
+
+#[test]
+fn reconnect_alternates_between_dead_and_absent_seeds() {
+    let mut world = World::new(Config::lan(), 3);
+    let mut seeds = seeds(&world);
+    seeds.set(&mut world.cx(), [2, 50].into());
+    world.accuse(1, crate::member::Level::Dead, 9);
+    let (mut dead, mut absent) = (0, 0);
+    for _ in 0..40 {
+        world.now = seeds.next_timeout(&world).unwrap();
+        seeds.on_timeout(&mut world);
+        if let Some(pinged) = world.effects.front().and_then(pinged) {
+            assert_eq!(pinged, (id(1), id(1)), "with the record that it can refute");
+            dead += 1;
+            world.effects.clear();
+        }
+        for (to, nonce) in asked(&mut world) {
+            assert_eq!((to, nonce), (50, seeds.nonce), "a live member is at 2");
+            absent += 1;
+        }
+    }
+    assert!(dead > 10 && absent > 10, "{dead} {absent}");
+    assert_eq!(dead + absent, 40);
+}
+
+#[test]
+fn silent_seeds_of_joins_are_contacted_later() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    for first in [100, 110] {
+        seeds.join(&mut world.cx(), (first..first + 40).collect());
+        let nonce = asked(&mut world)[0].1;
+        let welcome = answer(nonce, first, true);
+        seeds.on_welcome(&mut world.cx(), welcome);
+        world.now = world.now + world.config.join.timeout;
+        seeds.on_timeout(&mut world);
+        world.effects();
+    }
+    seeds.set(&mut world.cx(), [200].into());
+    seeds.set(&mut world.cx(), [201].into());
+    world.effects();
+    let mut contacted = Vec::new();
+    for _ in 0..50 {
+        world.now = seeds.next_timeout(&world).unwrap();
+        seeds.on_timeout(&mut world);
+        contacted.extend(asked(&mut world).iter().map(|(to, _)| *to));
+    }
+    contacted.sort_unstable();
+    // Seed 110 was silent in the first join, and answered in the second.
+    assert_eq!(contacted, (101..150).chain([201]).collect::<Vec<_>>());
+}
+
+#[test]
+fn lone_node_contacts_new_seeds_at_once() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    seeds.join(&mut world.cx(), [9].into());
+    world.effects();
+    let mut set = |addresses: &[u32]| {
+        seeds.set(&mut world.cx(), addresses.into());
+        asked(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>()
+    };
+    assert_eq!(set(&[0, 7, 8, 9]), [7, 8], "neither its own address nor the seed of a join");
+    assert_eq!(set(&[6, 7, 8]), [6]);
+    assert!(seeds.next <= world.now + world.config.detector.probe_interval, "it retries soon");
+}
+
+#[test]
+fn node_with_peers_contacts_new_seeds_in_turn() {
+    let mut world = World::new(Config::lan(), 1);
+    seeds(&world).set(&mut world.cx(), [7, 8].into());
+    assert_eq!(asked(&mut world), []);
+}
+
+#[test]
+fn newest_silent_seeds_are_kept() {
+    let mut silent = VecDeque::new();
+    for seed in (0..100).chain([40]) {
+        keep(&mut silent, &seed);
+    }
+    assert_eq!(silent, (36..40).chain(41..100).chain([40]).collect::<Vec<u32>>());
+}
+
+/// Runs until a dead member is pinged, from a random moment on. Returns the time in milliseconds.
+fn time_until_tried(run: u8) -> u64 {
+    let mut world = World::new(Config::lan(), 4);
+    let mut seeds = Seeds::<u32>::new(world.now, &world.config, &[run; 32]);
+    for index in [1, 2] {
+        world.accuse(index, crate::member::Level::Dead, 9);
+        seeds.on_dead(&world.table, &id(index));
+    }
+    let moment = seeds.rng.within(Duration::from_secs(600));
+    let begin = world.now + moment;
+    loop {
+        world.now = seeds.next_timeout(&world).unwrap();
+        seeds.on_timeout(&mut world);
+        let tried = world.effects().iter().filter_map(pinged).any(|(to, _)| to == id(1));
+        if tried && world.now >= begin {
+            return world.now.saturating_duration_since(begin).as_millis() as u64;
+        }
+    }
+}
+
+#[test]
+fn reconnect_tries_each_dead_member_once_per_round() {
+    let interval = Config::lan().join.reconnect_interval.as_millis() as u64;
+    let mut times: Vec<_> = (0..250).map(time_until_tried).collect();
+    times.sort_unstable();
+    // Random draws took more than three intervals.
+    assert!(times[225] < interval * 5 / 2, "90 %: {} ms", times[225]);
+    assert!(times[249] <= 3 * interval, "all: {} ms", times[249]);
+}
+
+#[test]
+fn newly_dead_member_enters_present_round() {
+    let mut world = World::new(Config::lan(), 40);
+    let mut seeds = seeds(&world);
+    let mut tried = Vec::new();
+    for index in 1..=30 {
+        world.accuse(index, crate::member::Level::Dead, 9);
+        if index > 20 {
+            seeds.on_dead(&world.table, &id(index));
+        }
+        if index == 20 || index > 25 {
+            world.now = seeds.next_timeout(&world).unwrap();
+            seeds.on_timeout(&mut world);
+            tried.extend(world.effects().iter().filter_map(pinged));
+        }
+    }
+    while tried.len() < 30 {
+        world.now = seeds.next_timeout(&world).unwrap();
+        seeds.on_timeout(&mut world);
+        tried.extend(world.effects().iter().filter_map(pinged));
+    }
+    let mut members: Vec<_> = tried.iter().map(|(to, _)| *to).collect();
+    members.sort_unstable();
+    assert_eq!(members, (1..=30).map(id).collect::<Vec<_>>());
+}
+
+#[test]
+fn stopping_ends_all_joins() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    for seed in [7, 8] {
+        seeds.join(&mut world.cx(), [seed].into());
+    }
+    seeds.stop(&mut world.cx());
+    assert_eq!(world.reported().len(), 2);
+}

@@ -1,0 +1,138 @@
+//! The ways to other members, as this node has measured them all together.
+
+use core::time::Duration;
+
+use crate::Instant;
+use crate::util::rtt::Rtt;
+
+/// The round trip, and the share of unverified members that answered.
+#[derive(Clone, Debug)]
+pub(crate) struct Paths {
+    rtt: Rtt,
+    /// The round trip of copies that stay in their zone. They are so many that they would hide all others.
+    near: Rtt,
+    /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
+    /// never answered this node.
+    unverified: u32,
+    /// The number of silences since the last answer to a first datagram, and the end of the last one. Each but the
+    /// first doubles the patience.
+    silences: u8,
+    silent_until: Instant,
+}
+
+/// Number of silences that count.
+const MAX_SILENCES: u8 = 8;
+
+impl Paths {
+    pub(crate) const UNKNOWN: Self = Self {
+        rtt: Rtt::UNKNOWN,
+        near: Rtt::UNKNOWN,
+        unverified: 1 << 16,
+        silences: 0,
+        silent_until: Instant::ORIGIN,
+    };
+
+    /// Notes that a member answered the first datagram after `rtt`.
+    pub(crate) fn on_answer(&mut self, rtt: Duration) {
+        self.rtt.sample(rtt);
+        self.silences = 0;
+    }
+
+    /// Notes such an answer to a copy that stayed in its zone.
+    pub(crate) fn on_near_answer(&mut self, rtt: Duration) {
+        self.near.sample(rtt);
+        self.silences = 0;
+    }
+
+    /// Returns the round trip to all members together.
+    pub(crate) fn rtt(&self) -> Rtt {
+        self.rtt
+    }
+
+    /// Doubles the patience after first datagrams without an answer, from the second silence in a row on: the first
+    /// may be a loss. If the round trip has risen, an answer then comes in time and teaches it: answers to repeated
+    /// datagrams say nothing about it (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
+    pub(crate) fn back_off(&mut self, now: Instant, patience: Duration) {
+        if self.silent_until <= now && self.silences < MAX_SILENCES {
+            self.silences += 1;
+            self.silent_until = now + patience;
+        }
+    }
+
+    /// Notes whether an unverified member answered.
+    pub(crate) fn on_unverified(&mut self, answered: bool) {
+        self.unverified -= self.unverified / 16;
+        self.unverified += if answered { 1 << 12 } else { 0 };
+    }
+
+    /// Returns whether most unverified members are silent: many members may not exist.
+    pub(crate) fn doubts_unverified(&self) -> bool {
+        self.unverified < 1 << 15
+    }
+
+    /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
+    /// come together, so they show no variation, however much the next burst differs.
+    pub(crate) fn patience(&self) -> Option<Duration> {
+        self.patience_by(self.rtt)
+    }
+
+    /// Returns the same for a copy that stays in its zone.
+    pub(crate) fn near_patience(&self) -> Option<Duration> {
+        self.patience_by(self.near)
+    }
+
+    fn patience_by(&self, rtt: Rtt) -> Option<Duration> {
+        let least = 2 * rtt.smooth()?;
+        rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
+    }
+
+    /// Returns a time to wait, doubled for each silence that [counts](Self::back_off).
+    pub(crate) fn backed_off(&self, time: Duration) -> Duration {
+        time * (1 << self.silences.saturating_sub(1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patience_doubles_from_the_second_silence_on() {
+        let mut paths = Paths::UNKNOWN;
+        paths.on_answer(Duration::from_millis(10));
+        let usual = paths.patience().unwrap();
+        let mut now = Instant::ORIGIN;
+        let mut patience = || {
+            let patience = paths.patience().unwrap();
+            // Two datagrams that were lost together.
+            (0..2).for_each(|_| paths.back_off(now, patience));
+            now = now + patience;
+            paths.patience().unwrap()
+        };
+        assert_eq!([patience(), patience(), patience()], [usual, 2 * usual, 4 * usual]);
+        paths.on_answer(Duration::from_millis(10));
+        assert!(paths.patience().unwrap() <= usual);
+    }
+
+    #[test]
+    fn equal_round_trips_leave_room_for_a_longer_one() {
+        let mut paths = Paths::UNKNOWN;
+        (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
+        assert_eq!(paths.patience(), Some(Duration::from_millis(20)));
+    }
+
+    #[test]
+    fn unverified_members_are_doubted_while_most_are_silent() {
+        let mut paths = Paths::UNKNOWN;
+        let until = |paths: &mut Paths, answered, doubted| {
+            (1..).find(|_| {
+                paths.on_unverified(answered);
+                paths.doubts_unverified() == doubted
+            })
+        };
+        assert_eq!(until(&mut paths, false, true), Some(11));
+        assert_eq!(until(&mut paths, true, false), Some(1));
+        (0..100).for_each(|_| paths.on_unverified(false));
+        assert_eq!(until(&mut paths, true, false), Some(11));
+    }
+}

@@ -1,0 +1,248 @@
+//! The effects of a record on the table, on the machines and on the application.
+
+use core::time::Duration;
+
+use crate::id::ShortId;
+use crate::member::message::{Message, Record};
+use crate::member::{Accusation, Change, Claim, Merge};
+use crate::node::Node;
+use crate::replica::Set;
+use crate::transport::source::{Reply, Source};
+use crate::wire::NOT_A_RUMOR;
+use crate::{Address, Event, MemberEvent, NodeId, Status};
+
+/// Number of repair intervals for which a peer may retain an expired member without a reaction. It must exceed the
+/// latency, which ages do not include: nodes would otherwise prolong each other's retention indefinitely.
+const EXPIRY_TOLERANCE: u32 = 10;
+
+impl<A: Address> Node<A> {
+    pub(crate) fn on_member_message(
+        &mut self,
+        message: Message<'_, A>,
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+        sender: ShortId,
+    ) {
+        match message {
+            Message::Record(record) => {
+                self.apply_record(&record, source, reply);
+                if self.state.table.short(&record.id) == sender && sender != self.own_id {
+                    let Claim { incarnation, phase, .. } = record.claim;
+                    reply.shown = Some((record.id, incarnation, phase));
+                }
+                if source.member.is_none() && sender != self.own_id {
+                    // The sender may have just introduced itself.
+                    let slot = self.state.table.sender(sender, source.address);
+                    source.member = slot.map(|slot| slot.member.id);
+                }
+            }
+            Message::Want(want) => self.on_want(Set::Members, want, source, reply),
+        }
+    }
+
+    /// Merges a record from the wire. Notes what the sender should hear in return: the record of this
+    /// node, or that of a member whose end it missed.
+    pub(crate) fn apply_record(
+        &mut self,
+        record: &Record<A, &[u8]>,
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let Record { id, claim, .. } = record;
+        let accusation = record.accusation.as_ref();
+        let state = &mut self.state;
+        if !claim.address.is_assignable() {
+            state.stats.members.not_assignable += 1;
+            return;
+        }
+        let slot = state.table.get(id);
+        let known = slot.map(|slot| slot.member.incarnation().epoch);
+        let was_expired = slot.is_some_and(|slot| slot.expired);
+        let (epoch, own) = (claim.incarnation.epoch, &state.table.local().member);
+        let is_plausible = if state.table.proofs.is_some() {
+            // Nobody but the member itself can use up its epochs.
+            true
+        } else if *id == own.id {
+            epoch.is_plausible_of_self(own.epoch())
+        } else {
+            epoch.is_plausible(known)
+        };
+        if !is_plausible {
+            state.stats.members.implausible += 1;
+            return;
+        }
+        if *id == state.table.local().member.id {
+            let situation = self.situation();
+            reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, situation);
+            return;
+        }
+        let age = Duration::from_millis(u64::from(record.age));
+        // An accuser knows the claim and sends it along. If the table kept an accusation that is
+        // ahead of its claim, no other accusation would count any more.
+        let accusation = accusation.filter(|a| a.incarnation <= claim.incarnation);
+        if known.is_none() && record.displaces_departed() {
+            self.make_room(id);
+        }
+        let state = &mut self.state;
+        let weighed =
+            accusation.and_then(|accusation| self.detector.weigh(&mut state.cx(), id, accusation));
+        let accusation = weighed.as_ref().or(accusation);
+        match state.table.merge(state.now, *id, claim, accusation, age) {
+            Merge::Known => state.stats.members.records_known += 1,
+            Merge::Refused { full } => {
+                source.was_refused = true;
+                source.was_live_refused |= record.displaces_departed();
+                if let Some(proofs) = &mut state.table.proofs {
+                    proofs.remove(id);
+                }
+                self.on_refused(full);
+            }
+            Merge::Changed(change) => {
+                state.stats.members.records_learned += 1;
+                let is_rumor = record.round != NOT_A_RUMOR;
+                let round = is_rumor.then(|| record.round.saturating_add(1));
+                self.on_change(*id, change, round, source.member);
+            }
+        }
+        if was_expired && self.state.table.visible(id).is_none() {
+            self.on_expired_record(record, reply);
+        }
+    }
+
+    /// Handles the record of a member whose retention has ended here, but not at the sender.
+    ///
+    /// A sender that lists the member as live hears of its departure. Otherwise the two nodes date the departure
+    /// differently, and neither can prove its date. So the first expiry hides the member on all nodes, and the last
+    /// one removes it from their fingerprints.
+    #[cold]
+    fn on_expired_record(&mut self, record: &Record<A, &[u8]>, reply: &mut Reply) {
+        let state = &mut self.state;
+        let age = Duration::from_millis(u64::from(record.age));
+        let tolerance = state.config.repair.interval * EXPIRY_TOLERANCE;
+        if record.is_live() {
+            if reply.take_items(1) > 0 {
+                reply.differences[Set::Members].records.push(state.table.short(&record.id));
+            }
+        } else if state.table.retain_forgotten(state.now, &record.id, age, tolerance) {
+            self.reconcilers.members.on_change();
+            let round = if record.round == NOT_A_RUMOR { 0 } else { record.round + 1 };
+            self.spread(record.id, round, None);
+        }
+    }
+
+    /// Drops a member from a full table for a live newcomer.
+    fn make_room(&mut self, newcomer: &NodeId) {
+        if self.state.table.records.is_full()
+            && let Some((id, was_shown)) = self.state.table.drop_least(newcomer)
+        {
+            self.state.stats.members.dropped += 1;
+            self.detector.on_dropped(&self.state.cx(), id);
+            self.reconcilers.members.on_change();
+            self.void_keys(id);
+            if was_shown {
+                self.emit(Event::Member(MemberEvent::Forgotten { id }));
+            }
+        }
+    }
+
+    /// Spreads the record of a member.
+    pub(crate) fn spread(&mut self, id: NodeId, round: u8, from: Option<NodeId>) {
+        if let Some(slot) = self.state.table.find(&id) {
+            self.rumors.members.spread(&mut self.state.cx(), slot, round, from);
+        }
+    }
+
+    /// Merges this node's own accusation.
+    pub(crate) fn accuse(&mut self, id: NodeId, accusation: &Accusation) {
+        self.sign_accusation(&id, accusation);
+        let merged = self.state.table.accuse(self.state.now, &id, accusation);
+        if let Merge::Changed(change) = merged {
+            self.on_change(id, change, Some(0), None);
+        }
+    }
+
+    /// Tells the machines and the application about a change in the table. Spreads the record if it
+    /// is a rumour of age `round`.
+    fn on_change(&mut self, id: NodeId, change: Change, round: Option<u8>, from: Option<NodeId>) {
+        let Change { before, after, news, .. } = change;
+        let was_live = before.is_some_and(Status::is_live);
+        let cx = &mut self.state.cx();
+        self.detector.on_change(cx, id, after.is_live() && !was_live);
+        self.reconcilers.members.on_change();
+        if before == Some(Status::Dead) && after.is_live() {
+            self.reconcilers.members.catch_up(cx);
+            self.convergence.fall_behind(cx, None);
+        }
+        if after.is_live() && !was_live && !self.broadcast.is_idle() {
+            self.broadcast.journal.expect_differences(cx.now);
+        }
+        if after == Status::Dead && before != Some(Status::Dead) {
+            self.seeds.on_dead(cx.table, &id);
+        }
+        if let Some(round) = round.filter(|_| news) {
+            self.spread(id, round, from);
+        }
+        self.report(id, change, was_live);
+        if was_live && !after.is_live() {
+            self.queries.on_gone(&mut self.state.cx(), id);
+        }
+        self.void_keys(id);
+        if before.is_none() && after.is_live() {
+            self.trust_owner(&id);
+        }
+        if change.forgotten {
+            self.emit(Event::Member(MemberEvent::Forgotten { id }));
+        }
+    }
+
+    /// Reports a change to the application: first what the member claims, then its new status.
+    fn report(&mut self, id: NodeId, change: Change, was_live: bool) {
+        let Change { before, after, visible, .. } = change;
+        let Some(slot) = self.state.table.get(&id) else { return };
+        let member = slot.member.clone();
+        if after.is_live() && !was_live {
+            self.emit(Event::Member(MemberEvent::Up { member: member.clone() }));
+        } else if after.is_live()
+            && let Some(changes) = visible
+        {
+            self.emit(Event::Member(MemberEvent::Updated { member: member.clone(), changes }));
+        }
+        let event = match after {
+            Status::Dead if was_live => match self.why(&id) {
+                Some(why) => MemberEvent::Failed { member, why },
+                None => return,
+            },
+            Status::Left if was_live || before == Some(Status::Dead) => {
+                MemberEvent::Left { member }
+            }
+            Status::Suspect if before != Some(Status::Suspect) => MemberEvent::Suspected { member },
+            Status::Up | Status::Leaving if before == Some(Status::Suspect) => {
+                MemberEvent::Refuted { member }
+            }
+            _ => return,
+        };
+        self.emit(Event::Member(event));
+    }
+
+    /// Counts a newcomer that the table refused. Reports a full table once.
+    fn on_refused(&mut self, full: bool) {
+        if full {
+            self.state.stats.members.refused += 1;
+            if !core::mem::replace(&mut self.table_full_reported, true) {
+                self.emit(Event::Member(MemberEvent::TableFull));
+            }
+        }
+    }
+
+    /// Removes the members at the end of their retention.
+    pub(crate) fn expire_members(&mut self) {
+        while let Some((id, was_shown)) = self.state.table.expire(self.state.now) {
+            self.reconcilers.members.on_change();
+            self.void_keys(id);
+            if was_shown {
+                self.emit(Event::Member(MemberEvent::Forgotten { id }));
+            }
+        }
+        self.table_full_reported &= self.state.table.records.is_full();
+    }
+}

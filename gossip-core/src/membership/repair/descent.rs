@@ -1,0 +1,109 @@
+//! The search for differing records: down the table, prefix by prefix, to the records themselves.
+
+use super::draft::LISTED;
+use super::message::{Digests, Roots, Sync};
+use crate::Address;
+use crate::id::ShortIds;
+use crate::membership::view::View;
+use crate::replica::{Prefix, Prefixes};
+
+/// The differences that one datagram or frame showed. The node answers them once it has read all
+/// of it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Difference {
+    /// Prefixes below which the tables differ.
+    pub(crate) prefixes: Prefixes,
+    /// Records that the other node lacks or has in another version, and those that this one does.
+    pub(crate) records: ShortIds,
+    pub(crate) wants: ShortIds,
+    /// Records of short lists that equal the table's by their versions. If the lists came because the
+    /// tables differ, their versions hide the difference.
+    pub(crate) unexplained: ShortIds,
+}
+
+impl Difference {
+    pub(crate) fn is_empty(&self) -> bool {
+        let Self { prefixes, records, wants, unexplained } = self;
+        prefixes.is_empty() && records.is_empty() && wants.is_empty() && unexplained.is_empty()
+    }
+
+    /// Compares the versions in a range with the table. Finds at most `max` records to send.
+    /// Returns how many it found.
+    pub(crate) fn on_sync<A: Address>(
+        &mut self,
+        view: View<'_, A>,
+        sync: Sync<'_>,
+        max: usize,
+    ) -> usize {
+        let before = self.records.len();
+        let mut is_equal = max > 0;
+        let ours = view.versions(sync.first).take_while(|(short, _)| *short <= sync.last);
+        let mut ours = ours.peekable();
+        let mut theirs = sync.iter().peekable();
+        while self.records.len() < before + max {
+            match (ours.peek().copied(), theirs.peek().copied()) {
+                (None, None) => break,
+                (Some((mine, version)), Some((other, other_version))) if mine == other => {
+                    if version != other_version {
+                        is_equal = false;
+                        self.records.push(mine);
+                        self.wants.push(other);
+                    }
+                    ours.next();
+                    theirs.next();
+                }
+                (Some((mine, _)), other) if other.is_none_or(|(other, _)| mine < other) => {
+                    is_equal = false;
+                    self.records.push(mine);
+                    ours.next();
+                }
+                (_, Some((other, _))) => {
+                    is_equal = false;
+                    if !view.is_full() {
+                        self.wants.push(other);
+                    }
+                    theirs.next();
+                }
+                (Some(_), None) => unreachable!("the guard above takes it"),
+            }
+        }
+        if is_equal && sync.iter().nth(LISTED).is_none() {
+            self.unexplained.extend(sync.iter().map(|(short, _)| short));
+        }
+        self.records.len() - before
+    }
+
+    /// Compares the digests below a prefix with the table. Finds at most `max` prefixes. Returns
+    /// how many it found, and how many it had to leave out.
+    pub(crate) fn on_digests<A: Address>(
+        &mut self,
+        view: View<'_, A>,
+        digests: &Digests,
+        max: usize,
+    ) -> (usize, usize) {
+        if view.is_overflowing() {
+            return (0, 0);
+        }
+        let prefix = Prefix::new(digests.first.0, digests.digits);
+        let ours = view.digests(prefix);
+        let theirs = digests.digests.map(u32::from_le_bytes);
+        let mut prefixes = prefix.children(bits(|digit| ours[digit] != theirs[digit]));
+        let left_out = prefixes.len().saturating_sub(max);
+        prefixes.truncate(max);
+        let found = prefixes.len();
+        self.prefixes.extend(prefixes);
+        (found, left_out)
+    }
+}
+
+/// Returns the first digits below which a set differs from the sender's, one bit per digit.
+pub(crate) fn differing_digits<A: Address>(view: View<'_, A>, roots: &Roots) -> u16 {
+    let ours = view.digests(Prefix::ROOT);
+    let theirs = roots.digests.map(u16::from_le_bytes);
+    bits(|digit| ours[digit] as u16 != theirs[digit])
+}
+
+/// Returns one bit for each of the sixteen digits that differs.
+fn bits(differs: impl Fn(usize) -> bool) -> u16 {
+    (0..16).filter(|&digit| differs(digit)).fold(0, |bits, digit| bits | 1 << digit)
+}

@@ -1,0 +1,172 @@
+//! The messages that repair wants to send.
+
+use alloc::vec::Vec;
+
+use super::message::{DIGESTS, Digests, SYNC, SYNC_END, Sync, SyncEnd};
+use crate::Address;
+use crate::id::{ShortId, ShortIds};
+use crate::membership::context::Context;
+use crate::membership::view::View;
+use crate::replica::{Prefix, Prefixes, Set};
+use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
+
+/// Number of records below a prefix up to which repair lists them instead of their digests.
+/// Sixteen versions of eight bytes take the place of two lists of digests and save half a round
+/// trip.
+pub(crate) const LISTED: usize = 16;
+
+/// Length of a request whose answer may have sixteen full lists.
+const PADDED: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
+
+/// Number of items in a page. The reply to a page can be several times as long.
+const PAGE: usize = 4_096;
+
+/// A message of repair, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Draft {
+    pub(crate) set: Set,
+    pub(crate) content: Content,
+}
+
+/// The content of a [`Draft`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// The versions of all records from a short id on.
+    Sync { first: ShortId },
+    /// The versions of the records in a range of short ids, both ends included.
+    Range { first: ShortId, last: ShortId },
+    /// The versions or digests below each of these prefixes.
+    Descend(Prefixes),
+    /// A request for the versions or digests below some children of a prefix, one bit for each. Padded, it brings all
+    /// answers also from a peer that has not verified this node's address.
+    Describe { parent: Prefix, digits: u16, is_padded: bool },
+    /// The reply to a page that came by request, and whether there are `more` differences.
+    Answer { records: ShortIds, wants: ShortIds, more: bool },
+}
+
+impl Draft {
+    /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or
+    /// frame. An [`Answer`](Content::Answer) is written by the node, since it holds records.
+    pub(crate) fn write<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        writer: &mut Writer<'_>,
+        scratch: &mut Vec<u8>,
+    ) -> bool {
+        let (set, view) = (self.set, cx.view(self.set));
+        match &mut self.content {
+            Content::Sync { first } => {
+                write_page(set, view, writer, first, ShortId(u32::MAX), scratch)
+            }
+            Content::Range { first, last } => write_page(set, view, writer, first, *last, scratch),
+            Content::Descend(prefixes) => write_descent(set, view, writer, prefixes, scratch),
+            &mut Content::Describe { parent, digits, is_padded } => {
+                // A peer describes the children whose digests differ from its own.
+                write_digests(set, view, writer, parent, digits);
+                writer.pad(if is_padded { PADDED } else { 0 });
+                false
+            }
+            Content::Answer { .. } => false,
+        }
+    }
+}
+
+/// Writes the end of the reply to a page.
+pub(crate) fn write_end<A: Address>(
+    cx: &Context<'_, A>,
+    set: Set,
+    writer: &mut Writer<'_>,
+    more: bool,
+) {
+    writer.put(set.kind(SYNC_END), &SyncEnd { digest: cx.view(set).digest(), more });
+}
+
+/// Bytes of the end of a reply.
+pub(crate) const END: usize = 8;
+
+/// Writes a page of versions from `first` up to `end` at most, and moves `first` to the next page.
+/// Returns whether there is one.
+fn write_page<A: Address>(
+    set: Set,
+    view: View<'_, A>,
+    writer: &mut Writer<'_>,
+    first: &mut ShortId,
+    end: ShortId,
+    scratch: &mut Vec<u8>,
+) -> bool {
+    // Eight bytes per item; around them two short ids, two lengths and the kind.
+    let room = writer.room().saturating_sub(HEADER + 8 + 3) / 8;
+    let mut versions = view.versions(*first).take_while(|(short, _)| *short <= end).peekable();
+    scratch.clear();
+    let mut last = *first;
+    for version in versions.by_ref().take(room.min(PAGE)) {
+        push_version(scratch, version);
+        last = version.0;
+    }
+    let more = versions.peek().is_some() && last < end;
+    let last = if more { last } else { end };
+    writer.put(set.kind(SYNC), &Sync { first: *first, last, items: Items(scratch) });
+    *first = ShortId(last.0.saturating_add(1));
+    more
+}
+
+/// Writes versions or digests below each prefix, last first, and removes the prefixes written.
+fn write_descent<A: Address>(
+    set: Set,
+    view: View<'_, A>,
+    writer: &mut Writer<'_>,
+    prefixes: &mut Prefixes,
+    scratch: &mut Vec<u8>,
+) -> bool {
+    while let Some(&prefix) = prefixes.last() {
+        let written = if view.count(prefix) <= LISTED {
+            write_list(set, view, writer, prefix, scratch)
+        } else {
+            write_digests(set, view, writer, prefix, 0)
+        };
+        if !written {
+            // A message that does not fit into an empty datagram never will.
+            return !writer.is_empty();
+        }
+        prefixes.pop();
+    }
+    false
+}
+
+/// Writes the digests of the children of a prefix, those of the `inverted` ones with all bits flipped.
+fn write_digests<A: Address>(
+    set: Set,
+    view: View<'_, A>,
+    writer: &mut Writer<'_>,
+    prefix: Prefix,
+    inverted: u16,
+) -> bool {
+    let ours = view.digests(prefix);
+    let digest = |digit: usize| if inverted >> digit & 1 == 1 { !ours[digit] } else { ours[digit] };
+    let digests = core::array::from_fn(|digit| digest(digit).to_le_bytes());
+    let (first, _) = prefix.range();
+    writer.put(set.kind(DIGESTS), &Digests { first, digits: prefix.digits(), digests })
+}
+
+fn write_list<A: Address>(
+    set: Set,
+    view: View<'_, A>,
+    writer: &mut Writer<'_>,
+    prefix: Prefix,
+    scratch: &mut Vec<u8>,
+) -> bool {
+    if writer.room() < HEADER + 12 {
+        return false;
+    }
+    let (first, last) = prefix.range();
+    scratch.clear();
+    for version in view.versions(first).take_while(|(short, _)| *short <= last) {
+        push_version(scratch, version);
+    }
+    writer.put(set.kind(SYNC), &Sync { first, last, items: Items(scratch) })
+}
+
+fn push_version(items: &mut Vec<u8>, (short, version): (ShortId, u32)) {
+    items.extend_from_slice(&short.0.to_le_bytes());
+    items.extend_from_slice(&version.to_le_bytes());
+}

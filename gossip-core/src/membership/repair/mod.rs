@@ -1,0 +1,12 @@
+//! Repair of what rumours missed: comparison of tables, and exchange of the records that differ.
+
+mod descent;
+pub(crate) mod draft;
+pub(crate) mod handle;
+pub(crate) mod message;
+mod reconcile;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use descent::{Difference, differing_digits};
+pub(crate) use reconcile::Reconciler;

@@ -1,0 +1,521 @@
+//! The reconciler: when this node compares its table with another member, and when it exchanges the
+//! differences.
+//!
+//! Every ping and ack carries a digest of the sender's whole member table. Every contact is
+//! therefore a comparison (anti-entropy, Demers et al., PODC 1987).
+//!
+//! - After a join, or when a dead member comes back, the node *catches up*. It compares with random
+//!   members at short intervals until enough of them agree.
+//! - Otherwise a difference may be a rumour under way. The node compares again a little later, with
+//!   another member.
+//! - The node repairs a difference that it sees twice in a row. It repeats that until the tables
+//!   agree, because any datagram may be lost.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::draft::{Content, Draft};
+use crate::member::Slot;
+use crate::membership::context::{Context, Machine, State};
+use crate::membership::effect::Effect;
+use crate::replica::{Prefix, Set};
+use crate::util::rng::Rng;
+use crate::{Address, Instant, NodeId, time};
+
+/// Number of members in a row that must agree for this node to be settled.
+const AGREEING: usize = 3;
+
+/// Number of contacts with members that have agreed already, after which an unsettled node asks another one. In a
+/// small cluster, its probes may never involve that member.
+const REPEATED: u8 = 8;
+
+/// Number of the sixteen parts of the table from which on a node that catches up exchanges
+/// everything at once.
+const MIN_SYNC_PARTS: u32 = 12;
+
+/// Number of repairs without effect after which a node repairs by request: the path may lose long
+/// datagrams, or the other node may see this one at another address.
+const BY_DATAGRAM: u8 = 5;
+
+/// Number of repairs without effect after which the rest between two of them doubles, up to 128 times.
+/// The other node may refuse what it lacks.
+const PATIENT_AFTER: u8 = 10;
+const MAX_DOUBLINGS: u8 = 7;
+
+/// Number of members with which a node exchanges records whole while its table does not change.
+const MAX_EXCHANGES: usize = 16;
+
+/// Time after which it may exchange them once more, since any datagram may be lost.
+const EXCHANGES_LAST: Duration = Duration::from_secs(60);
+
+/// The reconciler of one node, for one set of records.
+#[derive(Clone, Debug)]
+pub(crate) struct Reconciler {
+    set: Set,
+    /// Set if this node begins to catch up when it first meets a difference.
+    is_new: bool,
+    rng: Rng,
+    /// The next comparison while this node catches up.
+    next_catch_up: Option<Instant>,
+    /// The next comparison while this node differs from the members that it meets.
+    next_recheck: Option<Instant>,
+    /// The earliest time of the next repair.
+    rest_until: Instant,
+    /// The last members that agreed, in a row.
+    agreed: SmallVec<[NodeId; AGREEING]>,
+    /// Number of further contacts with them since the last new one.
+    repeated: u8,
+    /// The first digits below which the last contact differed.
+    differed: u16,
+    /// Number of repairs at the present fingerprint since members last agreed.
+    repairs: u8,
+    repaired_at: u64,
+    /// The members with which this node exchanged records whole, its fingerprint at that time, and the
+    /// time at which they no longer count.
+    exchanged: SmallVec<[NodeId; MAX_EXCHANGES]>,
+    exchanged_at: u64,
+    exchanged_until: Instant,
+}
+
+impl Reconciler {
+    pub(crate) fn new(entropy: &[u8; 32], set: Set) -> Self {
+        let stream = match set {
+            Set::Members => "reconcile",
+            Set::Keys => "reconcile keys",
+        };
+        Self {
+            set,
+            is_new: false,
+            rng: Rng::new(entropy, stream),
+            next_catch_up: None,
+            next_recheck: None,
+            rest_until: Instant::ORIGIN,
+            agreed: SmallVec::new(),
+            repeated: 0,
+            differed: 0,
+            repairs: 0,
+            repaired_at: 0,
+            exchanged: SmallVec::new(),
+            exchanged_at: 0,
+            exchanged_until: Instant::ORIGIN,
+        }
+    }
+
+    /// Returns whether the last members that this node met agreed with it.
+    pub(crate) fn is_settled(&self, peers: usize) -> bool {
+        self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEING)
+    }
+
+    /// Begins to catch up. The first comparison is at a random time within a repair interval, so that
+    /// nodes that begin together do not stay in step.
+    pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
+        self.agreed.clear();
+        if self.next_catch_up.is_none() {
+            let spread = cx.config.repair.interval.as_micros() as usize;
+            let delay = Duration::from_micros(self.rng.below(spread) as u64);
+            self.next_catch_up = Some(cx.now + delay);
+        }
+    }
+
+    /// Begins to catch up when this node first meets a difference: a cluster without keys has none.
+    pub(crate) fn catch_up_if_different(&mut self) {
+        self.agreed.clear();
+        self.is_new = true;
+    }
+
+    /// Stops catching up, because this node has the keys of the cluster.
+    pub(crate) fn end_catch_up(&mut self) {
+        (self.next_catch_up, self.is_new) = (None, false);
+    }
+
+    /// Handles a change of this node's table. Members that agreed before may now differ.
+    pub(crate) fn on_change(&mut self) {
+        self.agreed.clear();
+    }
+
+    /// Handles the digest of a member's table. If it differs, this node compares again a little
+    /// later, unless rumours are `hot` here: they may end the difference. If it came with an ack,
+    /// the roots of the member follow.
+    pub(crate) fn on_contact<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        with: NodeId,
+        digest: u32,
+        hot: bool,
+    ) {
+        let view = cx.view(self.set);
+        if digest == view.digest() {
+            if self.agreed.len() < AGREEING {
+                self.on_agreement(cx, with);
+            }
+            if self.is_settled(cx.table.live().len()) {
+                self.repairs = 0;
+            }
+            self.differed = 0;
+            self.next_recheck = None;
+        } else {
+            self.agreed.clear();
+            if core::mem::take(&mut self.is_new) {
+                self.catch_up(cx);
+            }
+            if self.differed == 0 {
+                // The difference may be anywhere.
+                self.differed = u16::MAX;
+            }
+            if !hot && !view.is_overflowing() {
+                self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
+            }
+        }
+    }
+
+    fn on_agreement<A: Address>(&mut self, cx: &mut Context<'_, A>, with: NodeId) {
+        if !self.agreed.contains(&with) {
+            self.agreed.push(with);
+            self.repeated = 0;
+            return;
+        }
+        self.repeated = (self.repeated + 1) % REPEATED;
+        if self.repeated == 0 && self.agreed.len() < cx.table.live().len() {
+            let is_missing = |slot: &Slot<A>| !self.agreed.contains(&slot.member.id);
+            if let Some(&other) = cx.table.sample(&mut self.rng, 1, is_missing).first() {
+                cx.compare(other);
+            }
+        }
+    }
+
+    /// Handles the roots of a member, which differs below the first digits `differing`. Rumours are
+    /// `hot` below some of these, and may end the difference there.
+    pub(crate) fn on_roots<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        with: NodeId,
+        differing: u16,
+        hot: u16,
+    ) {
+        let lacks_room = cx.view(self.set).is_overflowing();
+        let catching_up = self.next_catch_up.is_some();
+        // The roots are short hashes. If they hide a difference, it may be anywhere.
+        let (differing, before) = match (differing, self.differed) {
+            (0, 0) => (u16::MAX, 0),
+            (0, _) => (u16::MAX, u16::MAX),
+            known => known,
+        };
+        let again = if catching_up { differing } else { differing & before & !hot };
+        self.differed = differing;
+        if differing & !hot != 0 && !lacks_room {
+            self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
+        }
+        if again == 0 || cx.now < self.rest_until {
+            return;
+        }
+        let fingerprint = cx.view(self.set).fingerprint();
+        if self.repaired_at != fingerprint {
+            (self.repaired_at, self.repairs) = (fingerprint, 0);
+        }
+        // A set that lacks room stays different. What it misses of its own records still has to come.
+        let in_vain = if lacks_room { u8::MAX } else { self.repairs };
+        let doublings = in_vain.saturating_sub(PATIENT_AFTER).min(MAX_DOUBLINGS);
+        self.rest_until = cx.now + cx.config.repair.interval * (1 << doublings) * 3 / 4;
+        self.repairs = self.repairs.saturating_add(1);
+        if self.repairs > BY_DATAGRAM {
+            cx.push(Effect::Exchange { set: self.set, with, in_doubt: true });
+        } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
+            cx.push(Effect::Exchange { set: self.set, with, in_doubt: false });
+        } else {
+            let content = Content::Descend(Prefix::ROOT.children(again));
+            cx.send(with, Draft { set: self.set, content });
+            cx.stats.repair.syncs += 1;
+        }
+    }
+
+    /// Handles a list whose versions do not explain why the tables differ. Returns whether to exchange
+    /// its records whole.
+    ///
+    /// A node does so once per member and with few members while its table stays the same, and anew
+    /// after a minute. While it catches up, its table may just have changed. So the first list at each
+    /// state of the table does not count then.
+    pub(crate) fn begin_exchange<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        with: NodeId,
+    ) -> bool {
+        let view = cx.view(self.set);
+        let fingerprint = view.fingerprint();
+        let is_first = fingerprint != self.exchanged_at || cx.now >= self.exchanged_until;
+        if is_first {
+            self.exchanged.clear();
+            self.exchanged_at = fingerprint;
+            self.exchanged_until = cx.now + EXCHANGES_LAST;
+        }
+        let may_be_old = is_first && self.next_catch_up.is_some();
+        let begins = !may_be_old
+            && !view.is_overflowing()
+            && self.exchanged.len() < MAX_EXCHANGES
+            && !self.exchanged.contains(&with);
+        if begins {
+            self.exchanged.push(with);
+            cx.stats.repair.exchanges += 1;
+        }
+        begins
+    }
+}
+
+impl<A: Address> Machine<A> for Reconciler {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        time::earliest([self.next_catch_up, self.next_recheck])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        if self.next_timeout(state).is_none_or(|at| at > state.now) {
+            return;
+        }
+        let cx = &mut state.cx();
+        let peers = cx.table.live().len();
+        if self.agreed.len() >= peers.min(AGREEING) {
+            self.next_catch_up = None;
+        }
+        if cx.view(self.set).is_overflowing() || peers == 0 {
+            (self.next_catch_up, self.next_recheck) = (None, None);
+        }
+        // One comparison serves both purposes.
+        let next = cx.now + cx.config.repair.interval;
+        self.next_catch_up = self.next_catch_up.map(|_| next);
+        self.next_recheck = self.next_recheck.map(|_| next);
+        if self.next_catch_up.or(self.next_recheck).is_some()
+            && let Some(&with) = cx.table.sample(&mut self.rng, 1, |_| true).first()
+        {
+            cx.compare(with);
+        }
+    }
+
+    // Nobody is judged by them.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+    use alloc::vec::Vec;
+
+    use super::*;
+    use crate::Config;
+    use crate::membership::testing::{World, id};
+
+    /// Returns the member with which the machine compares, if that is all it does.
+    fn compared(world: &mut World) -> Option<NodeId> {
+        match world.effects()[..] {
+            [Effect::Ping { to, attach: Some(_), .. }] => Some(to),
+            _ => None,
+        }
+    }
+
+    fn descend(with: NodeId, digits: u16) -> Effect<u32> {
+        let content = Content::Descend(Prefix::ROOT.children(digits));
+        Effect::Send { to: with, draft: Draft { set: Set::Members, content }.into() }
+    }
+
+    #[test]
+    fn comparisons_repeat_until_a_member_agrees() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        world.wait(10_000);
+        let begin = world.now;
+        reconciler.on_roots(&mut world.cx(), id(3), 0b0001, 0b0001);
+        assert_eq!(reconciler.next_timeout(&world), None, "a rumour is under way");
+        reconciler.on_roots(&mut world.cx(), id(3), 0b0010, 0b0001);
+        for count in 1..=3 {
+            assert_eq!(
+                reconciler.next_timeout(&world),
+                Some(begin + count * world.config.repair.interval)
+            );
+            assert_eq!(world.effects(), []);
+            world.now = reconciler.next_timeout(&world).unwrap();
+            reconciler.on_timeout(&mut world);
+            let with = compared(&mut world).unwrap();
+            // The first answer is lost, and so is a part of the repair that the second begins.
+            if count > 1 {
+                reconciler.on_roots(&mut world.cx(), with, 0b0010, 0);
+                assert_eq!(world.effects(), [descend(with, 0b0010)]);
+            }
+        }
+        let digest = world.table.records.digest();
+        reconciler.on_contact(&mut world.cx(), id(4), digest, false);
+        assert_eq!(reconciler.next_timeout(&world), None);
+    }
+
+    #[test]
+    fn differing_ping_starts_comparison_unless_rumours_are_hot() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
+        assert_eq!(reconciler.next_timeout(&world), None);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
+        world.now = reconciler.next_timeout(&world).unwrap();
+        assert_eq!(world.now, Instant::ORIGIN + world.config.repair.interval);
+        reconciler.on_timeout(&mut world);
+        assert!(compared(&mut world).is_some());
+    }
+
+    #[test]
+    fn lone_node_stops_comparing() {
+        let mut world = World::new(Config::lan(), 0);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
+        world.now = reconciler.next_timeout(&world).unwrap();
+        reconciler.on_timeout(&mut world);
+        assert_eq!((world.effects(), reconciler.next_timeout(&world)), ([].into(), None));
+    }
+
+    #[test]
+    fn difference_seen_twice_is_repaired_at_intervals() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        world.wait(10_000);
+        let mut roots = |world: &mut World, differing, hot| {
+            reconciler.on_roots(&mut world.cx(), id(3), differing, hot);
+            world.effects()
+        };
+        let descend = |digits| [descend(id(3), digits)];
+        assert_eq!(roots(&mut world, 0b0011, 0), []);
+        assert_eq!(roots(&mut world, 0b0110, 0b0010), [], "a rumour is under way");
+        assert_eq!(roots(&mut world, 0b1110, 0b0010), descend(0b0100));
+        for _ in 0..10 {
+            assert_eq!(roots(&mut world, 0b0100, 0), [], "repair has just begun");
+        }
+        world.wait(1_000);
+        assert_eq!(roots(&mut world, 0b0100, 0), descend(0b0100));
+    }
+
+    #[test]
+    fn differing_ping_counts_as_first_contact() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        world.wait(10_000);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
+        reconciler.on_roots(&mut world.cx(), id(3), 0b0100, 0);
+        assert_eq!(world.effects(), [descend(id(3), 0b0100)]);
+        // Roots that are equal by chance hide the difference, which may then be anywhere.
+        world.wait(1_000);
+        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
+        reconciler.on_roots(&mut world.cx(), id(3), 0, 0);
+        assert_eq!(world.effects(), [descend(id(3), u16::MAX)]);
+    }
+
+    #[test]
+    fn three_agreeing_members_settle_the_node() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        let digest = world.table.records.digest();
+        assert!(!reconciler.is_settled(9));
+        for index in [1, 1, 2, 2, 3] {
+            assert!(!reconciler.is_settled(9));
+            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
+        }
+        assert!(reconciler.is_settled(9));
+        reconciler.on_change();
+        assert!(!reconciler.is_settled(9));
+        assert!(reconciler.is_settled(0), "there are no peers");
+    }
+
+    #[test]
+    fn catch_up_ends_when_enough_members_agree() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        reconciler.catch_up(&world.cx());
+        let digest = world.table.records.digest();
+        for index in 1..=3 {
+            assert!(!reconciler.is_settled(9));
+            world.now = reconciler.next_timeout(&world).unwrap();
+            reconciler.on_timeout(&mut world);
+            assert!(compared(&mut world).is_some());
+            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
+        }
+        world.now = reconciler.next_timeout(&world).unwrap();
+        reconciler.on_timeout(&mut world);
+        assert_eq!((world.effects(), reconciler.next_timeout(&world)), (alloc::vec![], None));
+        assert!(reconciler.is_settled(9));
+    }
+
+    #[test]
+    fn repairs_that_change_nothing_end_in_a_request() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+        let mut done = Vec::new();
+        for _ in 0..7 {
+            world.wait(1_000);
+            reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+            done.extend(world.effects());
+        }
+        let descend = descend(id(3), 1);
+        let request = Effect::Exchange { set: Set::Members, with: id(3), in_doubt: true };
+        assert_eq!(done, [vec![descend.clone(); 5], vec![request; 2]].concat());
+        // A change of the table begins anew.
+        world.learn(3, 1);
+        world.wait(1_000);
+        reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+        assert_eq!(world.effects(), [descend]);
+    }
+
+    #[test]
+    fn repairs_without_effect_become_rare() {
+        let mut world = World::new(Config::lan(), 9);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        let mut repairs_in_a_minute = || {
+            let end = world.now + Duration::from_secs(60);
+            let mut count = 0;
+            while world.now < end {
+                world.wait(100);
+                reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+                count += world.effects().len();
+            }
+            count
+        };
+        let first = repairs_in_a_minute();
+        assert!((12..25).contains(&first), "{first}");
+        let later = repairs_in_a_minute();
+        assert!((2..6).contains(&later), "{later}");
+    }
+
+    #[test]
+    fn exchange_begins_once_per_member_and_table() {
+        let mut world = World::new(Config::lan(), 30);
+        let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+        let begun = |reconciler: &mut Reconciler, world: &mut World| -> Vec<u32> {
+            let with = (1..=30).flat_map(|index| [index; 2]);
+            with.filter(|&index| reconciler.begin_exchange(&mut world.cx(), id(index))).collect()
+        };
+        let first: Vec<u32> = (1..=16).collect();
+        assert_eq!(begun(&mut reconciler, &mut world), first);
+        assert!(begun(&mut reconciler, &mut world).is_empty());
+        world.learn(3, 1);
+        assert_eq!(begun(&mut reconciler, &mut world), first);
+        assert!(begun(&mut reconciler, &mut world).is_empty());
+        world.wait(60_000);
+        assert_eq!(begun(&mut reconciler, &mut world), first);
+        assert_eq!(world.stats.repair.exchanges, 48);
+        reconciler.catch_up(&world.cx());
+        world.learn(3, 2);
+        assert!(!reconciler.begin_exchange(&mut world.cx(), id(1)), "its list may be older");
+        assert!(reconciler.begin_exchange(&mut world.cx(), id(1)));
+    }
+
+    #[test]
+    fn overflowing_table_repairs_rarely_and_full_one_as_usual() {
+        for (newcomers, expected) in [(0, 12..25), (1, 2..4)] {
+            let mut world = World::new(Config::lan().with(|config| config.members.max = 10), 9);
+            let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+            world.wait(10_000);
+            (0..newcomers).for_each(|index| world.learn(10 + index, 0));
+            let mut repairs = 0;
+            for _ in 0..60 {
+                world.wait(1_000);
+                reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+                repairs += world.effects().len();
+            }
+            assert!(expected.contains(&repairs), "{repairs}");
+            assert_eq!(reconciler.next_timeout(&world).is_none(), newcomers > 0, "it compares");
+        }
+    }
+}

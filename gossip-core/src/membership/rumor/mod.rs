@@ -1,0 +1,457 @@
+//! Rumours: the records that this node spreads, and how it still has to spread them.
+//!
+//! A rumour is the id of a record. The node reads the record from the table when a datagram
+//! leaves. The age of a rumour alone determines what a node does with it:
+//!
+//! - *Push*: up to age T = floor(log4 n) + 1, a node pushes the whole record. It sends it to three
+//!   random members at each of the ages a, a + 1, ..., T - 1. The number of members that know the
+//!   record grows fourfold with each age. At age T almost all members know it, and further pushes
+//!   would mostly be copies. The ages need not wait for each other. A node makes all its pushes at
+//!   once, and the whole tree of pushes ends after T hops.
+//! - *Advertise*: from age T on, a node sends only the name of the record, once per round. A member
+//!   that lacks the record requests it. This is the push-pull of Karp et al. (FOCS 2000).
+//!
+//! A request shows that some members still lack the record, so the requested node goes on to
+//! advertise it. A rumour therefore lasts longer when datagrams are lost, up to a limit.
+//! Reconciliation finds what is still missing then.
+
+pub(crate) mod draft;
+mod handle;
+pub(crate) mod message;
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use draft::Draft;
+use message::write_names;
+use smallvec::SmallVec;
+
+use super::context::{Context, Machine, State};
+use super::view::View;
+use crate::id::{ShortId, ShortIds};
+use crate::member::Slot;
+use crate::replica::{Advert, Set};
+use crate::util::rng::Rng;
+use crate::wire::Writer;
+use crate::{Address, Instant, NodeId, time};
+
+/// Maximum number of rumours of members, about as many as two datagrams hold. Beyond it
+/// reconciliation is cheaper.
+const MAX_HOT: usize = 48;
+
+/// Maximum number of rumours of keys, as many as one datagram names. Keys change more often.
+const MAX_HOT_KEYS: usize = 190;
+
+/// Number of rounds without a request after which a node stops advertising a rumour.
+const UNREQUESTED_ROUNDS: u8 = 3;
+
+/// Number of these rounds in which a node advertises to twice as many members. One member in five
+/// has not heard of the rumour then.
+const DOUBLED_ROUNDS: u8 = 2;
+
+/// Maximum number of rounds in which a node advertises a rumour.
+const MAX_ROUNDS: u8 = 16;
+
+/// Maximum number of requests in progress, for members and for keys.
+const MAX_REQUESTS: usize = 64;
+const MAX_KEY_REQUESTS: usize = MAX_HOT_KEYS;
+
+/// Maximum number of further members that a node remembers for each request.
+const MAX_OTHERS: usize = 3;
+
+/// Number of members that a node keeps as receivers while it doubts unverified members, and number of rounds after
+/// which it draws others.
+const MAX_VERIFIED: usize = 32;
+const LOOK_ROUNDS: u32 = 10;
+
+/// A rumour: one hot record.
+#[derive(Clone, Debug)]
+struct Rumor {
+    short: ShortId,
+    /// The slot of the record in its set.
+    slot: u32,
+    /// The age at which the rumour arrived. Once it is old, its present age.
+    age: u8,
+    /// The member that sent it, and so knows it.
+    from: Option<NodeId>,
+    stage: Stage,
+    /// When this node last pushed a version of the record.
+    pushed_at: Option<Instant>,
+    /// Number of rounds of advertising since the last request.
+    unrequested_rounds: u8,
+}
+
+impl Rumor {
+    /// Returns whether the set still holds the record.
+    fn is_in<A: Address>(&self, view: View<'_, A>) -> bool {
+        view.short(self.slot) == Some(self.short)
+    }
+}
+
+/// A request for an advertised record.
+#[derive(Clone, Debug)]
+struct Request {
+    advert: Advert,
+    /// When this node asks another member.
+    retry_at: Instant,
+    /// Other members that advertised the record, and that this node has not asked.
+    others: SmallVec<[NodeId; MAX_OTHERS]>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// The node has still to push the rumour.
+    Fresh,
+    /// The datagrams that leave now push the rumour.
+    Pushed,
+    /// The node only advertises the rumour.
+    Old,
+}
+
+/// The rumour mill of one node, for one set of records.
+#[derive(Clone, Debug)]
+pub(crate) struct Rumors {
+    set: Set,
+    rng: Rng,
+    hot: Vec<Rumor>,
+    next_push: Option<Instant>,
+    next_round: Option<Instant>,
+    /// The requests in progress, the earliest first.
+    requests: VecDeque<Request>,
+    /// Members that have answered this node, and when it draws others. It needs them only while it
+    /// doubts unverified members.
+    verified: Vec<NodeId>,
+    look_again: Option<Instant>,
+}
+
+impl Rumors {
+    pub(crate) fn new(entropy: &[u8; 32], set: Set) -> Self {
+        let stream = match set {
+            Set::Members => "rumor",
+            Set::Keys => "rumor of a key",
+        };
+        Self {
+            set,
+            rng: Rng::new(entropy, stream),
+            hot: Vec::new(),
+            next_push: None,
+            next_round: None,
+            requests: VecDeque::new(),
+            verified: Vec::new(),
+            look_again: None,
+        }
+    }
+
+    /// Returns whether this node spreads no rumour.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.hot.is_empty()
+    }
+
+    /// Spreads a record that is news to this node. The age is zero if this node made the change.
+    pub(crate) fn spread<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        slot: u32,
+        age: u8,
+        from: Option<NodeId>,
+    ) {
+        let Some(short) = cx.view(self.set).short(slot) else { return };
+        let (stage, pushed_at, unrequested_rounds) = (Stage::Old, None, 0);
+        let mut news = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
+        let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
+        if let Some(index) = self.hot.iter().position(is_same) {
+            let known = self.hot.remove(index);
+            news.pushed_at = known.pushed_at;
+            if known.stage == Stage::Fresh {
+                // The pushes that were due stay due, now with the new record, and to all members.
+                news.age = age.min(known.age);
+                news.from = from.filter(|_| known.from == from);
+            }
+        } else if self.hot.len() >= self.max_hot() {
+            let oldest = (0..self.hot.len()).max_by_key(|&index| self.hot[index].age);
+            self.hot.remove(oldest.unwrap_or(0));
+            cx.stats.rumors.dropped += 1;
+        }
+        if news.age < push_ages(cx.table.live().len()) && !self.is_too_frequent(cx, &news) {
+            news.stage = Stage::Fresh;
+            let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
+            self.next_push.get_or_insert(cx.now + delay);
+        }
+        self.hot.push(news);
+        self.next_round.get_or_insert(cx.now + cx.config.rumors.interval);
+    }
+
+    /// Returns whether a key changes again within a round of its last push. This node then only
+    /// advertises it: a key that changes all the time costs no more than one push per round.
+    fn is_too_frequent<A>(&self, cx: &Context<'_, A>, news: &Rumor) -> bool {
+        let interval = cx.config.rumors.interval;
+        self.set == Set::Keys && news.pushed_at.is_some_and(|at| cx.now < at + interval)
+    }
+
+    fn max_requests(&self) -> usize {
+        match self.set {
+            Set::Members => MAX_REQUESTS,
+            Set::Keys => MAX_KEY_REQUESTS,
+        }
+    }
+
+    fn max_hot(&self) -> usize {
+        match self.set {
+            Set::Members => MAX_HOT,
+            Set::Keys => MAX_HOT_KEYS,
+        }
+    }
+
+    /// Pushes the fresh rumours: at each remaining age to a few members.
+    fn push<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let push_ages = push_ages(cx.table.live().len());
+        self.retire(push_ages);
+        let fresh = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Fresh);
+        let Some(youngest) = fresh().map(|rumor| rumor.age).min() else { return };
+        // A member that sent all of them does not need them back.
+        let mut sources = fresh().map(|rumor| rumor.from);
+        let first = sources.next().flatten();
+        let source = first.filter(|_| sources.all(|other| other == first));
+        for rumor in &mut self.hot {
+            if rumor.stage == Stage::Fresh {
+                rumor.stage = Stage::Pushed;
+                rumor.pushed_at = Some(cx.now);
+            }
+        }
+        let count = usize::from(cx.config.rumors.fanout);
+        for hops in 0..push_ages.saturating_sub(youngest) {
+            for to in self.draw(cx, count, source) {
+                cx.send(to, Draft::Push { set: self.set, hops, first: 0 });
+            }
+        }
+    }
+
+    /// Draws live members other than `source`. If many members may not exist, all but one of these have
+    /// answered this node, as far as it knows as many.
+    fn draw<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        count: usize,
+        source: Option<NodeId>,
+    ) -> SmallVec<[NodeId; 8]> {
+        let mut drawn = SmallVec::<[NodeId; 8]>::new();
+        if cx.paths.doubts_unverified() {
+            self.look_for_verified(cx);
+            for _ in 1..count {
+                let known = self.verified.get(self.rng.below(self.verified.len())).copied();
+                drawn.extend(known.filter(|id| Some(*id) != source && !drawn.contains(id)));
+            }
+        }
+        let fits =
+            |slot: &Slot<A>| Some(slot.member.id) != source && !drawn.contains(&slot.member.id);
+        let others = cx.table.sample(&mut self.rng, count - drawn.len(), fits);
+        drawn.extend(others);
+        drawn
+    }
+
+    /// Draws members that have answered this node, once in a while: that reads the whole table.
+    fn look_for_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
+        if self.look_again.is_none_or(|at| at <= cx.now) {
+            self.look_again = Some(cx.now + cx.config.rumors.interval * LOOK_ROUNDS);
+            self.verified = cx.table.sample_verified(&mut self.rng, MAX_VERIFIED);
+        }
+    }
+
+    /// Makes the pushed rumours old.
+    fn retire(&mut self, push_ages: u8) {
+        for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
+            rumor.stage = Stage::Old;
+            rumor.age = rumor.age.max(push_ages);
+        }
+    }
+
+    /// Advertises the old rumours to a few members, and drops those that have been advertised enough.
+    fn advertise<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let push_ages = push_ages(cx.table.live().len());
+        self.retire(push_ages);
+        self.hot.retain(|rumor| {
+            let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
+            rumor.stage == Stage::Fresh || is_wanted && rumor.age < push_ages + MAX_ROUNDS
+        });
+        if self.hot.is_empty() {
+            return;
+        }
+        self.next_round = Some(cx.now + cx.config.rumors.interval);
+        let old = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
+        if let Some(min) = old().map(|rumor| rumor.unrequested_rounds).min() {
+            let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
+            let count = times * usize::from(cx.config.rumors.fanout);
+            for to in self.draw(cx, count, None) {
+                cx.send(to, Draft::Adverts(self.set));
+            }
+        }
+        for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Old) {
+            rumor.age += 1;
+            rumor.unrequested_rounds += 1;
+        }
+    }
+
+    /// Returns the age to send with a requested record if it is hot. The receiver counts one hop
+    /// more and so arrives at the age of this node. Other members may lack the record too, so the
+    /// request also restarts its rounds.
+    pub(crate) fn age_for_reply(&mut self, peers: usize, slot: u32) -> Option<u8> {
+        let rumor = self.hot.iter_mut().find(|rumor| rumor.slot == slot)?;
+        rumor.unrequested_rounds = 0;
+        Some(rumor.age.saturating_sub(1).max(push_ages(peers)))
+    }
+
+    /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours
+    /// will mend differences there.
+    pub(crate) fn hot_digits<A: Address>(&self, view: View<'_, A>) -> u16 {
+        let kept = self.hot.iter().filter(|rumor| rumor.is_in(view));
+        kept.fold(0, |digits, rumor| digits | 1 << (rumor.short.0 >> 28))
+    }
+
+    /// Writes the pushed rumours to a datagram for `to`, `hops` ages older than they arrived,
+    /// starting at index `first`. Returns the index for the next datagram if one is needed.
+    pub(crate) fn write_pushes<A: Address>(
+        &self,
+        cx: &mut Context<'_, A>,
+        to: NodeId,
+        hops: u8,
+        first: u8,
+        writer: &mut Writer<'_>,
+    ) -> Option<u8> {
+        let push_ages = push_ages(cx.table.live().len());
+        let (view, subject) = (cx.view(self.set), cx.table.short(&to));
+        for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
+            let age = rumor.age.saturating_add(hops);
+            // The subject of a record knows it.
+            let wanted = rumor.from != Some(to) && rumor.short != subject;
+            if rumor.stage != Stage::Pushed || age >= push_ages || !wanted || !rumor.is_in(view) {
+                continue;
+            }
+            if view.write(writer, rumor.slot, age, cx.now) {
+                continue;
+            }
+            if !writer.is_empty() {
+                return Some(index);
+            }
+            if !view.write_without_value(writer, rumor.slot, age, cx.now) {
+                // The record does not even fit alone.
+                cx.stats.members.records_oversize += 1;
+            }
+        }
+        None
+    }
+
+    /// Appends the adverts of the old rumours.
+    pub(crate) fn write_adverts<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
+        let old = self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
+        // If a slot was reused, its present record is advertised just as truly.
+        let view = cx.view(self.set);
+        let adverts = old.filter_map(|rumor| view.advert(rumor.slot));
+        let names: SmallVec<[_; MAX_HOT]> = adverts.map(Advert::to_bytes).collect();
+        write_names(writer, self.set, names.as_flattened());
+    }
+
+    /// Handles adverts and returns the records to request from the sender now. If this node has
+    /// already requested all that it lacks, it remembers `from` for the retry of one of them.
+    pub(crate) fn on_advert<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: Option<NodeId>,
+        adverts: impl Iterator<Item = Advert>,
+    ) -> ShortIds {
+        let mut wanted = SmallVec::new();
+        let mut requested = SmallVec::<[usize; MAX_REQUESTS]>::new();
+        let view = cx.view(self.set);
+        for advert in adverts.filter(|advert| lacks(view, *advert)) {
+            let known = |request: &Request| request.advert.short == advert.short;
+            if let Some(index) = self.requests.iter().position(known) {
+                requested.push(index);
+            } else if self.requests.len() < self.max_requests() {
+                wanted.push(advert.short);
+                self.note_request(cx, advert, SmallVec::new());
+            } else {
+                cx.stats.rumors.wants_dropped += 1;
+            }
+        }
+        if let Some(from) = from.filter(|_| wanted.is_empty()) {
+            let others = |index: &usize| self.requests[*index].others.len();
+            if let Some(index) = requested.into_iter().min_by_key(others)
+                && self.requests[index].others.len() < MAX_OTHERS
+                && !self.requests[index].others.contains(&from)
+            {
+                self.requests[index].others.push(from);
+            }
+        }
+        wanted
+    }
+
+    /// Remembers a request. The answer comes within milliseconds, or is lost.
+    fn note_request<A>(
+        &mut self,
+        cx: &Context<'_, A>,
+        advert: Advert,
+        others: SmallVec<[NodeId; MAX_OTHERS]>,
+    ) {
+        let retry_at = cx.now + cx.config.rumors.interval / 4;
+        self.requests.push_back(Request { advert, retry_at, others });
+    }
+
+    /// Requests missing records from other members.
+    fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while self.requests.front().is_some_and(|request| request.retry_at <= cx.now) {
+            let Some(Request { advert, mut others, .. }) = self.requests.pop_front() else {
+                return;
+            };
+            if !lacks(cx.view(self.set), advert) {
+                continue;
+            }
+            // Without others, this node requests the record from the next member that advertises it.
+            if let Some(from) = others.pop() {
+                cx.send(from, Draft::want(self.set, advert.short));
+                self.note_request(cx, advert, others);
+            }
+        }
+    }
+}
+
+/// Returns whether this node lacks an advertised record, or its version, and has room for it.
+fn lacks<A: Address>(view: View<'_, A>, advert: Advert) -> bool {
+    match view.advert_of(advert.short) {
+        Some(known) => known != advert,
+        None => !view.is_full(),
+    }
+}
+
+/// Returns the age from which on a rumour is not pushed: floor(log4 n) + 1.
+fn push_ages(peers: usize) -> u8 {
+    ((peers + 1).ilog2() / 2 + 1) as u8
+}
+
+#[cfg(test)]
+mod tests;
+
+impl<A: Address> Machine<A> for Rumors {
+    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+        let retry = self.requests.front().map(|request| request.retry_at);
+        time::earliest([self.next_push, self.next_round, retry]).filter(|_| !state.is_blocked)
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        if state.is_blocked {
+            return;
+        }
+        let cx = &mut state.cx();
+        if self.next_push.is_some_and(|at| at <= cx.now) {
+            self.next_push = None;
+            self.push(cx);
+        }
+        if self.next_round.is_some_and(|at| at <= cx.now) {
+            self.next_round = None;
+            self.advertise(cx);
+        }
+        self.retry(cx);
+    }
+
+    // Nobody is judged by them.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}

@@ -1,0 +1,130 @@
+//! A world for one machine: a table of peers, and what the machine wants done.
+
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::{Deref, DerefMut};
+use core::time::Duration;
+
+use super::context::State;
+use super::detector::rules::Rules;
+use super::effect::Effect;
+use super::paths::Paths;
+use crate::id::ShortId;
+use crate::keys::store::{OwnWriter, Store};
+use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
+use crate::util::event_queue::EventQueue;
+use crate::util::hash::Key;
+use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Stats, Tags};
+
+pub(crate) struct World(State<u32>);
+
+impl Deref for World {
+    type Target = State<u32>;
+
+    fn deref(&self) -> &State<u32> {
+        &self.0
+    }
+}
+
+impl DerefMut for World {
+    fn deref_mut(&mut self) -> &mut State<u32> {
+        &mut self.0
+    }
+}
+
+pub(crate) fn id(index: u32) -> NodeId {
+    NodeId::from_u128(u128::from(index))
+}
+
+pub(crate) fn claim(index: u32, number: u32) -> Claim<u32, Meta> {
+    let incarnation = Incarnation { epoch: Epoch::new(1).unwrap(), nonce: 0, number };
+    Claim { incarnation, phase: Phase::Up, versions: VERSIONS, address: index, meta: Meta::new() }
+}
+
+/// Returns the claim of a member with tags.
+pub(crate) fn tagged<V: Into<String>>(
+    index: u32,
+    number: u32,
+    tags: impl IntoIterator<Item = (&'static str, V)>,
+) -> Claim<u32, Meta> {
+    Claim { meta: Tags::from_iter(tags).to_meta().into(), ..claim(index, number) }
+}
+
+impl World {
+    /// We are node 0, and know nodes 1 to `peers`.
+    pub(crate) fn new(config: Config, peers: u32) -> Self {
+        let mut world =
+            Self::of(Member { id: id(0), claim: claim(0, 0), accusation: None }, config);
+        for index in 1..=peers {
+            world.learn(index, 0);
+        }
+        world
+    }
+
+    /// We are node `own` of as many as there are `zones`, each in its own one.
+    pub(crate) fn in_zones(own: u32, zones: &[impl AsRef<str>]) -> Self {
+        let claim = |index: u32| tagged(index, 0, [("zone", zones[index as usize].as_ref())]);
+        let mut world =
+            Self::of(Member { id: id(own), claim: claim(own), accusation: None }, Config::lan());
+        for index in (0..zones.len() as u32).filter(|index| *index != own) {
+            world.table.merge(Instant::ORIGIN, id(index), &claim(index), None, Duration::ZERO);
+            world.table.verify(Instant::ORIGIN, &id(index), &index);
+        }
+        world
+    }
+
+    fn of(own: Member<u32>, config: Config) -> Self {
+        let (cluster, secret) = (Key::of_cluster("test"), Key::new(1, 2));
+        let writer =
+            OwnWriter { id: own.id, short: cluster.short(&own.id), life: 1, name: ShortId(1) };
+        Self(State {
+            now: Instant::ORIGIN,
+            is_blocked: false,
+            table: Table::new(own, &config, cluster, secret),
+            store: Store::new(&config, writer, cluster, secret),
+            rules: Rules::of(&config.detector),
+            config,
+            paths: Paths::UNKNOWN,
+            stats: Stats::default(),
+            effects: VecDeque::new(),
+            events: EventQueue::new(1 << 20, 1 << 30),
+        })
+    }
+
+    pub(crate) fn wait(&mut self, millis: u64) {
+        self.now = self.now + Duration::from_millis(millis);
+    }
+
+    pub(crate) fn learn(&mut self, index: u32, number: u32) {
+        let now = self.now;
+        self.table.merge(now, id(index), &claim(index, number), None, Duration::ZERO);
+        self.table.verify(now, &id(index), &index);
+    }
+
+    /// Lets members leave.
+    pub(crate) fn leave(&mut self, indices: impl IntoIterator<Item = u32>) {
+        for index in indices {
+            let leaving = Claim { phase: Phase::Leaving, ..claim(index, 0) };
+            let now = self.now;
+            self.table.merge(now, id(index), &leaving, None, Duration::ZERO);
+        }
+    }
+
+    pub(crate) fn accuse(&mut self, index: u32, level: Level, accuser: u32) {
+        let incarnation = self.table.get(&id(index)).unwrap().member.incarnation();
+        let accusation = Accusation::new(incarnation, level, ShortId(accuser));
+        let now = self.now;
+        self.table.accuse(now, &id(index), &accusation);
+    }
+
+    /// Takes the effects of the machine under test, in order.
+    pub(crate) fn effects(&mut self) -> Vec<Effect<u32>> {
+        self.effects.drain(..).collect()
+    }
+
+    /// Takes the events that the machine under test has reported.
+    pub(crate) fn reported(&mut self) -> Vec<Event<u32>> {
+        core::iter::from_fn(|| self.events.pop()).map(Event::from).collect()
+    }
+}

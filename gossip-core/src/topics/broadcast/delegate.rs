@@ -1,0 +1,181 @@
+//! The way of a message around the ring: a node cuts its part into smaller ones, and sends the message
+//! to a member of each, which does the same with it.
+//!
+//! Delegation over a ring is known from broadcast in distributed hash tables. Here the routing table
+//! is the whole membership, so a tree needs neither links nor upkeep.
+//!
+//! This file decides who gets a copy. [Congestion control](crate::congestion) decides when.
+
+use super::draft::Draft;
+use super::ring::{Ring, STEP};
+use super::{Broadcast, ring, timeout};
+use crate::congestion::{Cost, Estimate, Loss, Packet};
+use crate::journal::kept::Kept;
+use crate::journal::message::{OriginName, Part, Span};
+use crate::member::Table;
+use crate::membership::context::Context;
+use crate::{Address, DetectorEvent, Event, Instant, NodeId};
+
+/// Number of copies for a part until this node gives it up: to one member after the other, or all to the
+/// only member.
+const TRIES: u8 = 7;
+
+/// Number of members of a part among which a node looks for the least loaded one.
+const CANDIDATES: usize = 6;
+
+/// A message, and the part of the ring that a copy of it is for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Route {
+    origin: NodeId,
+    name: OriginName,
+    sequence: u64,
+    turn: u8,
+    part: Part,
+}
+
+pub(super) fn packet(
+    now: Instant,
+    (origin, name): (NodeId, OriginName),
+    kept: &Kept,
+    part: Part,
+) -> Packet<Route> {
+    let route = Route { origin, name, sequence: kept.sequence, turn: kept.turn() as u8, part };
+    kept.packet(name, now, route)
+}
+
+pub(super) fn estimate<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Estimate {
+    Estimate { timeout: timeout::of(cx, to), rtt: None, is_verified: cx.table.is_verified(to) }
+}
+
+impl Broadcast {
+    /// Sends a message to one member of each of some parts of a span.
+    pub(super) fn pass_on<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        mut packet: Packet<Route>,
+        span: Span,
+        parts: usize,
+    ) {
+        let table = cx.table;
+        for part in ring::parts(table, span, packet.route.name.short, parts) {
+            let Some(to) = self.choose(cx, &packet, part, None) else { continue };
+            let span = part.span(table).filter(|_| !part.is_single(table));
+            (packet.route.part, packet.has_duty) =
+                (span.map_or(Part::Leaf, Part::Span), span.is_some());
+            if !self.push(cx, to, packet) {
+                cx.stats.broadcast.not_passed_on += 1;
+            }
+        }
+        self.transmit(cx);
+    }
+
+    /// Returns the member of a part that gets a packet: the one whose turn it is, unless another one is less loaded,
+    /// and if possible not the `last` one. Each try begins elsewhere.
+    fn choose<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        packet: &Packet<Route>,
+        part: Ring,
+        last: Option<NodeId>,
+    ) -> Option<NodeId> {
+        // A span of zones may hold the origin, which passes nothing on a second time.
+        let other = |id: &NodeId| *id != packet.route.origin;
+        let first = usize::from(packet.route.turn) + STEP * usize::from(packet.tries);
+        if part.is_single(cx.table) {
+            return part.nearest(cx.table, first, &other);
+        }
+        let cost = |id: &NodeId| self.sender.cost(cx.now, *id);
+        let fits = |id: &NodeId| other(id) && Some(*id) != last && !cost(id).is_silent;
+        let verified = |id: &NodeId| cx.table.is_verified(id) && fits(id);
+        let nearest = |place| {
+            let known = packet.is_bulk.then(|| part.nearest(cx.table, place, &verified));
+            known.flatten().or_else(|| part.nearest(cx.table, place, &fits))
+        };
+        let Some(mut best) = nearest(first).map(|id| (cost(&id).of(packet.is_bulk), id)) else {
+            return part.nearest(cx.table, first, &other);
+        };
+        for place in (1..CANDIDATES).map(|step| first + STEP * step) {
+            if best.0 == Cost::default() {
+                break;
+            }
+            let candidate = nearest(place).map(|id| (cost(&id).of(packet.is_bulk), id));
+            best = candidate.filter(|(cost, _)| *cost < best.0).unwrap_or(best);
+        }
+        Some(best.1)
+    }
+
+    /// Queues a packet for a member. Returns whether there was room.
+    fn push<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        to: NodeId,
+        packet: Packet<Route>,
+    ) -> bool {
+        let is_queued = self.sender.push(cx.now, to, packet, || estimate(cx, &to));
+        // An ack proves no address: anybody can guess one.
+        if self.sender.needs_ping(cx.now, to) {
+            cx.greet(to, None);
+        }
+        is_queued
+    }
+
+    /// Sends the copies for which the congestion windows have room.
+    pub(super) fn transmit<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let (now, window, table) = (cx.now, &self.journal.window, cx.table);
+        let is_wanted = |to, packet: &Packet<Route>| {
+            // One that has not waited was checked when it was queued.
+            packet.since == now && packet.tries == 0
+                || window.has(&packet.route.name, packet.route.sequence)
+                    && (packet.has_duty || is_live(table, &to))
+        };
+        while let Some((to, packet)) = self.sender.poll_transmit(now, is_wanted) {
+            let Route { name: origin, sequence: first, part, .. } = packet.route;
+            cx.send(to, Draft::Copies { origin, first, count: 1, part });
+        }
+    }
+
+    /// Retransmits what is lost, and hands the parts of silent members to others.
+    pub(super) fn retransmit<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some((from, packet, loss)) = self.sender.poll_lost(cx.now) {
+            if loss == Loss::Timeout && packet.tries == 1 {
+                let timeout = timeout::usual(cx);
+                cx.paths.back_off(cx.now, timeout);
+            }
+            if self.sender.take_black_hole(from) {
+                cx.emit(Event::Detector(DetectorEvent::LargeDatagramsLost { id: from }));
+            }
+            let Route { name, sequence, .. } = packet.route;
+            let is_open = packet.tries < TRIES && self.journal.window.has(&name, sequence);
+            let next = is_open.then(|| self.next(cx, from, &packet, loss)).flatten();
+            if next.is_some_and(|to| self.push(cx, to, packet)) {
+                cx.stats.broadcast.handed_over += 1;
+            } else {
+                cx.stats.broadcast.abandoned += 1;
+            }
+        }
+        self.transmit(cx);
+    }
+
+    /// Returns the member that gets a packet after another one has not acknowledged it.
+    fn next<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        last: NodeId,
+        packet: &Packet<Route>,
+        loss: Loss,
+    ) -> Option<NodeId> {
+        let is_live = is_live(cx.table, &last);
+        match packet.route.part {
+            Part::Span(span)
+                if !is_live || self.sender.should_hand_over(cx.now, last, packet, loss) =>
+            {
+                self.choose(cx, packet, Ring::of(cx.table, span), Some(last))
+            }
+            _ => is_live.then_some(last),
+        }
+    }
+}
+
+fn is_live<A: Address>(table: &Table<A>, id: &NodeId) -> bool {
+    table.get(id).is_some_and(|slot| slot.member.status().is_live())
+}

@@ -1,0 +1,295 @@
+//! Messages to all members: delegation over the ring of members, and the repair of what is lost.
+//!
+//! - *Delegate*: the origin cuts the ring of all members into five parts and sends the message to a
+//!   member of each, which does the same with its part, at once. Each member receives one copy, over
+//!   log5 n hops. Where there are zones, the ring is cut by region and zone first.
+//! - *Hand over*: a member acknowledges its copy. If it is silent for too long, another member
+//!   gets its part.
+//! - *Stability checks*: an origin publishes no more than a window beyond what all members have.
+//!
+//! Order, gaps and the anti-entropy that finds what the ring missed are the business of the [journal](crate::journal).
+
+mod delegate;
+pub(crate) mod draft;
+pub(crate) mod handle;
+mod payload;
+mod publish;
+mod receipts;
+mod repair;
+mod ring;
+mod stability;
+mod timeout;
+
+use alloc::boxed::Box;
+use core::time::Duration;
+
+use delegate::Route;
+use publish::Publisher;
+use stability::Calls;
+
+use crate::congestion::{Load, Sender};
+use crate::events::Report;
+use crate::events::topic::TopicEvent;
+use crate::journal::author::{Author, Byline, Generation};
+use crate::journal::kept::Duty;
+use crate::journal::legacy::has_old_member;
+use crate::journal::message::{ASK, Copy, HEADS, OriginName, Part, Receipt};
+use crate::journal::origin::Whole;
+use crate::journal::topic::Topic;
+use crate::journal::{Arrival, Format, Host, Journal};
+use crate::member::Table;
+use crate::membership::context::{Context, Machine, State};
+use crate::stats::broadcast::BroadcastStats;
+use crate::util::hash::Key;
+use crate::{
+    Address, BroadcastConfig, Config, Epoch, Event, Incarnation, Instant, Member, NodeId, time,
+};
+
+/// The outcome of a copy that arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Taken {
+    /// The message is here. A copy that was pushed is acknowledged.
+    Here,
+    /// There is no room for it, or nobody vouches for its age. It comes again.
+    Refused,
+    /// This node does not know the origin, or not in this life.
+    UnknownOrigin,
+    /// The origin is this node, which never published the message. It would be ignored unless this node
+    /// begins a new life.
+    Surpasses,
+}
+
+/// The messages to all members, as one node knows them.
+#[derive(Clone, Debug)]
+pub(crate) struct Broadcast {
+    pub(crate) journal: Journal<NodeId>,
+    pub(crate) sender: Sender<NodeId, Route>,
+    publisher: Publisher,
+    calls: Calls,
+    receipts: receipts::Waiting,
+}
+
+impl Broadcast {
+    pub(crate) fn new(now: Instant, own: OriginName, config: &Config, secret: Key) -> Self {
+        let format = Format::new(HEADS, ASK, config.datagram_budget);
+        Self {
+            journal: Journal::new(
+                now,
+                own,
+                (format, Topic::QUERIES),
+                config.broadcast.window,
+                secret,
+            ),
+            sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, secret),
+            publisher: Publisher::default(),
+            calls: Calls::new(secret),
+            receipts: receipts::Waiting::new(),
+        }
+    }
+
+    /// Returns whether this node has never heard of a message.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.journal.window.origins().is_empty()
+    }
+
+    /// Handles a copy. `from` is the member that sent it, if it came from where that member is.
+    pub(crate) fn on_copy<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        copy: &Copy<'_>,
+        from: Option<NodeId>,
+    ) -> Taken {
+        let name = copy.origin;
+        if self.is_own(cx, name) {
+            return self.on_own(cx, copy.sequence);
+        }
+        let Some(id) = self.meet(cx, name) else {
+            cx.stats.broadcast.unknown_origin += 1;
+            return Taken::UnknownOrigin;
+        };
+        let mut kept = match self.journal.note(cx, copy, repair::sender(cx.table, from, id)) {
+            Arrival::New(kept) => kept,
+            Arrival::Refused => return Taken::Refused,
+            Arrival::Repeated => {
+                self.on_repeated(cx, id, copy);
+                return Taken::Here;
+            }
+        };
+        kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.checked()));
+        let packet = delegate::packet(cx.now, (id, name), &kept, copy.part);
+        self.journal.keep(cx, name, kept, from);
+        let table = cx.table;
+        self.journal.waive_dropped(cx, name, || has_old_member(table));
+        if !self.journal.window.has(&name, copy.sequence) {
+            // There was no room.
+            return Taken::Refused;
+        }
+        if let Part::Span(span) = copy.part {
+            self.pass_on(cx, packet, span, ring::PARTS);
+        }
+        self.answer_call(cx, name);
+        Taken::Here
+    }
+
+    /// Passes on a message that this node had already, if the copy brings the first span for it. A small one also
+    /// gets a second: after a lost ack two members cut the same part, and each may leave members to the other.
+    fn on_repeated<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, copy: &Copy<'_>) {
+        let origin = self.journal.window.get_mut(&copy.origin);
+        let kept = origin.and_then(|origin| origin.get_mut(copy.sequence));
+        let (Some(kept), Part::Span(span)) = (kept, copy.part) else { return };
+        kept.duty = match kept.duty {
+            Duty::Open => Duty::Done,
+            Duty::Done if kept.fragment.is_none() => Duty::DoneTwice,
+            _ => return,
+        };
+        let packet = delegate::packet(cx.now, (id, copy.origin), kept, copy.part);
+        self.pass_on(cx, packet, span, ring::PARTS);
+    }
+
+    /// Handles acknowledgements of copies, the latest last.
+    pub(crate) fn on_received<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        (from, load): (NodeId, Load),
+        receipts: impl DoubleEndedIterator<Item = Receipt>,
+    ) {
+        let ids = receipts.rev().map(Receipt::id);
+        if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), |_| ()) {
+            timeout::on_rtt(cx, &from, rtt);
+        }
+        self.publisher.on_heard(from);
+        // The first ping may be lost.
+        if self.sender.needs_ping(cx.now, from) {
+            cx.greet(from, None);
+        }
+        self.use_room(cx);
+    }
+
+    /// Notes that a member has answered a ping to the address that it claims.
+    pub(crate) fn on_ping_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, from: NodeId) {
+        self.sender.on_ping_ack(from);
+        self.use_room(cx);
+    }
+
+    /// Sends what the congestion windows have room for, and lets the application fill the rest.
+    fn use_room<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.transmit(cx);
+        self.send_fragments(cx);
+        self.report_room(cx);
+    }
+
+    /// Returns the member behind the name of an origin, which the journal or the table may know.
+    fn publisher_of<A: Address>(&self, table: &Table<A>, name: OriginName) -> Option<NodeId> {
+        let known = self.journal.window.get(&name).map(|origin| origin.author.id);
+        known.or_else(|| find_origin(table, name).map(|member| member.id))
+    }
+
+    /// Does the same, and enters the origin into the journal.
+    fn meet<A: Address>(&mut self, cx: &mut Context<'_, A>, name: OriginName) -> Option<NodeId> {
+        if let Some(origin) = self.journal.window.get(&name) {
+            return Some(origin.author.id);
+        }
+        let author = author(cx.table, name)?;
+        let id = author.id;
+        self.journal.meet(cx, name, author);
+        Some(id)
+    }
+}
+
+impl<A: Address> Host for Context<'_, A> {
+    fn now(&self) -> Instant {
+        self.now
+    }
+
+    fn limits(&self) -> &BroadcastConfig {
+        &self.config.broadcast
+    }
+
+    fn stats(&mut self) -> &mut BroadcastStats {
+        &mut self.stats.broadcast
+    }
+
+    fn timeout(&self) -> Duration {
+        timeout::usual(self)
+    }
+
+    fn settling(&self) -> Duration {
+        2 * self.timeout()
+    }
+
+    fn is_present(&self, author: &Author) -> bool {
+        self.table
+            .get(&author.id)
+            .is_some_and(|slot| generation(&slot.member) == author.generation())
+    }
+
+    fn deliver(&mut self, author: &Author, whole: Whole) {
+        self.report(Report::Message(author.id, whole));
+    }
+
+    fn report_gap(&mut self, author: Option<&Author>, topic: Topic, (first, last): (u64, u64)) {
+        let origin = author.map_or(self.table.local().member.id, |author| author.id);
+        self.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
+    }
+}
+
+/// Returns the member whose present generation has a name.
+fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member<A>> {
+    table.of_life(name.short, name.life)
+}
+
+/// Returns that generation.
+fn author<A: Address>(table: &Table<A>, name: OriginName) -> Option<Author> {
+    let member = find_origin(table, name)?;
+    Some(Author::new(member.id, generation(member), table.proofs.as_ref()))
+}
+
+fn generation<A>(member: &Member<A>) -> Generation {
+    (member.epoch().get(), member.incarnation().nonce)
+}
+
+/// Returns the name of the origin of a head, unless no node can have its epoch.
+pub(crate) fn name_of<A: Address>(table: &Table<A>, author: Byline<'_>) -> Option<OriginName> {
+    let incarnation =
+        Incarnation { epoch: Epoch::new(author.epoch)?, nonce: author.nonce, number: 0 };
+    Some(OriginName {
+        short: table.short(&author.id),
+        life: table.target_tag(&author.id, incarnation),
+    })
+}
+
+#[cfg(test)]
+mod tests;
+
+impl<A: Address> Machine<A> for Broadcast {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        time::earliest([
+            self.sender.next_timeout(),
+            self.publisher.next_timeout(),
+            self.own_timeout(),
+            self.calls.next(),
+            self.receipts.next_timeout(),
+            self.journal.wants.next(),
+            self.journal.window.next_timeout(),
+        ])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        let cx = &mut state.cx();
+        self.send_receipts(cx);
+        self.sender.sweep(cx.now, cx.config.broadcast.window);
+        self.retransmit(cx);
+        self.send_fragments(cx);
+        self.go_on_with_calls(cx);
+        self.send_requests(cx);
+        self.drop_own(cx);
+        self.journal.expire(cx);
+        self.report_room(cx);
+    }
+
+    fn postpone(&mut self, _: &State<A>, pause: Duration) {
+        self.sender.postpone(pause);
+        self.journal.postpone(pause);
+        self.calls.postpone(pause, |call| call.postpone(pause));
+    }
+}

@@ -1,0 +1,316 @@
+//! The messages that this node publishes.
+//!
+//! This node keeps them for a whole window, and publishes no more than that takes. Only a [stability
+//! check](super::stability) that shows that all members have them makes room earlier. So no window but its own decides
+//! what arrives.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use super::payload::{Stream, fragment_size, max_payload, pace};
+use super::stability::Call;
+use super::{Broadcast, Taken, delegate, ring};
+use crate::events::topic::TopicEvent;
+use crate::id::ShortIds;
+use crate::journal::kept::{Dated, Kept, published_at};
+use crate::journal::legacy::{has_member_without_checks, has_old_member};
+use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
+use crate::journal::numbering::{Heading, Large, Numbering, Piece};
+use crate::journal::seen::Seen;
+use crate::journal::topic::{Order, Topic};
+use crate::membership::context::Context;
+use crate::signed::Statement;
+use crate::{Address, CommandError, Event, Instant, NodeId, time};
+
+/// Number of own messages that not all members have. A name on the wire counts at most 65,535.
+const MAX_UNCONFIRMED: usize = 60_000;
+
+/// Number of topics of which a node remembers the last message, for the order.
+const MAX_TOPICS: usize = 1_024;
+
+/// The messages that this node has published, and a payload that is still leaving.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Publisher {
+    pub(super) numbering: Numbering,
+    /// The number up to which all members have everything, as far as this node waits for them.
+    confirmed: u64,
+    /// Bytes of the messages above it.
+    pub(super) unconfirmed: usize,
+    /// The last message of each topic, the topics in the order of these.
+    topics: Vec<(Topic, u64)>,
+    /// The last message of all topics that are not among them any more.
+    forgotten: u64,
+    pub(super) stream: Stream,
+    /// The members that lacked some at the end of the last stability check, and when their excuse ends.
+    pub(super) late: ShortIds,
+    pub(super) excused_until: Instant,
+    /// The members that ignored a stability check of this node, and have not responded since.
+    pub(super) silent: Vec<NodeId>,
+    /// The number up to which no member without heads needs a stability check to notice a loss.
+    cleared: u64,
+    /// Whether the application was told to wait.
+    is_busy: bool,
+    /// Whether this node is about to leave.
+    is_leaving: bool,
+}
+
+impl Publisher {
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        self.stream.next_timeout
+    }
+
+    /// Notes that a member responds, so stability checks wait for it.
+    pub(super) fn on_heard(&mut self, member: NodeId) {
+        self.silent.retain(|silent| *silent != member);
+    }
+
+    /// Returns the last message on a topic, or zero. Of a forgotten topic it may be any of the last one's.
+    fn predecessor(&self, topic: Topic) -> u64 {
+        let known = self.topics.iter().find(|(known, _)| *known == topic);
+        known.map_or(self.forgotten, |(_, sequence)| *sequence)
+    }
+
+    /// Notes the last message on a topic, and forgets the topic that was silent for longest if there are
+    /// too many.
+    pub(super) fn note(&mut self, topic: Topic, sequence: u64) {
+        self.topics.retain(|(known, _)| *known != topic);
+        if self.topics.len() == MAX_TOPICS {
+            (_, self.forgotten) = self.topics.remove(0);
+        }
+        self.topics.push((topic, sequence));
+    }
+}
+
+impl Broadcast {
+    /// Publishes a message to all members. Returns its number, which counts messages.
+    pub(crate) fn publish<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        topic: Topic,
+        payload: &[u8],
+        order: Order,
+    ) -> Result<u64, CommandError> {
+        let is_large = payload.len() > fragment_size(cx);
+        let is_mixed = is_large && has_member_without_checks(cx.table);
+        let pace = if is_large { pace(cx, is_mixed) } else { None };
+        let limit = max_payload(cx, pace);
+        if payload.len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        self.begin_life(cx);
+        let waits = |large: &Large| is_large || large.heading.topic == topic;
+        let count = payload.len().div_ceil(fragment_size(cx));
+        if !self.has_room(cx, count) || self.publisher.stream.large.as_ref().is_some_and(waits) {
+            self.publisher.is_busy = true;
+            return Err(CommandError::Busy);
+        }
+        cx.stats.broadcast.published += 1;
+        let number = self.publisher.numbering.next_message();
+        let heading = Heading { topic, order, predecessor: self.publisher.predecessor(topic) };
+        if is_large {
+            self.publisher.numbering.has_surplus |= !is_mixed;
+            self.publisher.stream.pace = pace;
+            let large = Large::new(heading, payload, fragment_size(cx), &self.publisher.numbering);
+            self.begin_payload(cx, large);
+            self.send_fragments(cx);
+        } else {
+            self.send_out(cx, Piece { heading, fragment: None, payload });
+            self.publisher.note(topic, self.publisher.numbering.last);
+        }
+        self.search(cx);
+        Ok(number)
+    }
+
+    /// Returns whether this node may publish a message of some datagrams: not too much is on its way, and not too
+    /// much is kept because some members may lack it. A quarter of that is for messages of one datagram.
+    fn has_room<A: Address>(&self, cx: &Context<'_, A>, count: usize) -> bool {
+        let window = cx.config.broadcast.window_bytes;
+        let most = if count > 1 { window / 4 * 3 } else { window };
+        let peers = cx.table.live().len();
+        (if count > 1 {
+            self.sender.has_room_for_bulk()
+        } else {
+            self.sender.has_room_for_small(cx.now, peers, false)
+        }) && self.pending().len() + count <= MAX_UNCONFIRMED
+            && self.publisher.unconfirmed < most
+    }
+
+    /// Returns the own messages that some members may lack.
+    fn pending(&self) -> impl DoubleEndedIterator<Item = &Kept> + ExactSizeIterator {
+        self.own_above(self.publisher.confirmed)
+    }
+
+    fn own_above(&self, number: u64) -> impl DoubleEndedIterator<Item = &Kept> + ExactSizeIterator {
+        let own = self.journal.window.own();
+        let places = own.map_or(0..0, |own| own.below(number + 1)..own.kept.len());
+        places.map(move |place| &own.expect("it has places").kept[place])
+    }
+
+    /// Sends a message or a fragment to all members, this node included.
+    pub(super) fn send_out<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece<'_>) {
+        let (id, name) = (cx.table.local().member.id, self.journal.window.own);
+        let Piece { fragment, payload, .. } = piece;
+        let Some(ours) = self.meet(cx, name).and_then(|_| self.journal.window.get_mut(&name))
+        else {
+            return;
+        };
+        let copy = self.publisher.numbering.number((Instant::ORIGIN, cx.now), ours, piece);
+        let mut kept = Kept::of(&copy, cx.now);
+        kept.signature = cx
+            .table
+            .proofs
+            .as_ref()
+            .map(|proofs| Box::new(proofs.sign(Statement::Copy, &copy.signed(), payload)));
+        self.publisher.unconfirmed += kept.weight();
+        let mut packet = delegate::packet(cx.now, (id, name), &kept, Part::Leaf);
+        packet.is_own = true;
+        self.journal.keep(cx, name, kept, None);
+        // A fragment crosses the uplink once, to a member of its own turn. So does any message if the uplink is full.
+        let has_root = fragment.is_some() || self.sender.congested_rate().is_some();
+        self.pass_on(cx, packet, ring::everybody(cx.table), if has_root { 1 } else { ring::PARTS });
+    }
+
+    /// Notes that all members have everything up to a number, or are not waited for.
+    pub(super) fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, high: u64) {
+        self.settle(high);
+        self.drop_own(cx);
+        self.send_fragments(cx);
+        self.search(cx);
+        self.report_room(cx);
+    }
+
+    /// Waits no longer for members that lack messages up to a number.
+    fn settle(&mut self, high: u64) {
+        let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
+        self.publisher.unconfirmed -= confirmed.map(Kept::weight).sum::<usize>();
+        self.publisher.confirmed = high;
+    }
+
+    /// Drops the own messages that all members have, as far as there is no room or time for them. Those that
+    /// have had a whole window need no stability check.
+    pub(super) fn drop_own<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let own = self.journal.window.own;
+        let (window, max) = (cx.config.broadcast.window, cx.config.broadcast.window_bytes);
+        let high = self.unconfirmed().filter(|_| !self.is_calling()).unwrap_or(0);
+        let is_old = |kept: &&Kept| kept.received + window <= cx.now && kept.sequence <= high;
+        if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
+            self.settle(last);
+        }
+        while let Some(origin) = self.journal.window.get(&own)
+            && let Some(first) = origin.kept.front()
+            && first.sequence <= self.publisher.confirmed
+            && (origin.bytes > max || first.received + window <= cx.now)
+        {
+            let sequence = first.sequence;
+            self.journal.window.drop(&own, sequence);
+        }
+    }
+
+    /// Returns the number up to which others can have everything, if they may lack something: fragments of a
+    /// payload that is leaving do not count.
+    pub(super) fn unconfirmed(&self) -> Option<u64> {
+        let last = self.pending().next_back()?.sequence;
+        let high =
+            self.publisher.stream.large.as_ref().map_or(last, |large| last.min(large.base - 1));
+        (high > self.publisher.confirmed).then_some(high)
+    }
+
+    /// Returns whether this node should ask now whether all have its messages: it needs the room, it leaves, or they
+    /// are old and a member knows no heads.
+    pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
+        let Publisher { unconfirmed, is_leaving, numbering, .. } = self.publisher;
+        let room = cx.config.broadcast.window_bytes.min(self.publisher.stream.room());
+        let is_old = self.stability_check_at().is_some_and(|at| at <= cx.now);
+        if is_old {
+            self.publisher.cleared = numbering.last;
+        }
+        is_leaving
+            || unconfirmed > room / 8
+            || self.pending().len() > MAX_UNCONFIRMED / 8
+            || is_old && has_old_member(cx.table)
+    }
+
+    /// Returns when own messages are old: after half of the time for which members keep them.
+    fn stability_check_at(&self) -> Option<Instant> {
+        let first = self.own_above(self.publisher.cleared.max(self.publisher.confirmed)).next()?;
+        Some(first.received + self.journal.window.time / 2)
+    }
+
+    /// Returns whether a stability check of this node is open.
+    pub(super) fn is_calling(&self) -> bool {
+        self.calls.get(&self.journal.window.own).is_some_and(Call::is_open)
+    }
+
+    /// Returns when to look at the own messages again: when some are to be dropped, or asked for.
+    pub(super) fn own_timeout(&self) -> Option<Instant> {
+        let first = self.journal.window.own()?.kept.front()?;
+        let is_calling = self.is_calling();
+        let high = self.unconfirmed().filter(|_| !is_calling).unwrap_or(self.publisher.confirmed);
+        time::earliest([
+            (first.sequence <= high).then_some(first.received + self.journal.window.time),
+            self.stability_check_at().filter(|_| !is_calling),
+        ])
+    }
+
+    /// Asks at once whether all have the messages of this node, which is about to leave.
+    pub(crate) fn leave<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.publisher.is_leaving = true;
+        self.search(cx);
+    }
+
+    /// Returns whether all members have the messages of this node, as far as it waits for them.
+    pub(crate) fn is_heard(&self) -> bool {
+        self.publisher.stream.large.is_none() && self.pending().len() == 0
+    }
+
+    /// Counts from 1 again if this node has begun a new life.
+    fn begin_life<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let (former, life) = (self.journal.window.own, cx.table.local_tag());
+        if former.life != life {
+            let Publisher { is_busy, is_leaving, .. } = self.publisher;
+            self.publisher = Publisher { is_busy, is_leaving, ..Publisher::default() };
+            self.calls.remove(&former);
+            self.journal.window.rename(OriginName { life, ..former });
+        }
+    }
+
+    /// Returns whether a name is that of this node in its present life.
+    pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
+        self.begin_life(cx);
+        name == self.journal.window.own
+    }
+
+    /// Handles the copy, the name or the head of a message of this node. If another node made it up, this node
+    /// continues above it: members ignore smaller numbers.
+    pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Taken {
+        if sequence <= self.publisher.numbering.last {
+            return Taken::Here;
+        }
+        cx.stats.broadcast.forged += 1;
+        if sequence >= MAX_SEQUENCE / 2 {
+            return Taken::Surpasses;
+        }
+        self.publisher.numbering.last = sequence;
+        let (own, surplus) = (self.journal.window.own, self.publisher.numbering.surplus);
+        if let Some(origin) = self.meet(cx, own).and_then(|_| self.journal.window.get_mut(&own)) {
+            // Nobody is to wait for the numbers in between.
+            let published = published_at(cx.now, cx.config.broadcast.window.as_millis() as u64);
+            (origin.seen, origin.left) =
+                (Seen::above(sequence, surplus), Dated { sequence, surplus, published });
+        }
+        Taken::Here
+    }
+
+    /// Tells the application once that it may publish again. A node that leaves asks for no more.
+    pub(super) fn report_room<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let Publisher { is_busy, is_leaving, ref stream, .. } = self.publisher;
+        let waits = is_busy && !is_leaving && stream.large.is_none();
+        if waits
+            && self.has_room(cx, 2)
+            && self.sender.has_room_for_small(cx.now, cx.table.live().len(), true)
+        {
+            self.publisher.is_busy = false;
+            cx.emit(Event::Topic(TopicEvent::Ready));
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The acknowledgements of fragments, which leave together.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Broadcast;
+use super::draft::Draft;
+use crate::congestion::RecentAcks;
+use crate::journal::message::{Receipt, Receipts};
+use crate::membership::context::Context;
+use crate::{Instant, NodeId};
+
+/// Time for which an ack waits for others. A sender whose window is full waits as long.
+const DELAY: Duration = Duration::from_millis(1);
+
+/// Time between two fragments from which on a relay's ack does not wait.
+const SPARSE: Duration = Duration::from_millis(2);
+
+/// Number of acks that leave at once, the repeated ones included.
+const FULL: usize = 18;
+
+/// The receipts that wait, and when they leave. A large payload would else take a datagram for each of its
+/// fragments.
+#[derive(Clone, Debug)]
+pub(super) struct Waiting {
+    members: Vec<(NodeId, Receipts)>,
+    due: Option<Instant>,
+    recent: RecentAcks<NodeId>,
+}
+
+impl Waiting {
+    pub(super) const fn new() -> Self {
+        Self { members: Vec::new(), due: None, recent: RecentAcks::new() }
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+}
+
+impl Broadcast {
+    /// Acknowledges a fragment soon. If it `is_relayed` and fragments are sparse, the ack leaves at once: later it would
+    /// follow the copies into the queue of a slow uplink.
+    pub(crate) fn acknowledge<A>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        to: NodeId,
+        receipt: Receipt,
+        is_relayed: bool,
+    ) {
+        let Waiting { members, due, recent } = &mut self.receipts;
+        let mut is_sparse = false;
+        let place = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
+            let mut earlier = Receipts::new();
+            for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
+                earlier.insert(0, Receipt { origin: id.origin, sequence: id.sequence });
+            }
+            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE < cx.now);
+            members.push((to, earlier));
+            members.len() - 1
+        });
+        recent.push(cx.now, to, receipt.id());
+        members[place].1.push(receipt);
+        if members[place].1.len() < FULL && !(is_relayed && is_sparse) {
+            due.get_or_insert(cx.now + DELAY);
+        } else {
+            let (to, receipts) = members.swap_remove(place);
+            cx.send(to, Draft::Received(receipts));
+        }
+    }
+
+    /// Sends the receipts that have waited.
+    pub(super) fn send_receipts<A>(&mut self, cx: &mut Context<'_, A>) {
+        if self.receipts.due.is_some_and(|due| due <= cx.now) {
+            self.receipts.due = None;
+            for (to, receipts) in self.receipts.members.drain(..) {
+                cx.send(to, Draft::Received(receipts));
+            }
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and whose word counts.
+
+use super::delegate::{estimate, packet};
+use super::draft::Draft;
+use super::{Broadcast, Taken, find_origin, timeout};
+use crate::journal::author::Author;
+use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::message::heads::Head;
+use crate::journal::message::{Asks, Have, OriginName, Part};
+use crate::journal::{Host, Sender};
+use crate::member::Table;
+use crate::membership::context::Context;
+use crate::signed::Signature;
+use crate::wire::Writer;
+use crate::{Address, NodeId};
+
+/// Bytes of a usual copy besides its payload and signature.
+const COPY_BYTES: usize = 24;
+
+impl Broadcast {
+    /// Adds to a ping or ack what shows its receiver whether it lacks messages.
+    pub(crate) fn write_summary<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        to: &NodeId,
+        writer: &mut Writer<'_>,
+    ) {
+        let Some(slot) = cx.table.get(to) else { return };
+        if slot.member.claim.has_heads() {
+            self.journal.write_sum(cx.now, false, writer);
+        } else if slot.is_verified() {
+            self.journal.write_names(cx, writer);
+        }
+    }
+
+    /// Handles the name of a message that a member holds.
+    pub(crate) fn on_have<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        have: Have,
+        from: NodeId,
+    ) -> Taken {
+        if self.is_own(cx, have.origin) {
+            // Nobody has signed a name.
+            let is_believed = have.is_sound() && cx.table.proofs.is_none();
+            return if is_believed { self.on_own(cx, have.high) } else { Taken::Here };
+        }
+        if self.publisher_of(cx.table, have.origin).is_none() {
+            cx.stats.broadcast.unknown_origin += 1;
+            return Taken::UnknownOrigin;
+        }
+        if have.is_sound() {
+            let is_late = u128::from(have.age) >= timeout::of(cx, &from).as_millis();
+            let wait = if is_late { Default::default() } else { cx.settling() };
+            let request = self.journal.on_name(cx, have, from, wait);
+            send(cx, Some(from), request);
+        }
+        Taken::Here
+    }
+
+    /// Handles a head, which is proven if it is news.
+    pub(crate) fn on_head<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        name: OriginName,
+        head: &Head<'_>,
+        from: Option<NodeId>,
+    ) -> Taken {
+        if self.is_own(cx, name) && head.last.sequence > self.publisher.numbering.last {
+            return self.on_own(cx, head.last.sequence);
+        }
+        // A name covers only 32 bits of a generation, so the member's own claim counts first.
+        let is_new = self.journal.window.get(&name).is_none();
+        let claimed = is_new.then(|| super::author(cx.table, name)).flatten();
+        let head = &Head { author: claimed.as_ref().map_or(head.author, Author::byline), ..*head };
+        let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
+        send(cx, from, request);
+        self.answer_call(cx, name);
+        Taken::Here
+    }
+
+    /// Sends the requests that are due. Every other one goes to the origin, which surely has its messages.
+    pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some((name, request, want)) = self.journal.poll_request(cx) {
+            let origin = find_origin(cx.table, name).filter(|origin| origin.status().is_live());
+            let (origin, salt) = (origin.map(|it| it.id), name.life ^ cx.table.local_tag());
+            let Some(to) = want.choose(origin, salt, cx.table.live().map(|slot| slot.member.id))
+            else {
+                continue;
+            };
+            // A signed member behind a NAT is known by its answer to a ping.
+            if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
+                cx.greet(to, None);
+            }
+            cx.send(to, Draft::Journal(request));
+        }
+    }
+
+    /// Returns the answer to a request, and takes its bytes from a budget.
+    ///
+    /// A member `from` which this node has verified gets its copies under congestion control, and not in the answer.
+    /// One whose acks do not arrive gets both: older versions send none to a node behind a NAT.
+    pub(crate) fn on_ask<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        asks: Asks<'_>,
+        from: Option<NodeId>,
+        budget: &mut usize,
+    ) -> Option<JournalDraft> {
+        let name = asks.iter().next()?.origin;
+        let Some(id) = self.publisher_of(cx.table, name) else {
+            cx.stats.broadcast.unknown_origin += 1;
+            return None;
+        };
+        let overhead = COPY_BYTES + cx.table.proofs.as_ref().map_or(0, |_| size_of::<Signature>());
+        let (sender, rate) = (&mut self.sender, cx.config.repair.bytes_per_second);
+        let (is_silent, mut has_room) = (from.is_none_or(|from| sender.is_silent(from)), true);
+        let mut answer = self.journal.answer(cx.now, asks, (budget, overhead), |kept| {
+            if let Some(from) = from.filter(|_| has_room) {
+                let packet = packet(cx.now, (id, name), kept, Part::Answer);
+                has_room = sender.answer(cx.now, from, (packet, rate), || estimate(cx, &from));
+                has_room &= !is_silent;
+            }
+            is_silent
+        });
+        if let Some(JournalDraft::Answer { next, .. }) = &mut answer
+            && !has_room
+            && !is_silent
+        {
+            *next = 0;
+        }
+        self.transmit(cx);
+        answer
+    }
+}
+
+/// Sends a member what the journal has for it.
+pub(super) fn send<A>(cx: &mut Context<'_, A>, to: Option<NodeId>, draft: Option<JournalDraft>) {
+    if let Some((to, draft)) = to.zip(draft) {
+        cx.send(to, Draft::Journal(draft));
+    }
+}
+
+/// Returns the sender of a copy or a head of some origin.
+pub(super) fn sender<A: Address>(
+    table: &Table<A>,
+    peer: Option<NodeId>,
+    origin: NodeId,
+) -> Sender<NodeId> {
+    let is_origin = peer == Some(origin);
+    let is_only = peer.is_some() && table.live().len() == 1;
+    Sender { peer, is_trusted: table.proofs.is_none() || is_origin || is_only, is_origin }
+}

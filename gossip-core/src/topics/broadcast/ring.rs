@@ -1,0 +1,244 @@
+//! The ring of all members by short id, and its parts. Where there are zones, each has a ring of its own, and the first
+//! parts are whole regions and zones.
+
+use core::ops;
+
+use crate::id::ShortId;
+use crate::journal::message::{Range, Span};
+use crate::member::Table;
+use crate::member::zone::label::Zone;
+use crate::replica::Trie;
+use crate::{Address, Member, NodeId};
+
+/// Number of parts into which a node cuts a range. It sends one copy for each.
+pub(crate) const PARTS: usize = 5;
+
+/// Sixteenths of a part from the member of one try to that of the next.
+pub(crate) const STEP: usize = 3;
+
+/// A span as this node sees it: places in an order of the table. Those of members may cross the last one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ring {
+    order: Order,
+    first: usize,
+    len: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Order {
+    /// All members, by short id.
+    All,
+    /// The members of the zone with this number, by short id.
+    Zone(usize),
+    /// The zones.
+    Zones,
+}
+
+/// Returns the span of a message of this node.
+pub(crate) fn everybody<A: Address>(table: &Table<A>) -> Span {
+    if table.zones.is_divided() {
+        Span::Zones(Zone::NONE, Zone(u32::MAX))
+    } else {
+        Span::All(Range::all_but(table.local().short))
+    }
+}
+
+/// Cuts a span into about equal parts, without this node and the origin of the message.
+///
+/// Of several zones this node keeps its own, which it cuts like a range. The other zones of its region, and the other
+/// regions, form parts that divide no region. So a message enters each region once, and each zone.
+pub(crate) fn parts<A: Address>(
+    table: &Table<A>,
+    span: Span,
+    origin: ShortId,
+    count: usize,
+) -> impl Iterator<Item = Ring> {
+    let own = table.own_zone();
+    let (kind, range, zones): (fn(Range) -> Span, _, _) = match span {
+        Span::All(range) => (Span::All, Some(range), 0..0),
+        Span::InZone(range) => (Span::InZone, Some(range), 0..0),
+        Span::Zones(first, last) => {
+            let is_kept = count > 1 && (first..=last).contains(&own);
+            (
+                Span::InZone,
+                is_kept.then(|| Range::all_but(origin)),
+                table.zones.between(first, last),
+            )
+        }
+    };
+    let short = table.local().short;
+    let near = range.into_iter().flat_map(move |range| arcs(table, kind, range, short, count));
+    let mut rest = zones.clone();
+    let far = core::iter::from_fn(move || next_zones(table, &zones, &mut rest, count));
+    far.chain(near)
+}
+
+/// Takes the next part from the `rest` of the numbers of `all` zones of a span.
+fn next_zones<A: Address>(
+    table: &Table<A>,
+    all: &ops::Range<usize>,
+    rest: &mut ops::Range<usize>,
+    count: usize,
+) -> Option<Ring> {
+    let (zones, own) = (&table.zones, table.own_zone());
+    let zone = |number: usize| zones.all()[number].0;
+    rest.start += usize::from(count > 1 && rest.start < rest.end && zone(rest.start) == own);
+    let first = rest.clone().next()?;
+    let region = zones.in_region(own.region());
+    // No part reaches across the next of these.
+    let borders = [region.start, zones.before(own), region.end, rest.end];
+    let border = borders.into_iter().filter(|border| *border > first).fold(rest.end, usize::min);
+    let end = if count == 1 {
+        rest.end
+    } else if region.contains(&first) {
+        border.min(first + region.len().div_ceil(count))
+    } else {
+        let last = border.min(first + all.len().div_ceil(count)) - 1;
+        border.min(zones.in_region(zone(last).region()).end)
+    };
+    rest.start = end;
+    Some(Ring { order: Order::Zones, first, len: end - first })
+}
+
+/// Cuts a range of one `kind` into about equal parts, without the empty ones. The member `without` is in none of them,
+/// and no part spans its place.
+pub(crate) fn arcs<A: Address>(
+    table: &Table<A>,
+    kind: fn(Range) -> Span,
+    range: Range,
+    without: ShortId,
+    count: usize,
+) -> impl Iterator<Item = Ring> + use<A> {
+    let (left, right) = range.split(without);
+    let [left, right] =
+        [left, right].map(|range| range.map_or(EMPTY, |range| Ring::of(table, kind(range))));
+    let (before, after) = (left.len, right.len);
+    let all = before + after;
+    let share = (count * before + all / 2).checked_div(all).unwrap_or(0);
+    let least = usize::from(before > 0);
+    let most = count - usize::from(after > 0 && count > 1);
+    let share = share.clamp(least.min(most), most);
+    let parts = left.parts(share).chain(right.parts(count - share));
+    parts.filter(|part| part.len > 0)
+}
+
+const EMPTY: Ring = Ring { order: Order::All, first: 0, len: 0 };
+
+impl Ring {
+    /// Returns the members in a span. For a node that has heard of no zones yet, all members are in its own.
+    pub(crate) fn of<A: Address>(table: &Table<A>, span: Span) -> Self {
+        let (order, Range { first, last }) = match span {
+            Span::All(range) => (Order::All, range),
+            Span::InZone(range) => {
+                (table.zones.number(table.own_zone()).map_or(Order::All, Order::Zone), range)
+            }
+            Span::Zones(first, last) => {
+                let numbers = table.zones.between(first, last);
+                return Self { order: Order::Zones, first: numbers.start, len: numbers.len() };
+            }
+        };
+        let members = order.members(table);
+        if first <= last {
+            let places = members.between(first, last);
+            Self { order, first: places.start, len: places.len() }
+        } else {
+            let head = members.between(first, ShortId(u32::MAX));
+            let tail = members.between(ShortId(0), last);
+            Self { order, first: head.start, len: head.len() + tail.len() }
+        }
+    }
+
+    /// Returns all members of a zone.
+    fn whole<A: Address>(table: &Table<A>, zone: usize) -> Self {
+        let order = Order::Zone(zone);
+        Self { order, first: 0, len: order.members(table).len() }
+    }
+
+    /// Returns a member of the ring by its place in it.
+    fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<(ShortId, &Member<A>)> {
+        let members = self.order.members(table);
+        let (place, len) = (self.first + place, members.len());
+        let slot = members.numbers(if place < len { place } else { place - len }).next()?;
+        table.records.get(slot).map(|slot| (slot.short, &slot.member))
+    }
+
+    /// Cuts the ring into equal parts.
+    fn parts(self, count: usize) -> impl Iterator<Item = Self> {
+        let place = move |part| part * self.len / count;
+        (0..count).map(move |part| Self {
+            first: self.first + place(part),
+            len: place(part + 1) - place(part),
+            ..self
+        })
+    }
+
+    /// Returns the range from the first to the last member. The ring is not one of zones.
+    pub(crate) fn range<A: Address>(self, table: &Table<A>) -> Option<Range> {
+        let short = |place| self.member(table, place).map(|(short, _)| short);
+        let last = self.len.checked_sub(1)?;
+        Some(Range { first: short(0)?, last: short(last)? })
+    }
+
+    /// Returns the span from the first to the last member.
+    pub(crate) fn span<A: Address>(self, table: &Table<A>) -> Option<Span> {
+        match self.order {
+            Order::All => self.range(table).map(Span::All),
+            Order::Zone(_) => self.range(table).map(Span::InZone),
+            Order::Zones => {
+                let zones = &table.zones.all()[self.first..self.first + self.len];
+                Some(Span::Zones(zones.first()?.0, zones.last()?.0))
+            }
+        }
+    }
+
+    /// Returns the live member nearest to a place, in `sixteenths` of the way, that `fits`. This node
+    /// itself is never one.
+    ///
+    /// Among zones it is one of this node's own, or else of another zone with each [`STEP`]. Each node enters a zone at a
+    /// place of its own, so that no member carries all that crosses.
+    pub(crate) fn nearest<A: Address>(
+        self,
+        table: &Table<A>,
+        sixteenths: usize,
+        fits: &dyn Fn(&NodeId) -> bool,
+    ) -> Option<NodeId> {
+        let len = self.len;
+        if self.order == Order::Zones {
+            let own = table.zones.number(table.own_zone());
+            let own = own.filter(|own| (self.first..self.first + len).contains(own));
+            let place = sixteenths + table.local().short.0 as usize % (16 * STEP);
+            let others = (0..len).map(|step| self.first + (place / STEP + step) % len);
+            let mut zones = own.into_iter().chain(others);
+            return zones.find_map(|zone| Self::whole(table, zone).nearest(table, place, fits));
+        }
+        let place = len * (sixteenths % 16) / 16;
+        let outwards = (0..len).map(|step| {
+            let half = step.div_ceil(2);
+            if step % 2 == 0 { (place + half) % len } else { (place + len - half) % len }
+        });
+        outwards.filter_map(|place| self.live_at(table, place)).find(fits)
+    }
+
+    /// Returns the member at a place, if it is live and not this node.
+    fn live_at<A: Address>(self, table: &Table<A>, place: usize) -> Option<NodeId> {
+        let (_, member) = self.member(table, place)?;
+        (member.status().is_live() && member.id != table.local().member.id).then_some(member.id)
+    }
+
+    /// Returns whether there is exactly one member.
+    pub(crate) fn is_single<A: Address>(self, table: &Table<A>) -> bool {
+        self.len == 1 && (self.order != Order::Zones || Self::whole(table, self.first).len == 1)
+    }
+}
+
+impl Order {
+    fn members<A: Address>(self, table: &Table<A>) -> &Trie {
+        match self {
+            Self::Zone(number) => &table.zones.all()[number].1,
+            Self::All | Self::Zones => table.records.order(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

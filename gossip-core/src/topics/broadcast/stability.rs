@@ -1,0 +1,388 @@
+//! Stability checks: an origin asks whether all members have its messages.
+//!
+//! The question goes around the ring as messages do: each node asks a member of each part of its range,
+//! and answers once it has everything up to a number itself and its parts have answered. So an origin needs
+//! two small datagrams per member for a whole window of messages, and no state per member.
+//!
+//! Nobody is waited for without end: neither the dead, nor a member that is late for longer than the origin
+//! has patience. The origin does not wait for such a member again until it has caught up, or, if the member was
+//! silent and not slow, until it responds again. Either excuse ends with the window.
+
+use core::time::Duration;
+
+use smallvec::SmallVec;
+
+use super::draft::Draft;
+use super::ring::{PARTS, Ring};
+use super::{Broadcast, ring, timeout};
+use crate::id::{ShortId, ShortIds};
+use crate::journal::message::{
+    HAVE, Have, MAX_SEQUENCE, OriginName, Range, STABILITY_ANSWER, STABILITY_CHECK, Span,
+    StabilityAnswer, StabilityCheck, write_items,
+};
+use crate::membership::context::Context;
+use crate::util::deadline::Deadlines;
+use crate::wire::{Items, Writer};
+use crate::{Address, Instant, NodeId};
+
+/// Number of questions to a member until this node asks another one for its part.
+const TRIES: u8 = 3;
+
+/// Number of answers of a member that still waits after which the pause before the next question doubles no more.
+const MAX_WAITS: u8 = 6;
+
+/// Number of probe intervals for which an origin waits for a member that is late. A dead one is noticed
+/// before.
+const PATIENCE: u32 = 5;
+
+/// Number of late members that an answer names, if they fit. The others are waited for again.
+const MAX_LATE: usize = 64;
+
+/// A part of the ring that has to answer.
+#[derive(Clone, Debug)]
+struct Branch {
+    range: Range,
+    /// The member that answers for it.
+    to: NodeId,
+    tries: u8,
+    /// Number of times that the member said that it still waits.
+    waits: u8,
+    ask_at: Instant,
+    has_answered: bool,
+}
+
+impl Branch {
+    /// Returns whether the member neither answers nor says that it still waits.
+    fn is_silent(&self) -> bool {
+        !self.has_answered && (self.waits == 0 || self.tries >= TRIES)
+    }
+}
+
+/// A stability check of one origin, as one node sees it.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    /// The number up to which members should have everything.
+    high: u64,
+    /// The part of the ring for which this node answers.
+    range: Range,
+    /// The member that waits for the answer, or `None` at the origin.
+    asker: Option<NodeId>,
+    /// When the node answers in any case.
+    end: Instant,
+    branches: SmallVec<[Branch; PARTS]>,
+    /// The members for which nobody waits.
+    excused: ShortIds,
+    /// Those that lacked something when they were waited for no longer.
+    late: ShortIds,
+    /// Whether this node has everything itself.
+    has_all: bool,
+    is_over: bool,
+}
+
+impl Call {
+    /// Asks all in a range, except for this node.
+    fn new<A: Address>(
+        cx: &Context<'_, A>,
+        (high, range): (u64, Range),
+        wait: Duration,
+        excused: ShortIds,
+    ) -> Self {
+        let table = cx.table;
+        let fits = |id: &NodeId| !excused.contains(&table.short(id));
+        let branch = |part: Ring| {
+            let (to, range) = (delegate(cx, part, 0, fits)?, part.range(table)?);
+            Some(Branch { range, to, tries: 0, waits: 0, ask_at: cx.now, has_answered: false })
+        };
+        let parts = ring::arcs(table, Span::All, range, table.local().short, PARTS);
+        let branches = parts.filter_map(branch).collect();
+        let (end, late) = (cx.now + wait, ShortIds::new());
+        let (asker, has_all, is_over) = (None, false, false);
+        Self { high, range, asker, end, branches, excused, late, has_all, is_over }
+    }
+
+    fn is_about(&self, high: u64, range: Range) -> bool {
+        (self.high, self.range) == (high, range)
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        !self.is_over
+    }
+
+    /// Returns when to look at it again.
+    fn next_timeout(&self) -> Instant {
+        let open = self.branches.iter().filter(|branch| !branch.has_answered);
+        open.map(|branch| branch.ask_at).fold(self.end, Instant::min)
+    }
+
+    fn note_late(&mut self, member: ShortId) {
+        if self.late.len() < MAX_LATE && !self.late.contains(&member) {
+            self.late.push(member);
+        }
+    }
+
+    /// Gives everybody more time: this node has paused.
+    pub(super) fn postpone(&mut self, pause: Duration) {
+        self.end = self.end + pause;
+        self.branches.iter_mut().for_each(|branch| branch.ask_at = branch.ask_at + pause);
+    }
+
+    /// Notes the late members. The answer stays for a while, for those that ask again.
+    fn finish<A: Address>(&mut self, cx: &Context<'_, A>) {
+        if !self.has_all {
+            self.note_late(cx.table.local().short);
+        }
+        for index in 0..self.branches.len() {
+            let branch = &self.branches[index];
+            // The origin lists silent members apart: one that returns is behind, and would stay excused for that.
+            let is_listed_apart = self.asker.is_none() && branch.is_silent();
+            if !branch.has_answered && !is_listed_apart {
+                self.note_late(cx.table.short(&branch.to));
+            }
+        }
+        self.is_over = true;
+        self.end = self.end.max(cx.now + cx.config.detector.probe_interval);
+    }
+
+    /// Returns whether nothing is left to wait for.
+    fn has_ended(&self, now: Instant, own: ShortId) -> bool {
+        let is_ready = self.has_all || self.excused.contains(&own);
+        self.end <= now || is_ready && self.branches.iter().all(|branch| branch.has_answered)
+    }
+
+    /// Asks the parts of the ring that have not answered in time. `silent` members get one question.
+    fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName, silent: &[NodeId]) {
+        for index in 0..self.branches.len() {
+            let branch = &self.branches[index];
+            if branch.has_answered || branch.ask_at > cx.now {
+                continue;
+            }
+            // A late member gets one question, so that it can say that it has caught up.
+            let asked = cx.table.short(&branch.to);
+            let is_excused = branch.tries > 0 && self.excused.contains(&asked);
+            let is_skipped = is_excused || branch.tries > 0 && silent.contains(&branch.to);
+            let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
+            let next = self.next_asked(cx, branch).filter(|_| !(is_skipped && is_alone));
+            let branch = &mut self.branches[index];
+            let Some(to) = next else {
+                branch.has_answered = true;
+                if is_excused {
+                    self.note_late(asked);
+                }
+                continue;
+            };
+            let is_other = to != branch.to;
+            branch.tries = if is_other { 1 } else { branch.tries.saturating_add(1) };
+            branch.waits = if is_other { 0 } else { branch.waits };
+            branch.to = to;
+            // The answer of a part takes a few round trips.
+            branch.ask_at = cx.now + timeout::usual(cx) * 3 * u32::from(branch.tries);
+            cx.send(to, Draft::StabilityCheck { origin, range: branch.range });
+        }
+    }
+
+    /// Returns the member that is asked next for a part, if there is any: another one if the last is silent.
+    fn next_asked<A: Address>(&self, cx: &Context<'_, A>, branch: &Branch) -> Option<NodeId> {
+        let slot = cx.table.get(&branch.to);
+        let is_live = slot.is_some_and(|slot| slot.member.status().is_live());
+        if is_live && branch.tries < TRIES {
+            return Some(branch.to);
+        }
+        let fits = |id: &NodeId| *id != branch.to && !self.excused.contains(&cx.table.short(id));
+        delegate(cx, Ring::of(cx.table, Span::All(branch.range)), usize::from(branch.tries), fits)
+    }
+}
+
+/// The stability checks of all origins, the last one of each.
+pub(super) type Calls = Deadlines<OriginName, Call>;
+
+impl Broadcast {
+    /// Begins a stability check of this node's messages if one is due.
+    pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let own = self.journal.window.own;
+        if self.is_calling() || !self.needs_stability_check(cx) {
+            return;
+        }
+        if let Some(high) = self.unconfirmed() {
+            if self.publisher.excused_until <= cx.now {
+                (self.publisher.late, self.publisher.silent) = Default::default();
+            }
+            let excused = self.publisher.late.clone();
+            let range = Range::all_but(cx.table.local().short);
+            let call = Call::new(cx, (high, range), longest(cx), excused);
+            self.calls.set(own, call.end, Call { has_all: true, ..call });
+            self.go_on(cx, own);
+        }
+    }
+
+    /// Handles the question of a member.
+    pub(crate) fn on_stability_check<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        question: StabilityCheck<'_>,
+    ) {
+        let StabilityCheck { origin, high, range, wait, excused } = question;
+        let is_known = self.publisher_of(cx.table, origin).is_some();
+        if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
+            return;
+        }
+        // The same question again, perhaps of another member, gets the same answer.
+        if let Some(call) = self.calls.get_mut(&origin).filter(|call| call.is_about(high, range)) {
+            call.asker = Some(from);
+            cx.send(from, Draft::StabilityAnswer { origin });
+            return;
+        }
+        let excused = excused.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
+        let wait = Duration::from_millis(wait.into()).min(longest(cx));
+        let call = Call::new(cx, (high, range), wait, excused);
+        self.calls.set(origin, call.end, Call { asker: Some(from), ..call });
+        self.go_on(cx, origin);
+    }
+
+    /// Handles the answer of a member, which may be that it still waits.
+    pub(crate) fn on_stability_answer<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        answer: StabilityAnswer<'_>,
+    ) {
+        self.publisher.on_heard(from);
+        let origin = answer.origin;
+        let patience = timeout::usual(cx);
+        let open =
+            self.calls.get_mut(&origin).filter(|call| call.high == answer.high && !call.is_over);
+        let Some(call) = open else { return };
+        let is_excused = call.excused.contains(&cx.table.short(&from));
+        let asked = call.branches.iter_mut().find(|branch| branch.to == from);
+        let Some(branch) = asked else { return };
+        if branch.has_answered && !answer.is_waiting && answer.late.iter().next().is_none() {
+            // It has caught up after all.
+            let caught_up = cx.table.short(&from);
+            call.late.retain(|late| *late != caught_up);
+        }
+        if branch.has_answered || answer.is_waiting && is_excused {
+            return;
+        }
+        if answer.is_waiting {
+            // Its answer comes unasked, so a question only replaces one that was lost.
+            branch.waits = (branch.waits + 1).min(MAX_WAITS);
+            let left = call.end.saturating_duration_since(cx.now);
+            let pause = patience * (1 << branch.waits);
+            (branch.tries, branch.ask_at) = (1, cx.now + pause.min((left / 4).max(2 * patience)));
+        } else {
+            branch.has_answered = true;
+            answer.late.iter().for_each(|id| call.note_late(ShortId::from_bytes(id)));
+        }
+        self.go_on(cx, origin);
+    }
+
+    /// Goes on with the stability checks that are due.
+    pub(super) fn go_on_with_calls<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some((origin, call)) = self.calls.pop(cx.now) {
+            if !call.is_over {
+                self.calls.set(origin, call.end, call);
+                self.go_on(cx, origin);
+            }
+        }
+        self.search(cx);
+    }
+
+    /// Looks whether this node has what a stability check asks for, after a message of the origin arrived.
+    pub(super) fn answer_call<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
+        let Some(call) = self.calls.get(&origin).filter(|call| !call.has_all) else { return };
+        if self.journal.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= call.high) {
+            self.go_on(cx, origin);
+        }
+    }
+
+    /// Asks the members that have not answered, and ends a stability check if nothing is left to wait for.
+    fn go_on<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
+        let floor = self.journal.window.get(&origin).map_or(0, |origin| origin.seen.floor());
+        let Some(mut call) = self.calls.remove(&origin) else { return };
+        call.has_all |= floor >= call.high;
+        let mut has_ended = false;
+        if call.is_open() {
+            call.ask(cx, origin, if call.asker.is_none() { &self.publisher.silent } else { &[] });
+            has_ended = call.has_ended(cx.now, cx.table.local().short);
+        }
+        if has_ended {
+            call.finish(cx);
+        }
+        let (high, asker) = (call.high, call.asker);
+        if has_ended && asker.is_none() {
+            self.publisher.late = call.late.clone();
+            self.publisher.excused_until = cx.now + cx.config.broadcast.window;
+            let before = core::mem::take(&mut self.publisher.silent);
+            let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
+            self.publisher.silent.extend(call.branches.iter().filter(is_silent).map(|it| it.to));
+        }
+        let next = if call.is_open() { call.next_timeout() } else { call.end };
+        self.calls.set(origin, next, call);
+        match asker {
+            _ if !has_ended => {}
+            Some(to) => cx.send(to, Draft::StabilityAnswer { origin }),
+            None => self.confirm(cx, high),
+        }
+    }
+
+    /// Writes the question to a part of the ring, behind the name of the last message that it is about: the
+    /// receiver may not know yet that it lacks something.
+    pub(super) fn write_stability_check<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        origin: OriginName,
+        range: Range,
+        writer: &mut Writer<'_>,
+    ) {
+        let Some(call) = self.calls.get(&origin).filter(|call| call.is_open()) else { return };
+        let (known, high) = (self.journal.window.get(&origin), call.high);
+        let first =
+            known.and_then(|known| known.kept.front()).map_or(high, |it| it.sequence.min(high));
+        let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
+        let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
+        write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
+        // The answers of the part have to come back in time.
+        let end = call.end.saturating_sub(timeout::usual(cx));
+        let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
+        let excused = id_bytes(&call.excused, writer);
+        writer.put(
+            STABILITY_CHECK,
+            &StabilityCheck { origin, high, range, wait, excused: Items(&excused) },
+        );
+    }
+
+    pub(super) fn write_stability_answer(&self, origin: OriginName, writer: &mut Writer<'_>) {
+        let Some(call) = self.calls.get(&origin) else { return };
+        let (high, late, is_waiting) = (call.high, id_bytes(&call.late, writer), !call.is_over);
+        writer.put(
+            STABILITY_ANSWER,
+            &StabilityAnswer { origin, high, is_waiting, late: Items(&late) },
+        );
+    }
+}
+
+/// Returns short ids for the wire: as many as fit behind the rest of a stability check or its answer.
+fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
+    const REST: usize = 48;
+    let fitting = ids.iter().take(writer.room().saturating_sub(REST) / 4);
+    fitting.flat_map(|id| id.0.to_le_bytes()).collect()
+}
+
+/// Returns how long an origin waits for a member that is late.
+fn longest<A>(cx: &Context<'_, A>) -> Duration {
+    cx.config.detector.probe_interval * PATIENCE
+}
+
+/// Returns the member that answers for a part of the ring: one that `fits` if there is any.
+fn delegate<A: Address>(
+    cx: &Context<'_, A>,
+    part: Ring,
+    place: usize,
+    fits: impl Fn(&NodeId) -> bool,
+) -> Option<NodeId> {
+    let table = cx.table;
+    let hears =
+        |id: &NodeId| table.get(id).is_some_and(|slot| slot.member.claim.hears_stability_checks());
+    part.nearest(table, place, &|id| hears(id) && fits(id))
+        .or_else(|| part.nearest(table, place, &hears))
+}

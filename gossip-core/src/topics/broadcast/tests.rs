@@ -1,0 +1,196 @@
+//! Tests of broadcasts alone. They compare whole lists of messages.
+
+mod age;
+mod delegate;
+mod heads;
+mod order;
+mod stability;
+mod window;
+
+use alloc::vec::Vec;
+
+use super::draft::Draft;
+use super::*;
+use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::message::heads::{Aged, Head};
+use crate::journal::message::{Fragment, Have, Span, Surplus};
+use crate::journal::topic::Order;
+use crate::membership::effect::Effect;
+use crate::membership::testing::{World, claim, id};
+use crate::transport::draft as outbox;
+
+/// A topic to which the node subscribes, and one to which it does not.
+const NEWS: Topic = Topic(7);
+const OTHER: Topic = Topic(9);
+
+/// Time for which messages wait for those before them.
+const HOLD: Duration = Duration::from_secs(2);
+
+/// The node under test, which is node 0 and knows nodes 1 to `peers`.
+struct Bench {
+    world: World,
+    broadcast: Broadcast,
+}
+
+/// A report to the application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Report {
+    /// A payload, and its sequence number.
+    Told(u64, Vec<u8>),
+    Gap(u64, u64),
+}
+
+use self::Report::{Gap, Told};
+
+impl Bench {
+    fn new(peers: u32) -> Self {
+        Self::with(Config::lan().with(|config| config.broadcast.hold = HOLD), peers)
+    }
+
+    fn with(config: Config, peers: u32) -> Self {
+        let world = World::new(config, peers);
+        let own = OriginName { short: world.table.local().short, life: world.table.local_tag() };
+        let mut broadcast = Broadcast::new(world.now, own, &world.config, Key::new(1, 2));
+        broadcast.journal.subscribe(NEWS);
+        Self { world, broadcast }
+    }
+
+    /// Returns the name of a member in its present life.
+    fn name(&self, origin: u32) -> OriginName {
+        let short = self.world.table.short(&id(origin));
+        let incarnation = self.world.table.get(&id(origin)).unwrap().member.incarnation();
+        OriginName { short, life: self.world.table.target_tag(&id(origin), incarnation) }
+    }
+
+    /// Returns a copy from member 1 of its message with a number, which is its payload too.
+    fn copy(&self, sequence: u64) -> Copy<'static> {
+        const PAYLOADS: [&[u8]; 8] = [b"0", b"1", b"2", b"3", b"4", b"5", b"6", b"7"];
+        Copy {
+            origin: self.name(1),
+            sequence,
+            predecessor: u64::from(sequence > 1),
+            recent: sequence - 1,
+            age: 0,
+            hops: 1,
+            order: Order::Fifo,
+            topic: NEWS,
+            fragment: None,
+            part: Part::Leaf,
+            payload: PAYLOADS.get(sequence as usize).copied().unwrap_or_default(),
+            surplus: Surplus::default(),
+        }
+    }
+
+    fn take(&mut self, copy: Copy<'_>) -> Taken {
+        self.take_from(1, copy)
+    }
+
+    fn take_from(&mut self, member: u32, copy: Copy<'_>) -> Taken {
+        self.take_of(Some(id(member)), copy)
+    }
+
+    fn take_of(&mut self, sender: Option<NodeId>, copy: Copy<'_>) -> Taken {
+        self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
+    }
+
+    /// Takes the name of a message from a member.
+    fn hear(&mut self, member: u32, have: Have) -> Taken {
+        self.broadcast.on_have(&mut self.world.cx(), have, id(member))
+    }
+
+    /// Takes a head of member 1 from a member: its last number and an old one, each with its age in milliseconds.
+    fn take_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
+        let author = author(&self.world.table, self.name(1)).unwrap();
+        self.take_head_of(member, author.byline(), last, old);
+    }
+
+    fn take_head_of(&mut self, member: u32, author: Byline<'_>, last: (u64, u64), old: (u64, u64)) {
+        let [last, old] = [last, old].map(|(sequence, age)| Aged { sequence, surplus: 0, age });
+        let name = name_of(&self.world.table, author).unwrap();
+        let head = Head { author, last, old, is_dropped: true, proof: &[] };
+        self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));
+    }
+
+    /// Takes the requests that the node sends: the member asked, and the holes.
+    fn requests(&mut self) -> Vec<(NodeId, Vec<(u64, u64)>)> {
+        let request = |(to, draft)| match draft {
+            Draft::Journal(JournalDraft::Request { spans, .. }) => {
+                Some((to, spans.iter().map(|span| (span.first, span.last)).collect()))
+            }
+            _ => None,
+        };
+        self.sent().into_iter().filter_map(request).collect()
+    }
+
+    /// Returns the last number that the node has published.
+    fn own_last(&self) -> u64 {
+        self.broadcast.publisher.numbering.last
+    }
+
+    /// Lets a member claim the minor version 1.
+    fn downgrade(&mut self, member: u32) {
+        let claim = crate::member::Claim { versions: [0, 1], ..claim(member, 1) };
+        let now = self.world.now;
+        self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
+    }
+
+    /// Takes the messages that the node sends.
+    fn sent(&mut self) -> Vec<(NodeId, Draft)> {
+        let sent = |effect| match effect {
+            Effect::Send { to, draft: outbox::Draft::Broadcast(draft) } => Some((to, draft)),
+            _ => None,
+        };
+        self.world.effects().into_iter().filter_map(sent).collect()
+    }
+
+    /// Takes a copy. Returns the messages that the node sends.
+    fn after(&mut self, copy: Copy<'_>) -> Vec<(NodeId, Draft)> {
+        assert_eq!(self.take(copy), Taken::Here);
+        self.sent()
+    }
+
+    /// Begins a new life of a member.
+    fn renew(&mut self, member: u32, nonce: u32) {
+        let (now, mut claim) = (self.world.now, claim(member, 0));
+        claim.incarnation.nonce = nonce;
+        self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
+    }
+
+    /// Takes copies. Returns what the node reports of member 1 on the topic.
+    fn reports<'a>(&mut self, copies: impl IntoIterator<Item = Copy<'a>>) -> Vec<Report> {
+        copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Taken::Here));
+        self.take_reports()
+    }
+
+    fn take_reports(&mut self) -> Vec<Report> {
+        let report = |event| match event {
+            Event::Topic(TopicEvent::Published { topic: NEWS, sequence, payload, .. }) => {
+                Some(Told(sequence, payload))
+            }
+            Event::Topic(TopicEvent::Gap { topic: NEWS, first, last, .. }) => {
+                Some(Gap(first, last))
+            }
+            _ => None,
+        };
+        self.world.reported().into_iter().filter_map(report).collect()
+    }
+
+    /// Lets time pass. All timeouts are on time.
+    fn pass(&mut self, time: Duration) {
+        let end = self.world.now + time;
+        while let Some(at) = self.broadcast.next_timeout(&self.world).filter(|at| *at <= end) {
+            self.world.now = at;
+            self.broadcast.on_timeout(&mut self.world);
+            assert!(
+                self.broadcast.next_timeout(&self.world).is_none_or(|next| next > at),
+                "again at {at:?}"
+            );
+        }
+        self.world.now = end;
+    }
+}
+
+/// Returns a report of a message whose payload is its number.
+fn told(sequence: u64) -> Report {
+    Told(sequence, alloc::vec![b'0' + sequence as u8])
+}

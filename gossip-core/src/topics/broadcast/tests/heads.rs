@@ -1,0 +1,211 @@
+//! Heads, the requests that they bring, and the origins that a node forgets.
+
+use alloc::vec;
+
+use super::*;
+use crate::id::ShortId;
+use crate::journal::message::heads::Message as JournalMessage;
+use crate::journal::message::{Ask, Asks};
+use crate::util::hash::Stamp;
+use crate::wire::{Items, Writer, frames, open};
+
+const WINDOW: u64 = 30_000;
+const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
+
+/// Returns a node that has run for ten minutes.
+fn veteran(config: Config) -> Bench {
+    let mut bench = Bench::with(config, 9);
+    bench.pass(Duration::from_secs(600));
+    bench
+}
+
+fn receive(bench: &mut Bench, message: JournalMessage<'_>) -> Option<JournalDraft> {
+    bench.broadcast.journal.on_message(&mut bench.world.cx(), message, || true)
+}
+
+/// Returns the head that the node has of member 1.
+fn head(bench: &Bench) -> u64 {
+    bench.broadcast.journal.window.get(&bench.name(1)).map_or(0, |origin| origin.shared())
+}
+
+/// Returns the answer to the request of a member that needs nothing from an age on.
+fn answer(bench: &mut Bench, holes: &[(u64, u16)], max_age: u32) -> (Vec<(u64, u64)>, bool, u64) {
+    let origin = bench.name(1);
+    let items = holes.iter().flat_map(|&(first, count)| Ask { origin, first, count }.to_bytes());
+    let items: Vec<u8> = items.collect();
+    let asks = Asks { items: Items(&items), max_age: Some(max_age) };
+    let answer = bench.broadcast.on_ask(&mut bench.world.cx(), asks, None, &mut (64 << 10));
+    let Some(JournalDraft::Answer { spans, head, next, .. }) = answer else { panic!("{answer:?}") };
+    (spans.iter().rev().map(|span| (span.first, span.last)).collect(), head.is_some(), next)
+}
+
+#[test]
+fn expired_head_is_a_gap_unless_it_is_older_than_the_node() {
+    for (age, reports) in [(WINDOW, vec![Gap(1, 5)]), (700_000, vec![])] {
+        let mut bench = veteran(Config::lan());
+        bench.take_head(2, (5, age), (0, 0));
+        assert_eq!((bench.take_reports(), bench.requests(), head(&bench)), (reports, vec![], 5));
+        assert_eq!(bench.reports([bench.copy(6)]), [told(6)]);
+    }
+}
+
+#[test]
+fn head_brings_a_request_for_all_that_has_not_expired() {
+    let mut bench = veteran(Config::lan());
+    bench.take_head(2, (9_000, 1_000), (3, WINDOW));
+    assert_eq!(bench.take_reports(), [Gap(1, 3)]);
+    assert_eq!(bench.requests(), [(id(2), vec![(4, 9_000)])]);
+    assert_eq!(head(&bench), 0, "the node cannot answer for it yet");
+    let origin = bench.name(1);
+    let next = receive(&mut bench, JournalMessage::Next { origin, sequence: 500 });
+    repair::send(&mut bench.world.cx(), Some(id(2)), next);
+    assert_eq!(bench.requests(), [(id(2), vec![(500, 9_000)])]);
+}
+
+#[test]
+fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
+    for (sender, reports) in [(1, vec![Gap(2, 3)]), (2, vec![])] {
+        let mut bench = veteran(Config::lan());
+        assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [told(1)]);
+        bench.take_head(sender, (4, 0), (3, 0));
+        let gaps = bench.take_reports().into_iter().filter(|report| matches!(report, Gap(..)));
+        assert_eq!(gaps.collect::<Vec<_>>(), reports);
+    }
+}
+
+#[test]
+fn head_says_whether_its_old_number_is_dropped() {
+    let mut bench = veteran(Config::lan());
+    bench.take(bench.copy(1));
+    let mut old_after = |millis| {
+        bench.pass(Duration::from_millis(millis));
+        let mut draft = JournalDraft::Heads { origins: vec![bench.name(1)], max_age: 1_000 };
+        let mut buf = [0; 1_200];
+        let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
+        bench.broadcast.journal.write(bench.world.now, &mut draft, &mut writer, |_, _, _| true);
+        let (len, _) = writer.finish();
+        let (_, body) = frames(open(&buf[..len], STAMP).unwrap().1).next().unwrap().unwrap();
+        let Ok(JournalMessage::Head(head)) = JournalMessage::read(body) else { panic!("{body:?}") };
+        (head.old.sequence, head.is_dropped)
+    };
+    assert_eq!([old_after(2_000), old_after(WINDOW)], [(1, false), (1, true)]);
+}
+
+#[test]
+fn head_that_nobody_serves_is_a_gap_after_its_own_hold() {
+    let mut bench = Bench::new(3);
+    bench.take_head(2, (2, 0), (0, 0));
+    bench.pass(HOLD / 2);
+    bench.take_head(2, (5, 0), (0, 0));
+    bench.pass(HOLD / 2);
+    assert_eq!(bench.take_reports(), []);
+    bench.pass(HOLD / 2);
+    assert_eq!((bench.take_reports(), head(&bench)), (vec![Gap(1, 5)], 5));
+}
+
+#[test]
+fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
+    let mut bench = veteran(Config::lan());
+    for sequence in 1..=200 {
+        let age = if sequence <= 50 { 20_000 } else { 0 };
+        bench.take(Copy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
+    }
+    assert_eq!(answer(&mut bench, &[(1, u16::MAX)], 10_000), (vec![(51, 114)], true, 115));
+    assert_eq!(
+        answer(&mut bench, &[(1, 2), (199, 9)], 30_000),
+        (vec![(1, 2), (199, 200)], false, 0)
+    );
+}
+
+#[test]
+fn holes_take_turns_where_a_request_cannot_name_all() {
+    let mut bench = veteran(Config::lan());
+    (1..=60).for_each(|number| _ = bench.take(bench.copy(2 * number)));
+    bench.pass(Duration::from_secs(2));
+    let firsts: Vec<_> = bench.requests().iter().map(|(_, holes)| holes[0].0).take(3).collect();
+    assert_eq!(firsts, [1, 97, 1]);
+}
+
+#[test]
+fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
+    for (is_mixed, reports) in [(false, vec![]), (true, vec![told(5)])] {
+        let mut bench = veteran(Config::lan());
+        if is_mixed {
+            bench.downgrade(7);
+        }
+        assert_eq!(bench.reports([Copy { recent: 0, ..bench.copy(5) }]), reports);
+    }
+}
+
+#[test]
+fn node_that_runs_out_of_room_says_so_once() {
+    let mut bench = veteran(Config::lan().with(|config| config.broadcast.max_origins = 4));
+    let publish = |bench: &mut Bench, origin| {
+        bench.reports([Copy { origin: bench.name(origin), ..bench.copy(1) }])
+    };
+    (1..=4).for_each(|origin| assert_eq!(publish(&mut bench, origin), [told(1)]));
+    bench.pass(Duration::from_secs(60));
+    assert_eq!(publish(&mut bench, 5), [Gap(0, 0), told(1)]);
+    assert_eq!(publish(&mut bench, 6), [told(1)]);
+    assert_eq!(publish(&mut bench, 4), [], "a retired origin stays until its room is needed");
+    bench.take_head(2, (1, 60_000), (0, 0));
+    assert_eq!((bench.take_reports(), head(&bench)), (vec![], 0), "it is not taught again");
+}
+
+#[test]
+fn horizon_is_adopted_unless_it_is_younger_than_the_window() {
+    let mut bench = veteran(Config::lan());
+    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    bench.pass(Duration::from_secs(60));
+    let mut adopt = |age| {
+        bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), age);
+        (bench.take_reports(), head(&bench))
+    };
+    assert_eq!(adopt(WINDOW - 1), (vec![], 1));
+    assert_eq!(adopt(700_000), (vec![], 1), "that is before its start");
+    assert_eq!(adopt(70_000), (vec![Gap(0, 0)], 1));
+    assert_eq!(adopt(WINDOW), (vec![], 0), "the application has just heard it");
+}
+
+#[test]
+fn difference_that_stays_is_compared_seldom() {
+    let mut bench = veteran(Config::lan());
+    let mut compares = |sum| {
+        bench.world.wait(1_000);
+        receive(&mut bench, JournalMessage::Sum { sum: [sum; 8], horizon: 0 }).is_some()
+    };
+    assert!(!compares(0));
+    assert_eq!((0..16 + 320).filter(|_| compares(1)).count(), 16 + 20);
+    assert!(compares(2));
+}
+
+#[test]
+fn forged_generation_mutes_no_member() {
+    let mut bench = veteran(Config::lan());
+    let forged = Author { id: id(1), epoch: 1 << 40, nonce: 0, credentials: &[][..] };
+    bench.take_head_of(2, forged, (1, 0), (0, 0));
+    let origin = name_of(&bench.world.table, forged).unwrap();
+    assert_eq!(bench.reports([Copy { origin, ..bench.copy(1) }]), [told(1)]);
+    bench.world.wait(1);
+    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+}
+
+#[test]
+fn horizon_that_moved_during_a_sleep_is_reported() {
+    let mut bench = veteran(Config::lan());
+    for _ in 0..2 {
+        bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), WINDOW);
+        assert_eq!(bench.take_reports(), [Gap(0, 0)]);
+        bench.broadcast.journal.on_sleep(100_000);
+    }
+}
+
+#[test]
+fn head_from_before_the_horizon_stays_out_of_the_sum() {
+    let mut bench = veteran(Config::lan());
+    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    bench.pass(Duration::from_secs(100));
+    bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), WINDOW);
+    bench.take_head(2, (5, 90_000), (0, 0));
+    assert_eq!((bench.take_reports(), head(&bench)), (vec![Gap(0, 0), Gap(2, 5)], 0));
+}

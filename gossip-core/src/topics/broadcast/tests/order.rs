@@ -1,0 +1,335 @@
+//! The order of reports, fragments, and gaps.
+
+use alloc::vec;
+
+use super::*;
+use crate::journal::message::MAX_SEQUENCE;
+
+/// Returns a fragment of a payload that began `distance` messages before.
+fn fragment<'a>(copy: Copy<'a>, distance: u64, index: u32, count: u32) -> Copy<'a> {
+    let fragment = Some(Fragment { distance, index, count });
+    // All fragments name the message before the payload.
+    Copy { fragment, predecessor: 0, ..copy }
+}
+
+/// Returns a copy before which, or with which, payloads took some numbers more than one each.
+fn behind(copy: Copy<'_>, surplus: u64) -> Copy<'_> {
+    let recent = surplus;
+    Copy { surplus: Surplus { total: surplus, recent }, ..copy }
+}
+
+#[test]
+fn message_waits_for_those_before_it() {
+    let mut bench = Bench::new(3);
+    let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([two, four]), []);
+    assert_eq!(bench.reports([one]), [told(1), told(2)]);
+    assert_eq!(bench.reports([three, three, one]), [told(3), told(4)]);
+}
+
+#[test]
+fn unordered_message_waits_for_nothing() {
+    let mut bench = Bench::new(3);
+    let [one, two, three] =
+        [1, 2, 3].map(|number| Copy { order: Order::None, ..bench.copy(number) });
+    assert_eq!(bench.reports([three, one, two]), [told(3), told(1), told(2)]);
+}
+
+#[test]
+fn waiting_message_is_found_behind_others() {
+    let mut bench = Bench::new(3);
+    let elsewhere =
+        [3, 4, 5, 6, 7].map(|number| Copy { topic: OTHER, predecessor: 0, ..bench.copy(number) });
+    let [one, two] = [1, 2].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([two]), []);
+    assert_eq!(bench.reports(elsewhere), []);
+    assert_eq!(bench.reports([one]), [told(1), told(2)]);
+}
+
+#[test]
+fn mixed_orders_keep_the_order_of_ordered_messages() {
+    let mut bench = Bench::new(3);
+    let unordered = [2, 3].map(|number| Copy { order: Order::None, ..bench.copy(number) });
+    let [one, four] = [1, 4].map(|number| bench.copy(number));
+    assert_eq!(bench.reports(unordered), [told(2), told(3)]);
+    assert_eq!(bench.reports([four]), []);
+    assert_eq!(bench.reports([one]), [told(1), told(4)]);
+}
+
+#[test]
+fn hole_is_told_once_after_its_hold() {
+    let mut bench = Bench::new(3);
+    let [one, four] = [1, 4].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([one, four]), [told(1)]);
+    bench.pass(HOLD);
+    bench.pass(Duration::from_secs(1));
+    assert_eq!(bench.take_reports(), [Gap(2, 3), told(4)]);
+    let [two, three] = [2, 3].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([three, two]), [], "too late");
+    assert_eq!(bench.world.stats.broadcast.lost, 2);
+}
+
+#[test]
+fn hole_on_another_topic_is_no_gap() {
+    let mut bench = Bench::new(3);
+    let one = bench.copy(1);
+    let three = Copy { predecessor: 2, ..bench.copy(3) };
+    assert_eq!(bench.reports([one, three]), [told(1), told(3)]);
+    bench.pass(Duration::from_secs(3));
+    assert_eq!(bench.take_reports(), []);
+    assert_eq!(bench.world.stats.broadcast.lost, 1);
+}
+
+#[test]
+fn fragments_are_put_together_in_any_order() {
+    let mut bench = Bench::new(3);
+    let fragments = [0, 1, 2].map(|index| fragment(bench.copy(1 + index), index, index as u32, 3));
+    let [one, two, three] = fragments;
+    let four = Copy { predecessor: 1, ..bench.copy(4) };
+    assert_eq!(bench.reports([four, three, one]), []);
+    assert_eq!(bench.reports([two]), [Told(1, b"123".to_vec()), told(4)]);
+}
+
+#[test]
+fn fragment_behind_a_whole_message_is_no_part_of_it() {
+    let mut bench = Bench::new(3);
+    let [one, three] = [1, 3].map(|number| bench.copy(number));
+    let two = fragment(bench.copy(2), 1, 0, 1);
+    assert_eq!(bench.reports([one, two]), [told(1)]);
+    let four = fragment(bench.copy(4), 1, 0, 1);
+    assert_eq!(bench.reports([four, three]), [told(3)]);
+    assert_eq!(bench.broadcast.journal.window.get(&bench.name(1)).unwrap().waiting_bytes, 0);
+}
+
+#[test]
+fn payload_that_left_the_window_is_one_gap() {
+    let mut bench = Bench::new(3);
+    let window = bench.world.config.broadcast.window;
+    let surplus = |total| Surplus { total, recent: 0 };
+    assert_eq!(bench.reports([fragment(bench.copy(1), 0, 0, 3)]), []);
+    bench.pass(window);
+    let late = Copy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
+    assert_eq!(bench.reports([late]), [Gap(1, 1)]);
+    bench.pass(window);
+    let next = Copy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
+    assert_eq!(bench.reports([next]), [Told(2, b"4".to_vec())]);
+}
+
+#[test]
+fn others_may_come_between_fragments() {
+    let mut bench = Bench::new(3);
+    let first = fragment(bench.copy(1), 0, 0, 2);
+    let between = Copy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
+    let last = fragment(bench.copy(3), 2, 1, 2);
+    assert_eq!(bench.reports([last, between, first]), [Told(1, b"13".to_vec())]);
+}
+
+#[test]
+fn loss_between_fragments_spares_their_payload() {
+    let mut bench = Bench::new(3);
+    let first = fragment(bench.copy(1), 0, 0, 3);
+    let second = fragment(bench.copy(3), 2, 1, 3);
+    let last = fragment(bench.copy(4), 3, 2, 3);
+    assert_eq!(bench.reports([first, second]), []);
+    bench.pass(Duration::from_secs(3));
+    assert_eq!(bench.take_reports(), [], "number 2 was on another topic");
+    assert_eq!(bench.world.stats.broadcast.lost, 1);
+    assert_eq!(bench.reports([last]), [Told(1, b"134".to_vec())]);
+}
+
+#[test]
+fn payload_without_a_fragment_is_a_gap_of_one_message() {
+    for lost in 1..=3 {
+        let mut bench = Bench::new(3);
+        let fragments = [0, 1, 2]
+            .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
+        let five = behind(Copy { predecessor: 2, ..bench.copy(5) }, 2);
+        let four = behind(Copy { topic: OTHER, predecessor: 0, ..bench.copy(4) }, 2);
+        let rest = fragments.into_iter().filter(|copy| copy.sequence != lost);
+        assert_eq!(bench.reports(rest.chain([four, five])), []);
+        bench.pass(Duration::from_secs(3));
+        assert_eq!(bench.take_reports(), [Gap(1, 1), Told(3, b"5".to_vec())], "without {lost}");
+        assert_eq!(bench.reports([fragments[lost as usize - 1]]), []);
+    }
+}
+
+#[test]
+fn gap_counts_messages() {
+    let mut bench = Bench::new(3);
+    // The numbers 2 to 5 were a payload, and number 6 a message.
+    let [one, seven] = [bench.copy(1), behind(bench.copy(7), 3)];
+    assert_eq!(bench.reports([one, seven]), [told(1)]);
+    bench.pass(Duration::from_secs(3));
+    assert_eq!(bench.take_reports(), [Gap(2, 3), Told(4, b"7".to_vec())]);
+    assert_eq!(bench.world.stats.broadcast.lost, 5);
+}
+
+#[test]
+fn copy_without_its_surplus_gets_that_of_its_neighbour() {
+    let mut bench = Bench::new(3);
+    // A payload took the numbers 1 to 3. An old member has passed on number 5.
+    let payload = [0, 1, 2]
+        .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
+    let [four, six] = [4, 6].map(|number| behind(bench.copy(number), 2));
+    let four = Copy { predecessor: 1, ..four };
+    let five = bench.copy(5);
+    let reports = bench.reports(payload.into_iter().chain([four, five, six]));
+    let numbers = reports.into_iter().map(|report| match report {
+        Told(number, _) => number,
+        Gap(..) => 0,
+    });
+    assert_eq!(numbers.collect::<Vec<_>>(), [1, 2, 3, 4]);
+}
+
+#[test]
+fn message_that_ends_a_hole_finds_room() {
+    let mut bench = Bench::new(3);
+    let unordered =
+        |bench: &Bench, number| Copy { order: Order::None, recent: 0, ..bench.copy(number) };
+    let one = unordered(&bench, 1);
+    assert_eq!(bench.reports([one]).len(), 1);
+    for number in 0..1_024 {
+        let copy = Copy { recent: 98 + 2 * number, ..unordered(&bench, 100 + 2 * number) };
+        assert_eq!(bench.take(copy), Taken::Here);
+    }
+    let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
+    assert_eq!(bench.take(Copy { recent: 38, ..refused }), Taken::Refused);
+    // The origin still has number 50, and nothing before it.
+    let says = Copy { recent: 2_097, ..unordered(&bench, 2_147) };
+    assert_eq!(bench.take(says), Taken::Here);
+    assert_eq!(bench.take(last), Taken::Here);
+}
+
+#[test]
+fn false_count_hides_no_gap() {
+    let mut bench = Bench::new(3);
+    let [one, four] = [bench.copy(1), behind(bench.copy(4), 2)];
+    assert_eq!(bench.reports([one, four]), [told(1)]);
+    bench.pass(Duration::from_secs(3));
+    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"4".to_vec())]);
+}
+
+#[test]
+fn complete_payload_between_two_holes_is_reported() {
+    let mut bench = Bench::new(3);
+    let first = Copy { predecessor: 1, ..fragment(bench.copy(2), 0, 0, 2) };
+    let last = Copy { predecessor: 2, ..fragment(bench.copy(3), 1, 1, 2) };
+    // Nobody has anything up to number 4 any more.
+    let five = Copy { recent: 0, predecessor: 1, ..bench.copy(5) };
+    assert_eq!(bench.reports([first, last]), []);
+    assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
+    bench.take_head(2, (5, 0), (4, 0));
+    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), told(5)]);
+}
+
+#[test]
+fn payload_that_began_before_subscription_is_not_reported() {
+    let mut bench = Bench::new(3);
+    let [first, last] = [0, 1].map(|index| fragment(bench.copy(1 + index), index, index as u32, 2));
+    let three = Copy { predecessor: 1, ..bench.copy(3) };
+    bench.broadcast.journal.unsubscribe(NEWS);
+    assert_eq!(bench.reports([first]), []);
+    bench.broadcast.journal.subscribe(NEWS);
+    assert_eq!(bench.reports([last, three]), [told(3)]);
+}
+
+#[test]
+fn payload_without_a_beginning_holds_nothing_up() {
+    let mut bench = Bench::new(3);
+    // The first fragment is older than this node.
+    let last = Copy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
+    let three = Copy { recent: 0, predecessor: 1, ..bench.copy(3) };
+    assert_eq!(bench.reports([last, three]), []);
+    bench.take_head(2, (3, 0), (1, 5_000));
+    assert_eq!(bench.take_reports(), [told(3)]);
+}
+
+#[test]
+fn former_life_stays_repairable_until_a_later_one_is_reported() {
+    let mut bench = Bench::new(3);
+    let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([two, four]), []);
+    bench.renew(1, 1);
+    assert_eq!(bench.reports([one]), [told(1), told(2)]);
+    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    assert_eq!(bench.reports([three]), [Gap(3, 3), Gap(4, 4)]);
+}
+
+#[test]
+fn lost_numbers_are_counted_without_overflow() {
+    let mut bench = Bench::new(6);
+    for origin in 1..=6 {
+        let origin = bench.name(origin);
+        let one = Copy { origin, ..bench.copy(1) };
+        let last = Copy { origin, recent: 0, ..bench.copy(MAX_SEQUENCE) };
+        let missing = Gap(2, MAX_SEQUENCE - 1);
+        assert_eq!(bench.reports([one, last]), [told(1), missing, Told(1 << 62, vec![])]);
+    }
+    assert_eq!(bench.world.stats.broadcast.lost, u64::MAX);
+}
+
+#[test]
+fn forged_names_mute_no_origin() {
+    let mut bench = Bench::new(3);
+    let forged = Have { origin: bench.name(1), high: 1 << 61, count: 0, age: 0 };
+    let hear = |bench: &mut Bench| bench.hear(1, forged);
+    // Before the first message, and after it.
+    assert_eq!(hear(&mut bench), Taken::Here);
+    let [one, two] = [1, 2].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([one]), [told(1)]);
+    assert_eq!(hear(&mut bench), Taken::Here);
+    assert_eq!(bench.reports([two]), [told(2)]);
+    bench.pass(Duration::from_secs(5));
+    assert_eq!(bench.take_reports(), []);
+    let three = bench.copy(3);
+    assert_eq!(bench.reports([three]), [told(3)]);
+}
+
+#[test]
+fn message_of_a_forgotten_topic_names_a_predecessor() {
+    let mut bench = Bench::new(3);
+    let mut publish = |number: u32| {
+        let cx = &mut bench.world.cx();
+        let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
+        for member in 1..=3 {
+            let receipt = Receipt { origin: cx.table.local().short, sequence: sequence as u32 };
+            bench.broadcast.on_received(cx, (id(member), Load::NONE), [receipt].into_iter());
+        }
+        let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
+        (sequence, kept.unwrap().predecessor)
+    };
+    for number in 0..1_030 {
+        let expected = if number < 1_025 { 0 } else { u64::from(number) - 1_024 };
+        assert_eq!(publish(number), (u64::from(number) + 1, expected));
+    }
+    assert_eq!(publish(0), (1_031, 6), "six topics are forgotten, this one first");
+}
+
+#[test]
+fn pause_of_this_node_gives_nothing_up() {
+    let mut bench = Bench::new(3);
+    let [one, three] = [1, 3].map(|number| bench.copy(number));
+    assert_eq!(bench.reports([one, three]), [told(1)]);
+    let pause = Duration::from_secs(10);
+    bench.world.now = bench.world.now + pause;
+    bench.broadcast.postpone(&bench.world, pause);
+    bench.pass(Duration::from_secs(1));
+    assert_eq!(bench.take_reports(), []);
+    let two = bench.copy(2);
+    assert_eq!(bench.reports([two]), [told(2), told(3)]);
+}
+
+#[test]
+fn no_message_takes_the_number_of_a_payload_that_waits() {
+    let mut bench = Bench::new(30);
+    // As many fragments as may be on their way, which nobody acknowledges.
+    let mut publish = |topic, len| {
+        let cx = &mut bench.world.cx();
+        bench.broadcast.publish(cx, topic, &vec![7; len], Order::Fifo)
+    };
+    let numbers: Vec<u64> = (0..200)
+        .filter_map(|_| publish(NEWS, 4_000).ok().or_else(|| publish(OTHER, 1).ok()))
+        .collect();
+    assert!(numbers.is_sorted_by(|one, next| one < next), "{numbers:?}");
+    assert!(numbers.len() > 150, "{} messages", numbers.len());
+}

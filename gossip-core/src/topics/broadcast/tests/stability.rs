@@ -1,0 +1,203 @@
+//! Stability checks: questions, answers, and members for which nobody waits.
+
+use super::*;
+use crate::id::ShortId;
+use crate::journal::message::{Range, StabilityAnswer, StabilityCheck};
+use crate::member::Level;
+use crate::wire::Items;
+
+/// Returns the questions that the node sends: the member asked, and its part of the ring.
+fn questions(bench: &mut Bench) -> Vec<(NodeId, Range)> {
+    let question = |(to, draft)| match draft {
+        Draft::StabilityCheck { range, .. } => Some((to, range)),
+        _ => None,
+    };
+    bench.sent().into_iter().filter_map(question).collect()
+}
+
+/// Returns the members to which the node sends an answer.
+fn answered(bench: &mut Bench) -> Vec<NodeId> {
+    let answer = |(to, draft)| matches!(draft, Draft::StabilityAnswer { .. }).then_some(to);
+    bench.sent().into_iter().filter_map(answer).collect()
+}
+
+/// Lets a member answer the stability check of the node up to a number.
+fn answer(bench: &mut Bench, from: NodeId, high: u64, is_waiting: bool) {
+    let answer = StabilityAnswer { origin: bench.name(0), high, is_waiting, late: Items(&[]) };
+    bench.broadcast.on_stability_answer(&mut bench.world.cx(), from, answer);
+}
+
+/// Asks the node whether a part of the ring has the messages of member 1.
+fn ask(bench: &mut Bench, high: u64, range: Range) {
+    let origin = bench.name(1);
+    let question = StabilityCheck { origin, high, range, wait: 5_000, excused: Items(&[]) };
+    bench.broadcast.on_stability_check(&mut bench.world.cx(), id(2), question);
+}
+
+fn publish(bench: &mut Bench) {
+    bench.broadcast.publish(&mut bench.world.cx(), NEWS, b"x", Order::Fifo).unwrap();
+}
+
+/// Publishes and leaves, so that the node asks whether all have the message.
+fn call(bench: &mut Bench) -> Vec<(NodeId, Range)> {
+    bench.sent();
+    publish(bench);
+    bench.broadcast.leave(&mut bench.world.cx());
+    questions(bench)
+}
+
+/// Returns the part of the ring that is one member.
+fn only(bench: &Bench, member: u32) -> Range {
+    let short = bench.world.table.short(&id(member));
+    Range { first: short, last: short }
+}
+
+#[test]
+fn origin_keeps_messages_until_all_parts_have_answered() {
+    let mut bench = Bench::new(30);
+    let asked = call(&mut bench);
+    assert_eq!(asked.len(), 5);
+    for (member, _) in asked {
+        assert!(!bench.broadcast.is_heard());
+        answer(&mut bench, member, 1, false);
+    }
+    assert!(bench.broadcast.is_heard());
+}
+
+#[test]
+fn old_messages_are_checked_only_for_members_without_heads() {
+    let mut bench = Bench::new(30);
+    let check = |bench: &mut Bench| {
+        publish(bench);
+        bench.pass(bench.world.config.broadcast.window / 2);
+        questions(bench).len()
+    };
+    assert_eq!(check(&mut bench), 0);
+    bench.downgrade(7);
+    assert_eq!(check(&mut bench), 5);
+}
+
+#[test]
+fn silent_member_is_replaced_and_a_waiting_one_is_not() {
+    let mut bench = Bench::new(30);
+    let asked = call(&mut bench);
+    let (silent, part) = asked[2];
+    let (waiting, _) = asked[3];
+    let again: Vec<_> = (0..60)
+        .flat_map(|_| {
+            answer(&mut bench, waiting, 1, true);
+            bench.pass(Duration::from_millis(20));
+            questions(&mut bench)
+        })
+        .collect();
+    assert!(again.iter().any(|(to, range)| *range == part && *to != silent));
+    assert!(again.iter().all(|(to, range)| *range != asked[3].1 || *to == waiting));
+}
+
+#[test]
+fn dead_member_is_not_waited_for() {
+    let mut bench = Bench::new(2);
+    for (member, _) in call(&mut bench) {
+        if member == id(1) {
+            answer(&mut bench, member, 1, false);
+        }
+    }
+    assert!(!bench.broadcast.is_heard());
+    bench.world.accuse(2, Level::Dead, 9);
+    bench.pass(Duration::from_millis(500));
+    assert!(bench.broadcast.is_heard());
+}
+
+#[test]
+fn late_member_is_waited_for_once() {
+    let mut bench = Bench::new(2);
+    let wait = |bench: &mut Bench| {
+        for (member, _) in call(bench) {
+            if member == id(1) {
+                answer(bench, member, bench.own_last(), false);
+            }
+        }
+        let begin = bench.world.now;
+        while !bench.broadcast.is_heard() {
+            bench.pass(Duration::from_millis(10));
+            answer(bench, id(2), bench.own_last(), true);
+        }
+        bench.world.now.saturating_duration_since(begin)
+    };
+    assert!(wait(&mut bench) >= Duration::from_secs(4));
+    assert!(wait(&mut bench) <= Duration::from_secs(2), "it is excused");
+    bench.pass(bench.world.config.broadcast.window);
+    assert!(wait(&mut bench) >= Duration::from_secs(4), "the excuse ends with the window");
+}
+
+#[test]
+fn silent_member_is_waited_for_again_once_it_responds() {
+    let mut bench = Bench::new(2);
+    let wait = |bench: &mut Bench| {
+        call(bench);
+        answer(bench, id(1), bench.own_last(), false);
+        let begin = bench.world.now;
+        while !bench.broadcast.is_heard() {
+            bench.pass(Duration::from_millis(10));
+        }
+        bench.world.now.saturating_duration_since(begin)
+    };
+    assert!(wait(&mut bench) >= Duration::from_secs(4));
+    assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
+    bench.broadcast.on_received(&mut bench.world.cx(), (id(2), Load::NONE), core::iter::empty());
+    assert!(wait(&mut bench) >= Duration::from_secs(4));
+}
+
+#[test]
+fn member_answers_once_it_has_everything() {
+    let mut bench = Bench::new(3);
+    let alone = only(&bench, 0);
+    let [one, two] = [1, 2].map(|number| bench.copy(number));
+    bench.take(one);
+    ask(&mut bench, 2, alone);
+    assert_eq!(answered(&mut bench), []);
+    bench.take(two);
+    assert_eq!(answered(&mut bench), [id(2)]);
+    ask(&mut bench, 2, alone);
+    assert_eq!(answered(&mut bench), [id(2)], "whoever asks again hears it again");
+}
+
+#[test]
+fn answer_for_one_part_is_none_for_another() {
+    let mut bench = Bench::new(3);
+    let (one, alone) = (bench.copy(1), only(&bench, 0));
+    bench.take(one);
+    ask(&mut bench, 1, alone);
+    assert_eq!(answered(&mut bench), [id(2)]);
+    let all = Range { first: ShortId(0), last: ShortId(u32::MAX) };
+    ask(&mut bench, 1, all);
+    assert_eq!(questions(&mut bench).len(), 3);
+}
+
+#[test]
+fn answer_for_one_life_is_none_for_the_next() {
+    let mut bench = Bench::new(3);
+    let alone = only(&bench, 0);
+    let one = bench.copy(1);
+    bench.take(one);
+    ask(&mut bench, 1, alone);
+    assert_eq!(answered(&mut bench), [id(2)]);
+    bench.renew(1, 1);
+    let have = Have { origin: bench.name(1), high: 1, count: 1, age: 0 };
+    bench.hear(2, have);
+    ask(&mut bench, 1, alone);
+    assert_eq!(answered(&mut bench), []);
+}
+
+#[test]
+fn forged_name_of_this_node_keeps_it_from_nothing() {
+    let mut bench = Bench::new(3);
+    let have = Have { origin: bench.name(0), high: 60_000, count: 0, age: 0 };
+    bench.hear(2, have);
+    assert!(bench.broadcast.is_heard());
+    publish(&mut bench);
+    for (member, _) in call(&mut bench) {
+        answer(&mut bench, member, 60_002, false);
+    }
+    assert!(bench.broadcast.is_heard());
+}

@@ -1,0 +1,130 @@
+//! The bounds of kept messages.
+
+use super::*;
+use crate::journal::message::{Ask, Asks};
+
+/// A window of ten messages with payloads of 288 bytes.
+fn narrow() -> Config {
+    Config::lan().with(|config| {
+        config.broadcast.max_payload = 1_024;
+        config.broadcast.window_bytes = 4_096;
+    })
+}
+
+const PAYLOAD: &[u8] = &[7; 288];
+
+/// Returns a copy of a message that waits for nothing.
+fn copy(bench: &Bench, origin: u32, sequence: u64) -> Copy<'static> {
+    let origin = bench.name(origin);
+    Copy { origin, predecessor: 0, payload: PAYLOAD, ..bench.copy(sequence) }
+}
+
+/// Returns the numbers of an origin's messages that the node still has for others.
+fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
+    let items = Ask { origin: bench.name(origin), first: 1, count: 1_000 }.to_bytes();
+    let asks = Asks { items: crate::wire::Items(&items), max_age: None };
+    match bench.broadcast.on_ask(&mut bench.world.cx(), asks, None, &mut (1 << 20)) {
+        Some(JournalDraft::Answer { spans, .. }) => {
+            spans.iter().rev().flat_map(|span| span.first..=span.last).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+#[test]
+fn oldest_messages_leave_a_full_window() {
+    let mut bench = Bench::with(narrow(), 3);
+    // Three origins take turns, so none of them fills half.
+    for sequence in 1..=7 {
+        for origin in 1..=3 {
+            let copy = copy(&bench, origin, sequence);
+            assert_eq!(bench.reports([copy]), [Told(sequence, PAYLOAD.to_vec())]);
+        }
+    }
+    assert_eq!(bench.world.stats.broadcast.evicted, 21 - 10);
+    assert_eq!(kept(&mut bench, 1), [5, 6, 7]);
+    assert_eq!(kept(&mut bench, 2), [5, 6, 7]);
+    assert_eq!(kept(&mut bench, 3), [4, 5, 6, 7]);
+}
+
+#[test]
+fn busy_origin_pushes_out_only_its_own_messages() {
+    let mut bench = Bench::with(narrow(), 3);
+    for sequence in 1..=5 {
+        let copy = copy(&bench, 2, sequence);
+        bench.take(copy);
+    }
+    for sequence in 1..=500 {
+        let copy = copy(&bench, 1, sequence);
+        bench.take(copy);
+    }
+    assert_eq!(kept(&mut bench, 2), [1, 2, 3, 4, 5]);
+    assert_eq!(kept(&mut bench, 1), [496, 497, 498, 499, 500]);
+}
+
+#[test]
+fn last_message_that_made_room_and_stays_away_is_a_gap() {
+    let mut bench = Bench::with(narrow(), 3);
+    for sequence in 2..=20 {
+        bench.take(Copy { predecessor: 1, ..copy(&bench, 1, sequence) });
+    }
+    bench.pass(Duration::from_secs(70));
+    let reports = bench.take_reports();
+    assert!(matches!(reports[..], [Gap(1, 1), .., Gap(_, 20)]), "{reports:?}");
+}
+
+#[test]
+fn old_messages_leave_nothing_behind() {
+    let mut bench = Bench::new(3);
+    for sequence in 1..=3 {
+        let copy = bench.copy(sequence);
+        bench.take(copy);
+    }
+    bench.pass(Duration::from_millis(29_999));
+    assert_eq!(kept(&mut bench, 1), [1, 2, 3]);
+    bench.pass(Duration::from_millis(1));
+    assert!(bench.broadcast.journal.window.is_empty());
+    bench.pass(Duration::from_secs(1));
+    assert_eq!(bench.broadcast.next_timeout(&bench.world), None);
+}
+
+#[test]
+fn message_that_came_late_is_not_passed_on_late() {
+    let mut bench = Bench::new(3);
+    bench.pass(Duration::from_secs(60));
+    let copy = Copy { age: 20_000, ..bench.copy(1) };
+    assert_eq!(bench.reports([copy]), [told(1)]);
+    bench.pass(Duration::from_millis(9_999));
+    assert_eq!(kept(&mut bench, 1), [1]);
+    bench.pass(Duration::from_millis(1));
+    assert!(kept(&mut bench, 1).is_empty());
+}
+
+#[test]
+fn names_do_not_push_out_origins_with_messages() {
+    let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
+    let mut bench = Bench::with(config, 20);
+    let one = bench.copy(1);
+    assert_eq!(bench.reports([one]), [told(1)]);
+    for origin in 2..=20 {
+        let have = Have { origin: bench.name(origin), high: 9, count: 9, age: 0 };
+        assert_eq!(bench.hear(2, have), Taken::Here);
+    }
+    assert_eq!(bench.broadcast.journal.window.origins().len(), 1);
+    assert_eq!(bench.reports([one]), [], "not twice");
+    assert_eq!(bench.world.stats.broadcast.repeated, 1);
+}
+
+#[test]
+fn heads_do_not_push_out_origins_with_messages() {
+    let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
+    let mut bench = Bench::with(config, 3);
+    let one = bench.copy(1);
+    assert_eq!(bench.reports([one]), [told(1)]);
+    for nonce in 0..20 {
+        let author = Author { id: id(99), epoch: 1, nonce, credentials: &[][..] };
+        bench.take_head_of(2, author, (9, 0), (0, 0));
+    }
+    assert_eq!(bench.broadcast.journal.window.origins().len(), 3);
+    assert_eq!(bench.reports([one]), [], "not twice");
+}

@@ -1,0 +1,4 @@
+//! Topics: messages to all members, and queries.
+
+pub(crate) mod broadcast;
+pub(crate) mod query;

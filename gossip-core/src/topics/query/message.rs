@@ -1,0 +1,70 @@
+//! The messages of queries.
+
+use serde::{Deserialize, Serialize};
+
+use crate::journal::topic::Topic;
+use crate::wire::{Unread, take};
+
+/// Kinds of the messages of queries.
+pub(crate) const ROOM: u8 = 0xa0;
+pub(crate) const QUESTION: u8 = ROOM;
+pub(crate) const ANSWER: u8 = ROOM | 1;
+
+/// A message of queries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Message<'a> {
+    Question(Question<'a>),
+    Answer(Answer<'a>),
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+        match kind {
+            QUESTION => take(body).map(Self::Question),
+            ANSWER => take(body).map(Self::Answer),
+            _ => Err(Unread::Unknown),
+        }
+    }
+}
+
+/// A question. Each receiver answers or declines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Question<'a> {
+    /// A random number that the answer repeats.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) id: u32,
+    pub(crate) topic: Topic,
+    /// Milliseconds over which the receivers spread their answers.
+    pub(crate) spread: u32,
+    /// Milliseconds until the asker waits no longer. A question without any calls off an earlier one.
+    pub(crate) timeout: u32,
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
+    pub(crate) payload: &'a [u8],
+}
+
+impl Question<'_> {
+    /// Bytes of the longest question, besides its payload.
+    pub(crate) const OVERHEAD: usize = 4 + 4 + 5 + 5 + 3;
+
+    /// Returns the question that calls off another one. On its topic no application answers, also where it
+    /// is taken for a new question.
+    pub(crate) const fn over(id: u32) -> Self {
+        Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[] }
+    }
+}
+
+/// The answer to a question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Answer<'a> {
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) id: u32,
+    /// Whether the sender has no answer.
+    pub(crate) declined: bool,
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
+    pub(crate) payload: &'a [u8],
+}
+
+impl Answer<'_> {
+    /// Bytes of the longest answer, besides its payload.
+    pub(crate) const OVERHEAD: usize = 4 + 1 + 3;
+}

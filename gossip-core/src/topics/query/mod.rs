@@ -1,0 +1,344 @@
+//! Queries: a question to some or all members, and an end that names those that did not answer.
+//!
+//! A question to many members travels as a message to all. Each member answers the asker directly, at
+//! a random moment of a spread: otherwise thousands of answers would overflow the asker's socket
+//! buffer. The asker asks the silent ones again. A query ends as soon as each member has answered,
+//! declined, left or died.
+
+mod asked;
+pub(crate) mod draft;
+pub(crate) mod handle;
+pub(crate) mod message;
+mod open;
+#[cfg(test)]
+mod tests;
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use asked::{Heard, MAX_OF_ONE, Questions, Untaken};
+use draft::Draft;
+use message::{Answer, Question};
+use open::{Open, Plan};
+
+use crate::events::query::{QueryEvent, QueryId, QuestionId};
+use crate::journal::topic::Topic;
+use crate::membership::context::{Context, Machine, State};
+use crate::membership::effect::Effect;
+use crate::transport::draft::RequestKind;
+use crate::util::hash::Key;
+use crate::util::rng::Rng;
+use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
+
+/// Number of members up to which each gets a question of its own.
+const FEW: usize = 64;
+
+/// Time over which one member's answer is spread: a socket buffer of the usual size takes the others.
+const SPREAD_EACH: Duration = Duration::from_micros(20);
+
+/// Longest time until the end of a query: 49 days, the milliseconds that a question has room for.
+const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
+
+/// Longest time for which a node delays an answer, whatever the asker says.
+const MAX_SPREAD: Duration = Duration::from_secs(5);
+
+/// Largest answer.
+const MAX_ANSWER: usize = 64 << 10;
+
+/// The members that a query asks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Targets {
+    /// All live members, this node included.
+    All,
+    /// This many live members at random, without this node.
+    Random(usize),
+    /// These members, as far as they are live.
+    Members(Vec<NodeId>),
+}
+
+/// The queries and questions of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Queries {
+    rng: Rng,
+    open: Vec<Open>,
+    asked: Questions,
+    /// The topics on which the application answers.
+    topics: Vec<Topic>,
+    /// The queries whose question or end has to be published to all members.
+    pub(crate) unpublished: Vec<u32>,
+}
+
+/// Returns the largest payload of a question.
+///
+/// Programs rely on this limit, so it does not follow the overhead of a broadcast. A query to all members that
+/// exceeds one copy travels in fragments.
+pub(crate) fn max_question(config: &Config) -> usize {
+    const RESERVED: usize = 72;
+    config.datagram_budget - SEAL - ENVELOPE - HEADER - RESERVED - Question::OVERHEAD
+}
+
+/// Returns the largest answer that fits into a datagram.
+pub(crate) fn max_datagram_answer(config: &Config) -> usize {
+    config.datagram_budget - SEAL - ENVELOPE - HEADER - Answer::OVERHEAD
+}
+
+impl Queries {
+    pub(crate) fn new(entropy: &[u8; 32], secret: Key) -> Self {
+        Self {
+            rng: Rng::new(entropy, "query"),
+            open: Vec::new(),
+            asked: Questions::new(secret),
+            topics: Vec::new(),
+            unpublished: Vec::new(),
+        }
+    }
+
+    pub(crate) fn accept(&mut self, topic: Topic) {
+        if let Err(index) = self.topics.binary_search(&topic) {
+            self.topics.insert(index, topic);
+        }
+    }
+
+    pub(crate) fn refuse(&mut self, topic: Topic) {
+        if let Ok(index) = self.topics.binary_search(&topic) {
+            self.topics.remove(index);
+        }
+    }
+
+    /// Asks members. `times` are the time until the end, and the one that an answer may take on its way.
+    pub(crate) fn ask<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        topic: Topic,
+        payload: &[u8],
+        targets: &Targets,
+        times: (Duration, Duration),
+    ) -> Result<QueryId, CommandError> {
+        let limit = max_question(cx.config);
+        if payload.len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        if self.open.len() >= MAX_OF_ONE {
+            return Err(CommandError::Busy);
+        }
+        let members = self.members(cx, targets);
+        let mut id = self.rng.next_u32();
+        while self.get(id).is_some() {
+            id = id.wrapping_add(1);
+        }
+        cx.stats.query.asked += 1;
+        let (timeout, patience) = (times.0.min(MAX_TIMEOUT), times.1);
+        let is_large = members.len() > FEW;
+        let each = if is_large { SPREAD_EACH } else { Duration::ZERO };
+        let spread = each * u32::try_from(members.len()).unwrap_or(u32::MAX);
+        let (is_to_all, spread) = (is_large && *targets == Targets::All, spread.min(timeout / 2));
+        let plan = Plan { topic, payload: payload.into(), is_to_all, timeout, spread, patience };
+        self.open.push(Open::new(cx.now, id, members, plan));
+        self.finish(cx);
+        let Some(open) = self.open.iter().find(|open| open.id == id) else {
+            return Ok(QueryId(id));
+        };
+        self.unpublished.extend(open.ask(cx));
+        let own = cx.table.local().member.id;
+        if open.pending(&own).is_some() {
+            let question = Question { spread: 0, payload, ..open.question(cx.now) };
+            self.on_question(cx, own, question);
+        }
+        Ok(QueryId(id))
+    }
+
+    fn members<A: Address>(&mut self, cx: &Context<'_, A>, targets: &Targets) -> Vec<NodeId> {
+        let own = cx.table.local().member.id;
+        let is_live =
+            |id: &NodeId| cx.table.visible(id).is_some_and(|slot| slot.member.status().is_live());
+        match targets {
+            Targets::All => {
+                let others = cx.table.live().map(|slot| slot.member.id);
+                others.chain([own]).collect()
+            }
+            Targets::Random(count) => {
+                let mut members: Vec<NodeId> = cx.table.live().map(|slot| slot.member.id).collect();
+                let count = members.len().min(*count);
+                for place in 0..count {
+                    let other = place + self.rng.below(members.len() - place);
+                    members.swap(place, other);
+                }
+                members.truncate(count);
+                members
+            }
+            Targets::Members(members) => members.iter().copied().filter(is_live).collect(),
+        }
+    }
+
+    /// Ends a query before its time, and tells the members that have not answered.
+    pub(crate) fn cancel<A: Address>(&mut self, cx: &mut Context<'_, A>, id: QueryId) {
+        let Some(place) = self.open.iter().position(|open| open.id == id.0) else { return };
+        self.unpublished.extend(self.open.remove(place).call_off(cx));
+        self.on_question(cx, cx.table.local().member.id, Question::over(id.0));
+    }
+
+    /// Returns the question of a query, or the one that calls it off if it has ended.
+    pub(crate) fn question(&self, now: Instant, id: u32) -> Question<'_> {
+        self.get(id).map_or(Question::over(id), |open| open.question(now))
+    }
+
+    /// Ends all queries: this node stops. Returns the reports of their ends.
+    pub(crate) fn stop(&mut self) -> impl Iterator<Item = QueryEvent> + use<> {
+        core::mem::take(&mut self.open).into_iter().map(Open::finish)
+    }
+
+    /// Handles a question of a member, or of this node itself.
+    pub(crate) fn on_question<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        question: Question<'_>,
+    ) {
+        let Question { id, topic, spread, timeout, payload } = question;
+        let key = QuestionId { from, id };
+        let due = if spread == 0 {
+            cx.now
+        } else {
+            cx.now + self.rng.within(MAX_SPREAD.min(Duration::from_millis(spread.into())))
+        };
+        let timeout = Duration::from_millis(timeout.into());
+        match self.asked.on_question(cx.now, key, due, timeout) {
+            Heard::New => {}
+            Heard::Known { answered } => {
+                cx.stats.query.repeated += 1;
+                if answered {
+                    self.send_answer(cx, key);
+                }
+                return;
+            }
+            Heard::Over => return,
+            Heard::Refused => {
+                cx.stats.query.refused += 1;
+                return;
+            }
+        }
+        cx.stats.query.questions += 1;
+        if self.topics.binary_search(&topic).is_ok() {
+            let payload = payload.into();
+            cx.emit(Event::Query(QueryEvent::Asked { question: key, topic, from, payload }));
+        } else {
+            // Nobody here answers on this topic.
+            let _ = self.answer(cx, key, None);
+        }
+    }
+
+    /// Sends an answer, or declines.
+    pub(crate) fn answer<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        question: QuestionId,
+        answer: Option<&[u8]>,
+    ) -> Result<(), CommandError> {
+        if answer.is_some_and(|answer| answer.len() > max_answer(cx.config)) {
+            return Err(CommandError::TooLarge { limit: max_answer(cx.config) });
+        }
+        let may_leave = self.asked.take(cx.now, question, answer);
+        match may_leave {
+            Ok(true) => self.send_answer(cx, question),
+            Ok(false) => {}
+            Err(Untaken::Over) => return Err(CommandError::QuestionOver),
+            Err(Untaken::Full) => return Err(CommandError::Busy),
+        }
+        Ok(())
+    }
+
+    /// Sends an answer to the asker: by request if it is too large for a datagram.
+    fn send_answer<A: Address>(&mut self, cx: &mut Context<'_, A>, question: QuestionId) {
+        let Some(answer) = self.kept_answer(&question) else { return };
+        let (to, len) = (question.from, answer.map_or(0, <[u8]>::len));
+        if to == cx.table.local().member.id {
+            let payload = answer.unwrap_or_default().to_vec();
+            let answer = Answer { id: question.id, declined: answer.is_none(), payload: &payload };
+            self.on_answer(cx, to, answer);
+        } else if len > max_datagram_answer(cx.config) {
+            cx.push(Effect::Request { to, kind: RequestKind::Answer(question) });
+        } else {
+            cx.send(to, Draft::Answer(question));
+        }
+    }
+
+    /// Returns whether the asker of a question waits for the answer of this node.
+    pub(crate) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
+        self.asked.is_open(now, question)
+    }
+
+    /// Returns the answer to a question, `None` in it if this node declined.
+    pub(crate) fn kept_answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
+        self.asked.answer(question)
+    }
+
+    /// Handles an answer of a member.
+    pub(crate) fn on_answer<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        answer: Answer<'_>,
+    ) {
+        let Answer { id, declined, payload } = answer;
+        let due = self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
+        if !due {
+            cx.stats.query.unexpected += 1;
+            return;
+        }
+        if !declined {
+            let (id, payload) = (QueryId(id), payload.into());
+            cx.emit(Event::Query(QueryEvent::Answered { id, from, payload }));
+        }
+        self.finish(cx);
+    }
+
+    /// Handles the end of a member: it will not answer, and waits for no answers.
+    pub(crate) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
+        self.asked.on_gone(cx.now, member);
+        self.open.iter_mut().for_each(|open| open.on_gone(member));
+        self.finish(cx);
+    }
+
+    fn get(&self, id: u32) -> Option<&Open> {
+        self.open.iter().find(|open| open.id == id)
+    }
+
+    /// Reports the ends of queries that have come.
+    fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some(place) = self.open.iter().position(|open| open.has_ended(cx.now)) {
+            cx.emit(Event::Query(self.open.remove(place).finish()));
+        }
+    }
+}
+
+impl<A: Address> Machine<A> for Queries {
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        let open = self.open.iter().map(Open::next_timeout).min();
+        time::earliest([open, self.asked.next_timeout()])
+    }
+
+    fn on_timeout(&mut self, state: &mut State<A>) {
+        let cx = &mut state.cx();
+        while let Some(question) = self.asked.pop_due(cx.now) {
+            self.send_answer(cx, question);
+        }
+        self.asked.expire(cx.now);
+        self.open.iter_mut().for_each(|open| open.repeat(cx));
+        self.finish(cx);
+    }
+
+    // The application waits for the end of a query.
+    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+}
+
+/// Returns the largest answer: 64 KiB, or without requests as much as fits into a datagram.
+pub(crate) fn max_answer(config: &Config) -> usize {
+    if config.requests.enabled {
+        let room = config.requests.max_frame - SEAL - ENVELOPE - HEADER - 1 - Answer::OVERHEAD;
+        MAX_ANSWER.min(room)
+    } else {
+        max_datagram_answer(config)
+    }
+}

@@ -1,0 +1,170 @@
+//! Queries by themselves.
+
+use super::*;
+use crate::member::Claim;
+use crate::membership::testing::{World, claim, id};
+use crate::transport::draft as outbox;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn queries() -> Queries {
+    let mut queries = Queries::new(&[3; 32], Key::new(1, 2));
+    queries.accept(topic());
+    queries
+}
+
+fn topic() -> Topic {
+    Topic::new("job")
+}
+
+/// Lets a member ask this node, with a time limit in milliseconds. Returns the question, for the answer.
+fn ask_within(
+    world: &mut World,
+    queries: &mut Queries,
+    (from, number): (u32, u32),
+    timeout: u32,
+) -> QuestionId {
+    let question = Question { id: number, topic: topic(), spread: 0, timeout, payload: b"?" };
+    queries.on_question(&mut world.cx(), id(from), question);
+    QuestionId { from: id(from), id: number }
+}
+
+fn ask(world: &mut World, queries: &mut Queries, from: u32, number: u32) -> QuestionId {
+    ask_within(world, queries, (from, number), 3_600_000)
+}
+
+/// Returns the number of questions that have reached the application since the last call.
+fn heard(world: &mut World) -> usize {
+    let is_question = |event: &&Event<u32>| matches!(event, Event::Query(QueryEvent::Asked { .. }));
+    world.reported().iter().filter(is_question).count()
+}
+
+#[test]
+fn silent_members_are_asked_again_while_they_remember_the_question() {
+    let mut world = World::new(Config::lan(), 2);
+    let old = Claim { versions: [0, 0], ..claim(3, 0) };
+    let now = world.now;
+    world.table.merge(now, id(3), &old, None, Duration::ZERO);
+    let mut queries = queries();
+    let (targets, limit) = (Targets::Members([id(2), id(3)].into()), 3_600 * SECOND);
+    let times = (limit, Duration::from_millis(10));
+    queries.ask(&mut world.cx(), topic(), b"?", &targets, times).unwrap();
+    let mut asked = [Vec::new(), Vec::new()];
+    while queries.next_timeout(&world).is_some() {
+        for effect in world.effects() {
+            let Effect::Send { to, .. } = effect else { panic!("{effect:?}") };
+            let since = world.now.saturating_duration_since(now);
+            asked[usize::from(to == id(3))].push(since);
+        }
+        world.now = queries.next_timeout(&world).unwrap();
+        queries.on_timeout(&mut world);
+    }
+    let [new, old] = asked;
+    assert!(new.len() < 100, "{}", new.len());
+    assert!(new.windows(2).all(|times| times[1] - times[0] <= 60 * SECOND));
+    assert!(limit - new[new.len() - 1] < SECOND);
+    assert!(old.len() > 10 && old[old.len() - 1] < 300 * SECOND);
+}
+
+#[test]
+fn answers_that_left_long_ago_or_to_ended_queries_make_room() {
+    for (timeout, wait) in [(3_600_000, 300_000), (10_000, 10_000)] {
+        let (mut world, mut queries) = (World::new(Config::lan(), 4), queries());
+        let large = [7; MAX_ANSWER];
+        let last = ask(&mut world, &mut queries, 1, 64);
+        let mut ask =
+            |number| ask_within(&mut world, &mut queries, (1 + number % 4, number), timeout);
+        let questions: Vec<_> = (0..64).map(&mut ask).collect();
+        let mut answer =
+            |world: &mut World, question| queries.answer(&mut world.cx(), question, Some(&large));
+        for &question in &questions {
+            assert_eq!(answer(&mut world, question), Ok(()));
+        }
+        assert_eq!(answer(&mut world, last), Err(CommandError::Busy));
+        world.wait(wait);
+        assert_eq!(answer(&mut world, last), Ok(()));
+        assert_eq!(answer(&mut world, questions[0]), Err(CommandError::QuestionOver));
+    }
+}
+
+#[test]
+fn question_that_its_end_overtook_asks_nobody() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    queries.on_question(&mut world.cx(), id(1), Question::over(7));
+    world.wait(30_000);
+    queries.on_timeout(&mut world);
+    let question = ask(&mut world, &mut queries, 1, 7);
+    assert_eq!(heard(&mut world), 0);
+    let answered = queries.answer(&mut world.cx(), question, Some(b"!"));
+    assert_eq!(answered, Err(CommandError::QuestionOver));
+}
+
+#[test]
+fn full_memory_forgets_the_question_that_was_closed_first() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    for number in 0..1_024 {
+        let question = ask(&mut world, &mut queries, 1, number);
+        queries.answer(&mut world.cx(), question, None).unwrap();
+        world.wait(1);
+    }
+    assert_eq!(heard(&mut world), 1_024);
+    let short = ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
+    queries.answer(&mut world.cx(), short, None).unwrap();
+    ask(&mut world, &mut queries, 1, 2_001);
+    assert_eq!(heard(&mut world), 2);
+    ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
+    assert_eq!(heard(&mut world), 0);
+}
+
+#[test]
+fn repeated_question_tells_how_long_its_asker_waits() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    for _ in 0..3 {
+        ask_within(&mut world, &mut queries, (1, 7), 1_000);
+        world.wait(900);
+    }
+    let question = QuestionId { from: id(1), id: 7 };
+    assert_eq!(queries.answer(&mut world.cx(), question, None), Ok(()));
+}
+
+#[test]
+fn question_ends_with_its_asker() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    let [question, other] = [1, 2].map(|from| ask(&mut world, &mut queries, from, 7));
+    queries.on_gone(&mut world.cx(), id(1));
+    let answer = |world: &mut World, queries: &mut Queries, question| {
+        queries.answer(&mut world.cx(), question, None)
+    };
+    assert_eq!(answer(&mut world, &mut queries, question), Err(CommandError::QuestionOver));
+    assert_eq!(answer(&mut world, &mut queries, other), Ok(()));
+    assert_eq!(heard(&mut world), 2);
+    // The asker was declared dead in error, and still waits.
+    ask(&mut world, &mut queries, 1, 7);
+    assert_eq!(heard(&mut world), 0);
+    assert_eq!(answer(&mut world, &mut queries, question), Ok(()));
+}
+
+#[test]
+fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
+    for has_old in [false, true] {
+        let (mut world, mut queries) = (World::new(Config::lan(), 70), queries());
+        if has_old {
+            let old = Claim { versions: [0, 0], ..claim(71, 0) };
+            let now = world.now;
+            world.table.merge(now, id(71), &old, None, Duration::ZERO);
+        }
+        let times = (SECOND, Duration::from_millis(10));
+        let query = queries.ask(&mut world.cx(), topic(), b"?", &Targets::All, times).unwrap();
+        world.effects();
+        assert_eq!(core::mem::take(&mut queries.unpublished), [query.0]);
+        queries.cancel(&mut world.cx(), query);
+        let effects = world.effects();
+        if has_old {
+            let draft = outbox::Draft::Query(Draft::Question { id: query.0 });
+            let told = |to| Effect::Send { to, draft: draft.clone() };
+            let is_told = |member| effects.contains(&told(id(member)));
+            assert!((1..=70).all(is_told) && !is_told(71));
+        }
+        assert_eq!(queries.unpublished == [query.0], !has_old);
+    }
+}

@@ -1,0 +1,229 @@
+//! Drafts of all modules, and the datagrams and requests that wait to be sent.
+
+use alloc::vec::Vec;
+
+use smallvec::SmallVec;
+
+use crate::id::{ShortId, ShortIds};
+use crate::membership::repair::draft::Content;
+use crate::membership::{claim, detector, direct, join, repair, rumor};
+use crate::replica::Set;
+use crate::seal::{Form, SealTag};
+use crate::signed::CLAIM_PROOF;
+use crate::topics::{broadcast, query};
+use crate::wire::{CHECK, ENVELOPE};
+use crate::{Instant, NodeId, QuestionId, SendId};
+
+/// A message of any module, not yet written. It is encoded when its datagram or frame leaves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Draft {
+    Detector(detector::draft::Draft),
+    Rumor(rumor::draft::Draft),
+    Repair(repair::draft::Draft),
+    Join(join::draft::Draft),
+    Direct(direct::draft::Draft),
+    Claim(claim::draft::Draft),
+    Broadcast(broadcast::draft::Draft),
+    Query(query::draft::Draft),
+    Keys(crate::keys::draft::Draft),
+}
+
+impl Draft {
+    /// Returns a draft of one record.
+    pub(crate) fn record(short: ShortId) -> Self {
+        Self::Rumor(rumor::draft::Draft::Records(Set::Members, SmallVec::from_slice(&[short])))
+    }
+
+    /// Returns the bytes to set aside for this message of those that may go to an unverified
+    /// address; `None` for all of them.
+    pub(crate) fn reserve(&self, is_signed: bool) -> Option<usize> {
+        let proof = if is_signed { CLAIM_PROOF } else { 0 };
+        match self {
+            Self::Detector(detector::draft::Draft::Ack { .. }) => Some(2 * ENVELOPE + 120 + proof),
+            Self::Detector(detector::draft::Draft::Ping { .. }) => Some(ENVELOPE + 19 + CHECK),
+            Self::Rumor(draft) => draft.reserve(is_signed),
+            Self::Claim(_) => Some(ENVELOPE + 140 + proof),
+            Self::Broadcast(draft) => draft.reserve(),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the application of this node ordered this message.
+    pub(crate) fn is_ordered(&self) -> bool {
+        matches!(self, Self::Join(_) | Self::Direct(_) | Self::Query(_))
+    }
+
+    /// Returns whether the receiver answers this at once, so that its address is soon verified.
+    pub(crate) fn is_answered(&self) -> bool {
+        match self {
+            Self::Detector(draft) => matches!(draft, detector::draft::Draft::Ping { .. }),
+            Self::Broadcast(draft) => draft.is_answered(),
+            _ => false,
+        }
+    }
+
+    /// Returns whether this is a copy of a message that its receiver acknowledges.
+    pub(crate) fn is_copy(&self) -> bool {
+        matches!(self, Self::Broadcast(draft) if draft.is_pushed_copy())
+    }
+
+    /// Returns whether this is bulk repair traffic: possibly large and not urgent. This node's own
+    /// record, `own`, is never bulk.
+    pub(crate) fn is_bulk(&self, own: ShortId) -> bool {
+        match self {
+            Self::Rumor(rumor::draft::Draft::Records(_, items)) => items[..] != [own],
+            Self::Repair(draft) => !matches!(draft.content, Content::Answer { .. }),
+            Self::Broadcast(draft) => draft.is_bulk(),
+            Self::Keys(draft) => matches!(draft, crate::keys::draft::Draft::Pieces { .. }),
+            _ => false,
+        }
+    }
+
+    /// Returns the share of the background queue that this takes: about its memory, and the time that
+    /// it needs to leave.
+    pub(crate) fn weight(&self) -> usize {
+        match self {
+            Self::Rumor(rumor::draft::Draft::Records(_, items)) => items.len(),
+            Self::Repair(repair::draft::Draft { content: Content::Descend(prefixes), .. }) => {
+                prefixes.len()
+            }
+            Self::Broadcast(broadcast::draft::Draft::Journal(draft)) => draft.datagrams(),
+            _ => 1,
+        }
+    }
+
+    /// Drops the first `count` items that count in [`weight`](Self::weight). Returns `false` if
+    /// none would be left.
+    pub(crate) fn drop_first(&mut self, count: usize) -> bool {
+        let some_left = count < self.weight();
+        match self {
+            Self::Rumor(rumor::draft::Draft::Records(_, items)) if some_left => {
+                items.drain(..count);
+            }
+            Self::Repair(draft) if some_left => {
+                if let Content::Descend(prefixes) = &mut draft.content {
+                    prefixes.drain(..count);
+                }
+            }
+            // The member asks again for all of it.
+            Self::Broadcast(_) => return false,
+            _ => {}
+        }
+        some_left
+    }
+
+    /// Returns whether this asks for a comparison of all versions.
+    pub(crate) fn is_sync(&self) -> bool {
+        matches!(self, Self::Repair(draft) if matches!(draft.content, Content::Sync { .. }))
+    }
+}
+
+impl From<detector::draft::Draft> for Draft {
+    fn from(draft: detector::draft::Draft) -> Self {
+        Self::Detector(draft)
+    }
+}
+
+impl From<rumor::draft::Draft> for Draft {
+    fn from(draft: rumor::draft::Draft) -> Self {
+        Self::Rumor(draft)
+    }
+}
+
+impl From<repair::draft::Draft> for Draft {
+    fn from(draft: repair::draft::Draft) -> Self {
+        Self::Repair(draft)
+    }
+}
+
+impl From<join::draft::Draft> for Draft {
+    fn from(draft: join::draft::Draft) -> Self {
+        Self::Join(draft)
+    }
+}
+
+impl From<broadcast::draft::Draft> for Draft {
+    fn from(draft: broadcast::draft::Draft) -> Self {
+        Self::Broadcast(draft)
+    }
+}
+
+impl From<query::draft::Draft> for Draft {
+    fn from(draft: query::draft::Draft) -> Self {
+        Self::Query(draft)
+    }
+}
+
+impl From<crate::keys::draft::Draft> for Draft {
+    fn from(draft: crate::keys::draft::Draft) -> Self {
+        Self::Keys(draft)
+    }
+}
+
+/// A datagram that waits to be sent.
+#[derive(Clone, Debug)]
+pub(crate) struct Outgoing<A> {
+    pub(crate) to: A,
+    /// The member at that address, as far as this node knows.
+    pub(crate) member: Option<NodeId>,
+    /// Bytes that it may take, all its continuations together.
+    pub(crate) max_len: usize,
+    /// The form of the datagram that this answers.
+    pub(crate) answered: Option<Form>,
+    pub(crate) draft: Draft,
+}
+
+impl<A: PartialEq> Outgoing<A> {
+    /// Takes over a later datagram if both can leave together. Returns whether it did.
+    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
+        let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
+        else {
+            return false;
+        };
+        let is_absorbed = (self.member, &self.to, self.answered)
+            == (later.member, &later.to, later.answered)
+            && draft.absorb(more);
+        if is_absorbed {
+            self.max_len = self.max_len.saturating_add(later.max_len);
+        }
+        is_absorbed
+    }
+}
+
+/// The purpose of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RequestKind {
+    /// A ping.
+    Ping { nonce: u32 },
+    /// A comparison of the page of versions from `first` on, followed by the one from `next` on.
+    Sync { set: Set, first: ShortId, next: Option<ShortId>, retries_left: u8 },
+    /// Delivery of these records.
+    Records(Set, ShortIds),
+    /// The delivery of a key by its receiver, because its value is too large for a datagram.
+    Fetch(ShortId),
+    /// Delivery of an answer that is too large for a datagram.
+    Answer(QuestionId),
+    /// Delivery of a payload.
+    Payload { id: SendId, target_tag: u32, bytes: Vec<u8> },
+}
+
+/// A request that waits for its reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct InFlight {
+    pub(crate) to: NodeId,
+    pub(super) kind: RequestKind,
+    pub(super) deadline: Instant,
+    /// The tag of its seal, to which that of the reply is bound.
+    pub(super) tag: SealTag,
+}
+
+impl InFlight {
+    pub(crate) fn is_push(&self) -> bool {
+        matches!(self.kind, RequestKind::Records(..))
+    }
+
+    /// Returns whether an ack with this nonce acknowledges the payload of this request.
+    pub(crate) fn is_taken_by(&self, nonce: u32) -> bool {
+        matches!(self.kind, RequestKind::Payload { target_tag, .. } if target_tag == nonce)
+    }
+}

@@ -1,0 +1,118 @@
+//! The bounded queue of events.
+
+use alloc::collections::VecDeque;
+
+use super::queue;
+use crate::journal::kept::KEPT;
+
+/// An event, as its queue sees it.
+pub(crate) trait Queued {
+    /// Returns the event that tells of lost ones.
+    fn lagged(lost: u64) -> Self;
+
+    /// Returns the length of the payload that this event brings, if it does.
+    fn payload_len(&self) -> Option<usize>;
+
+    /// Returns whether this event brings a message to all members.
+    fn is_broadcast(&self) -> bool;
+}
+
+/// Events that wait for the application. A full queue drops new
+/// events and counts them; the reader is then told with [`Queued::lagged`].
+///
+/// Others decide how many payloads come. Payloads therefore have a share of their own, half as large
+/// as that of all other events, and no other event is lost because of them. Messages to all members may exceed it up
+/// to a whole window, which the end of one hole can release at once.
+#[derive(Clone, Debug)]
+pub(crate) struct EventQueue<E> {
+    events: VecDeque<E>,
+    /// The events that are no payloads.
+    others: Share,
+    payloads: Share,
+    /// Bytes of the queued payloads, and their bound.
+    bytes: usize,
+    max_bytes: usize,
+}
+
+/// A part of the queue. After a loss it takes nothing more until the reader has drained the queue.
+#[derive(Clone, Debug)]
+struct Share {
+    len: usize,
+    capacity: usize,
+    lost: u64,
+}
+
+impl Share {
+    fn new(capacity: usize) -> Self {
+        Self { len: 0, capacity, lost: 0 }
+    }
+
+    /// Takes a place for an event that `fits` otherwise, and has `least` places even in a smaller share. Returns
+    /// whether there was one.
+    fn take(&mut self, fits: bool, least: usize) -> bool {
+        let has_place = fits && self.lost == 0 && self.len < self.capacity.max(least);
+        self.len += usize::from(has_place);
+        self.lost += u64::from(!has_place);
+        has_place
+    }
+}
+
+impl<E: Queued> EventQueue<E> {
+    /// Creates a queue for `capacity` events, and in addition for half as many payloads of at most
+    /// `max_bytes` in all.
+    pub(crate) fn new(capacity: usize, max_bytes: usize) -> Self {
+        Self {
+            events: VecDeque::new(),
+            others: Share::new(capacity),
+            payloads: Share::new(capacity / 2),
+            bytes: 0,
+            max_bytes,
+        }
+    }
+
+    /// Queues an event and returns whether it was kept.
+    pub(crate) fn push(&mut self, event: E) -> bool {
+        let kept = match event.payload_len() {
+            Some(len) => {
+                let least = if event.is_broadcast() { self.max_bytes / KEPT } else { 0 };
+                let kept = self.payloads.take(self.bytes + len <= self.max_bytes, least);
+                self.bytes += if kept { len } else { 0 };
+                kept
+            }
+            None => self.others.take(true, 0),
+        };
+        if kept {
+            self.events.push_back(event);
+        }
+        kept
+    }
+
+    /// Frees the memory that no event takes.
+    pub(crate) fn shrink(&mut self) {
+        self.events.shrink_to_fit();
+    }
+
+    /// Returns the oldest event, and leaves it in the queue.
+    #[cfg(target_has_atomic = "ptr")]
+    pub(crate) fn peek(&self) -> Option<&E> {
+        self.events.front()
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<E> {
+        let Some(event) = queue::pop(&mut self.events) else {
+            let lost = [&mut self.others, &mut self.payloads]
+                .map(|share| core::mem::take(&mut share.lost))
+                .iter()
+                .sum();
+            return (lost > 0).then_some(E::lagged(lost));
+        };
+        match event.payload_len() {
+            Some(len) => {
+                self.payloads.len -= 1;
+                self.bytes -= len;
+            }
+            None => self.others.len -= 1,
+        }
+        Some(event)
+    }
+}

@@ -1,0 +1,11 @@
+//! Containers, hashes, random numbers and the RTT estimator. They know no protocol.
+
+pub(crate) mod deadline;
+pub(crate) mod event_queue;
+pub(crate) mod gap_buffer;
+pub(crate) mod hash;
+pub(crate) mod oldest;
+pub(crate) mod queue;
+pub(crate) mod rng;
+pub(crate) mod rtt;
+pub(crate) mod text;
