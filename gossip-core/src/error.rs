@@ -1,8 +1,9 @@
 //! Errors of input, of commands and of the configuration.
 
-use core::fmt::{self, Display};
+use core::fmt;
+use core::fmt::Display;
 
-use crate::seal::key::SealKeyId;
+use crate::id::SealKeyId;
 
 /// Reason why a node refused bytes from the network. Only a counter in [`Stats`](crate::Stats)
 /// changed, and perhaps the outcome of a join.

@@ -1,12 +1,15 @@
 //! Identity: a node's id, its address, and its lives.
 
-use core::fmt::{self, Debug, Display};
+use core::fmt;
+use core::fmt::{Debug, Display};
 use core::net::{IpAddr, SocketAddr, SocketAddrV4};
 use core::str::FromStr;
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
+
+use crate::MAX_ADDRESS;
 
 /// A node's id: sixteen bytes that are unique in the cluster.
 ///
@@ -327,6 +330,58 @@ impl<'de> Deserialize<'de> for ShortId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         postcard::fixint::le::deserialize(deserializer).map(Self)
     }
+}
+
+/// The id of a [`SealKey`]: a hash of four bytes, displayed and parsed as eight hexadecimal digits. It is
+/// no secret, and stands in every sealed datagram.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SealKeyId(pub(crate) [u8; 4]);
+
+impl Display for SealKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", u32::from_be_bytes(self.0))
+    }
+}
+
+impl Debug for SealKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "SealKeyId({self})")
+    }
+}
+
+/// As text.
+impl Serialize for SealKeyId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// A text that is no [`SealKeyId`]: eight hexadecimal digits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ParseSealKeyIdError;
+
+impl Display for ParseSealKeyIdError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the id of a key has eight hexadecimal digits")
+    }
+}
+
+impl core::error::Error for ParseSealKeyIdError {}
+
+impl FromStr for SealKeyId {
+    type Err = ParseSealKeyIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseSealKeyIdError> {
+        let is_id = text.len() == 8 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let number = u32::from_str_radix(text, 16).ok().filter(|_| is_id);
+        number.map(|number| Self(number.to_be_bytes())).ok_or(ParseSealKeyIdError)
+    }
+}
+
+/// Returns whether the encoded address is within its limit.
+pub(crate) fn fits(address: &impl Serialize) -> bool {
+    postcard::to_slice(address, &mut [0; MAX_ADDRESS]).is_ok()
 }
 
 #[cfg(test)]

@@ -155,10 +155,9 @@ pub use topics::query::Targets;
 
 /// Secret keys and identities: the parts of a [`KeyRing`], and who admits whom.
 pub mod security {
+    pub use crate::id::{ParseSealKeyIdError, SealKeyId};
     pub use crate::seal::handle::SealKeyStatus;
-    pub use crate::seal::key::{
-        ParseSealKeyError, ParseSealKeyIdError, Revealed, SealKeyId, Suite,
-    };
+    pub use crate::seal::key::{ParseSealKeyError, Revealed, Suite};
     pub use crate::seal::ring::{ParseKeyRingError, ParseSealModeError, SealError, SealMode};
     #[cfg(feature = "signed")]
     pub use crate::signed::{Admission, Certificate, PublicKey};

@@ -9,6 +9,7 @@ mod message;
 pub(crate) mod query;
 pub(crate) mod seal;
 pub(crate) mod topic;
+mod verdict;
 
 use core::fmt;
 use core::fmt::{Debug, Display};
@@ -24,10 +25,11 @@ pub use seal::SealEvent;
 pub use topic::TopicEvent;
 #[cfg(target_has_atomic = "ptr")]
 pub use topic::TopicMessage;
+pub use verdict::{FailedProbe, Verdict};
 
 use crate::NodeId;
+use crate::journal::kept::KEPT;
 use crate::journal::origin::Whole;
-pub use crate::membership::detector::{FailedProbe, Verdict};
 use crate::util::event_queue::Queued;
 
 /// Something that happened, reported by [`Node::poll_event`](crate::Node::poll_event).
@@ -103,6 +105,8 @@ impl<A> From<Report<A>> for Event<A> {
 }
 
 impl<A> Queued for Report<A> {
+    const MIN_BROADCAST: usize = KEPT;
+
     fn lagged(lost: u64) -> Self {
         Self::Event(Event::Lagged { lost })
     }

@@ -3,7 +3,7 @@
 use core::fmt;
 use core::fmt::Display;
 
-use crate::seal::key::SealKeyId;
+use crate::id::SealKeyId;
 
 /// A change of this node's key ring that no command made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

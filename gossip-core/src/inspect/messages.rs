@@ -9,8 +9,7 @@ use core::net::SocketAddr;
 use super::fields::{Fields, SIGNATURE};
 use super::{Message, broadcast, swarm};
 use crate::keys::message as store;
-use crate::keys::store::history::Place;
-use crate::keys::store::sequence::{KeyWriter, Sequence};
+use crate::keys::store::sequence::KeyWriter;
 use crate::member::{Accusation, Claim, message as member};
 use crate::membership::claim::message as claim;
 use crate::membership::detector::message as detector;
@@ -25,6 +24,8 @@ use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
 use crate::topics::query::message as query;
 use crate::wire::Unread;
+use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
+use crate::wire::kind::WIDE_RECORD;
 use crate::{MessageStats, Reject};
 
 /// Reads messages up to the first malformed one. Returns what is wrong with that.
@@ -67,7 +68,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Detector(message) => of_detector(fields, message),
         Read::Member(member::Message::Record(it)) => {
-            record(fields, it, kind == member::WIDE_RECORD);
+            record(fields, it, kind == WIDE_RECORD);
         }
         Read::Member(member::Message::Want(want)) => wanted(fields, "member", want),
         Read::Rumor(rumor::Message::Adverts(set, items)) => {
@@ -261,13 +262,13 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
     }
 }
 
-fn reading(fields: &mut Fields<'_>, reading: store::Reading) {
+fn reading(fields: &mut Fields<'_>, reading: Reading) {
     if let Some(stamp) = reading.0 {
         fields.fixed("hybrid clock", 8, stamp);
     }
 }
 
-fn place_in_value(fields: &mut Fields<'_>, store::PieceWant { of, first }: store::PieceWant) {
+fn place_in_value(fields: &mut Fields<'_>, PieceWant { of, first }: PieceWant) {
     fields.short("key", of);
     fields.varint("bytes before it", first);
 }

@@ -15,9 +15,9 @@ pub use fields::Field;
 pub use messages::name;
 use serde::Serialize;
 
-use crate::seal::{Carrier, Seal};
+use crate::seal::Seal;
 use crate::util::hash::{Key, Stamp};
-use crate::wire::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
+use crate::wire::{CHECK, Carrier, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
 use crate::{Instant, KeyRing, Reject};
 
 /// A message of a datagram or frame.

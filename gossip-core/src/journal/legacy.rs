@@ -10,12 +10,12 @@ use smallvec::SmallVec;
 
 use super::draft::Draft;
 use super::heads::hash;
-use super::message::{HAVE, Have, OriginName as Name, write_items};
+use super::message::{Have, OriginName as Name, write_items};
 use super::origin::Origin;
 use super::{Host, Journal};
-use crate::member::Table;
+use crate::Instant;
 use crate::wire::Writer;
-use crate::{Address, Instant};
+use crate::wire::kind::HAVE;
 
 /// Number of origins in the summary of a node, and of the last messages that it begins with.
 const MAX_NAMED: usize = 16;
@@ -48,17 +48,6 @@ impl Summary<'_> {
         let hash = hash(origin, sequence, salt);
         Some(((hash >> 3).checked_rem(len as u64)? as usize, 1 << (hash & 7)))
     }
-}
-
-/// Returns whether a live member knows no heads.
-pub(crate) fn has_old_member<A: Address>(table: &Table<A>) -> bool {
-    table.live().any(|slot| !slot.member.claim.has_heads())
-}
-
-/// Returns whether a live member has the minor version 0. It gives up what comes faster than it keeps it, and passes
-/// no surplus on.
-pub(crate) fn has_member_without_checks<A: Address>(table: &Table<A>) -> bool {
-    table.live().any(|slot| !slot.member.claim.hears_stability_checks())
 }
 
 impl<P: Copy + Eq> Journal<P> {

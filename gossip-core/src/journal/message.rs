@@ -12,17 +12,8 @@ use crate::congestion::{Load, PacketId};
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::signed::Signature;
+use crate::wire::kind::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Bytes, Items, Reader, Unread, Writer, take};
-
-/// Kinds of the messages of broadcasts.
-pub(crate) const ROOM: u8 = 0x90;
-pub(crate) const COPY: u8 = ROOM;
-pub(crate) const RECEIVED: u8 = ROOM | 1;
-pub(crate) const HAVE: u8 = ROOM | 2;
-pub(crate) const ASK: u8 = ROOM | 3;
-pub(crate) const STABILITY_CHECK: u8 = ROOM | 4;
-pub(crate) const STABILITY_ANSWER: u8 = ROOM | 5;
-pub(crate) const HEADS: u8 = ROOM | 6;
 
 const FIFO: u8 = 1;
 const FRAGMENT: u8 = 2;

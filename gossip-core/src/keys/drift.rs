@@ -6,9 +6,10 @@
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
-use super::draft::{Draft, write_clock};
+use super::encode::write_clock;
 use super::message::WallClock;
 use crate::membership::context::Context;
+use crate::transport::draft::KeysDraft;
 use crate::wire::Writer;
 use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
 
@@ -73,7 +74,7 @@ impl Clocks {
         }
         (self.told, self.due) = (0, cx.now);
         for (id, _) in &self.heard {
-            cx.send(*id, Draft::Clock { asks: true });
+            cx.send(*id, KeysDraft::Clock { asks: true });
         }
     }
 
@@ -122,7 +123,7 @@ impl Clocks {
             self.check_stamps(cx);
         }
         if clock.asks || differs && !differed {
-            cx.send(from, Draft::Clock { asks: false });
+            cx.send(from, KeysDraft::Clock { asks: false });
         }
     }
 

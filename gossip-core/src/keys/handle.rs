@@ -3,19 +3,19 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::draft::Draft as KeysDraft;
 use super::message;
-use super::message::{HistoryPage, KeyRecord, Message, Piece, PieceWant, Reading};
+use super::message::{HistoryPage, KeyRecord, Message, Piece};
 use super::pieces::PIECES;
-use super::store::history::{Extract, Place};
+use super::store::history::Extract;
 use super::store::reserved::{ANNOUNCED, is_reserved};
-use super::store::sequence::{KeyWriter, Sequence};
+use super::store::sequence::KeyWriter;
 use super::store::{Holder, KeyChange, KeyMerge, Refusal};
-use crate::membership::rumor::draft::Draft as RumorDraft;
 use crate::node::Node;
 use crate::replica::Set;
 use crate::signed::Signature;
+use crate::transport::draft::{KeysDraft, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
+use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 

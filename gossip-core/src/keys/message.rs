@@ -3,22 +3,13 @@
 use serde::ser::SerializeTuple;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::store::history::Place;
 use super::store::sequence::KeyWriter;
 use crate::MAX_KEY;
 use crate::id::ShortId;
 use crate::replica::Want;
+use crate::wire::keys::{PieceWant, Place, Reading};
+use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
 use crate::wire::{Bytes, Reader, Rest, Unread, take};
-
-/// Kinds of the messages about keys. Their names, lists and digests are messages of rumours and
-/// repair.
-pub(crate) const ROOM: u8 = 0x80;
-pub(crate) const KEY: u8 = ROOM;
-pub(crate) const WANT: u8 = ROOM | 1;
-pub(crate) const HISTORY: u8 = ROOM | 2;
-pub(crate) const CLOCK: u8 = ROOM | 3;
-pub(crate) const PIECE_WANT: u8 = ROOM | 4;
-pub(crate) const PIECE: u8 = ROOM | 5;
 
 const SHARED: u8 = 1;
 const DELETED: u8 = 2;
@@ -42,7 +33,7 @@ impl<'a> Message<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
         match kind {
             KEY => KeyRecord::read(body).map(Self::Key).ok_or(Unread::Malformed),
-            WANT => take(body).map(Self::Want),
+            KEY_WANT => take(body).map(Self::Want),
             HISTORY => take(body).map(Self::History),
             CLOCK => WallClock::read(body).map(Self::Clock).ok_or(Unread::Malformed),
             PIECE_WANT => take(body).map(Self::PieceWant),
@@ -122,33 +113,6 @@ impl WallClock {
         let (millis, asks) = (reader.varint()?, reader.flag()?);
         Some(Self { millis, asks, stamp: Reading::take(&mut reader) })
     }
-}
-
-/// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reading(pub(crate) Option<u64>);
-
-impl Reading {
-    pub(crate) fn take(reader: &mut Reader<'_>) -> Self {
-        Self(reader.array().map(u64::from_le_bytes))
-    }
-}
-
-impl Serialize for Reading {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.0 {
-            None => ().serialize(serializer),
-            Some(stamp) => stamp.to_le_bytes().serialize(serializer),
-        }
-    }
-}
-
-/// A place in the value of a key. As a message it requests the pieces of a large value from there on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PieceWant {
-    pub(crate) of: ShortId,
-    /// Number of bytes before it.
-    pub(crate) first: u32,
 }
 
 /// A piece of a value that does not fit into a datagram.

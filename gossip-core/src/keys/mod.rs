@@ -1,8 +1,8 @@
 //! Replicated keys.
 
 pub(crate) mod convergence;
-pub(crate) mod draft;
 pub(crate) mod drift;
+pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
 pub(crate) mod pieces;

@@ -7,11 +7,12 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::draft::Draft;
-use super::message::{Piece, PieceWant};
+use super::message::Piece;
 use super::store::sequence::KeyWriter;
 use crate::id::ShortId;
 use crate::membership::context::{Context, Machine, State};
+use crate::transport::draft::KeysDraft;
+use crate::wire::keys::PieceWant;
 use crate::{Address, Instant, NodeId};
 
 /// Number of pieces that a node sends for one request.
@@ -117,7 +118,7 @@ impl Pieces {
         let Some(&(from, of)) = self.wanted.front() else { return };
         self.expected = PIECES;
         self.due = cx.now + cx.config.detector.probe_timeout;
-        cx.send(from, Draft::WantPieces(PieceWant { of, first: self.value.len() as u32 }));
+        cx.send(from, KeysDraft::WantPieces(PieceWant { of, first: self.value.len() as u32 }));
     }
 
     /// Adds a piece to the value that is coming, which has at most `limit` bytes. Returns the value after the last

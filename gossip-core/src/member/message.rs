@@ -7,14 +7,9 @@ use smallvec::SmallVec;
 use super::{Accusation, Claim, Level, Member, Phase, Slot, Table};
 use crate::id::Epoch;
 use crate::replica::Want;
+use crate::wire::kind::{RECORD, WANT, WIDE_RECORD};
 use crate::wire::{Reader, Rest, Unread, Writer, take};
 use crate::{Address, Incarnation, Instant, MAX_ADDRESS, MAX_META, NodeId};
-
-/// Kinds of the messages about records.
-pub(crate) const ROOM: u8 = 0x20;
-pub(crate) const RECORD: u8 = ROOM;
-pub(crate) const WANT: u8 = ROOM | 1;
-pub(crate) const WIDE_RECORD: u8 = ROOM | 2;
 
 /// A message about records.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -24,4 +24,4 @@ pub(crate) use merge::{Change, Merge};
 pub(crate) use record::{Claim, Meta, Phase, VERSIONS};
 pub use record::{Member, Status};
 pub(crate) use slot::Slot;
-pub(crate) use table::{Table, fits};
+pub(crate) use table::Table;

@@ -4,7 +4,6 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::Serialize;
 use smallvec::SmallVec;
 
 use super::addresses::Addresses;
@@ -429,9 +428,4 @@ impl<A: Address> Table<A> {
             self.slot_mut(moved).position = position;
         }
     }
-}
-
-/// Returns whether the encoded address is within its limit.
-pub(crate) fn fits(address: &impl Serialize) -> bool {
-    postcard::to_slice(address, &mut [0; MAX_ADDRESS]).is_ok()
 }

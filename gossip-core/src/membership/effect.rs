@@ -3,13 +3,12 @@
 
 use core::mem::take;
 
-use super::detector::draft::Draft as DetectorDraft;
-use crate::keys::message::Reading;
 use crate::member::Accusation;
 use crate::node::Node;
 use crate::replica::Set;
-use crate::transport::draft::{Draft, InFlight, RequestKind};
+use crate::transport::draft::{DetectorDraft, Draft, InFlight, RequestKind};
 use crate::util::queue;
+use crate::wire::keys::Reading;
 use crate::{Address, DetectorEvent, Event, LocalEvent, NodeId};
 
 /// Something that a machine wants done.

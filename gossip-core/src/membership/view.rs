@@ -5,11 +5,12 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 use crate::id::{ShortId, ShortIds};
-use crate::keys::message::{KEY, KeyRecord, Value, WANT as KEY_WANT};
+use crate::keys::message::{KeyRecord, Value};
 use crate::keys::store::Store;
 use crate::member::Table;
-use crate::member::message::{WANT, write_record};
+use crate::member::message::write_record;
 use crate::replica::{Advert, Entry, Prefix, Set, Want};
+use crate::wire::kind::{KEY, KEY_WANT, WANT};
 use crate::wire::{HEADER, Items, Rest, Writer};
 use crate::{Address, Instant};
 

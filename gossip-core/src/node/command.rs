@@ -3,9 +3,9 @@
 use alloc::vec::Vec;
 
 use super::{Node, max_meta};
-use crate::member::{Accusation, Level, Phase, fits};
-use crate::membership::direct::draft::Draft as DirectDraft;
-use crate::transport::draft::{Draft, RequestKind};
+use crate::id::fits;
+use crate::member::{Accusation, Level, Phase};
+use crate::transport::draft::{DirectDraft, Draft, RequestKind};
 use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, CommandError, Instant, JoinId, MAX_ADDRESS, NodeId, SendId, Tags};
 

@@ -11,20 +11,16 @@ use crate::id::ShortId;
 use crate::keys::message::Message as StoreMessage;
 use crate::keys::transfer::Delivered;
 use crate::member::Phase;
-use crate::member::message::{RECORD, WIDE_RECORD};
-use crate::membership::claim::draft::Draft as ClaimDraft;
 use crate::membership::detector::message::Message as DetectorMessage;
 use crate::membership::direct::message::Message as DirectMessage;
 use crate::membership::repair::message::{Message as RepairMessage, SyncEnd};
-use crate::membership::rumor::draft::Draft as RumorDraft;
 use crate::membership::rumor::message::Message as RumorMessage;
 use crate::replica::Set;
-use crate::seal::Carrier;
 use crate::seal::ring::SealMode;
-use crate::topics::broadcast::draft::Draft as BroadcastDraft;
-use crate::transport::draft::{Draft, RequestKind};
+use crate::transport::draft::{BroadcastDraft, ClaimDraft, Draft, RequestKind, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
-use crate::wire::{CHECK, SEAL, Writer};
+use crate::wire::kind::{RECORD, WIDE_RECORD};
+use crate::wire::{CHECK, Carrier, SEAL, Writer};
 use crate::{Address, Instant, Reject, RequestId, Status};
 
 /// Length of the longest datagram that any network carries.

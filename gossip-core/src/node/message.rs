@@ -1,10 +1,14 @@
 //! All messages, and the reading of a datagram's or frame's content.
 
-use crate::member::message::{RECORD, Record};
+use crate::member::message::Record;
 use crate::membership::{claim, detector, direct, join, repair, rumor};
 use crate::replica::Set;
 use crate::topics::query;
-use crate::wire::{PADDING, ROOM_MASK, Unread, frames};
+use crate::wire::kind::{
+    BROADCAST_KINDS, CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, KEY_KINDS,
+    MEMBER_KINDS, PADDING, QUERY_KINDS, RECORD, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS, group,
+};
+use crate::wire::{Unread, frames};
 use crate::{Address, Reject, member, seal};
 
 /// A message of any module.
@@ -29,25 +33,21 @@ pub(crate) enum Message<'a, A> {
 impl<'a, A: Address> Message<'a, A> {
     /// Reads one body. Bytes behind the known fields belong to a later version.
     fn read(kind: u8, body: &'a [u8]) -> Result<Self, Reject> {
-        let read = match kind & ROOM_MASK {
-            detector::message::ROOM => {
-                detector::message::Message::read(kind, body).map(Self::Detector)
-            }
-            member::message::ROOM => member::message::Message::read(kind, body).map(Self::Member),
-            rumor::message::ROOM => rumor::message::Message::read(kind, body).map(Self::Rumor),
-            repair::message::ROOM => repair::message::Message::read(kind, body)
+        let read = match group(kind) {
+            DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
+            MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
+            RUMOR_KINDS => rumor::message::Message::read(kind, body).map(Self::Rumor),
+            REPAIR_KINDS => repair::message::Message::read(kind, body)
                 .map(|(set, message)| Self::Repair(set, message)),
-            join::message::ROOM => join::message::Message::read(kind, body).map(Self::Join),
-            direct::message::ROOM => direct::message::Message::read(kind, body).map(Self::Direct),
-            claim::message::ROOM => claim::message::Message::read(kind, body).map(Self::Claim),
-            crate::keys::message::ROOM => {
-                crate::keys::message::Message::read(kind, body).map(Self::Store)
-            }
-            crate::journal::message::ROOM => {
+            JOIN_KINDS => join::message::Message::read(kind, body).map(Self::Join),
+            DIRECT_KINDS => direct::message::Message::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => claim::message::Message::read(kind, body).map(Self::Claim),
+            KEY_KINDS => crate::keys::message::Message::read(kind, body).map(Self::Store),
+            BROADCAST_KINDS => {
                 crate::journal::message::Message::read(kind, body).map(Self::Broadcast)
             }
-            query::message::ROOM => query::message::Message::read(kind, body).map(Self::Query),
-            seal::message::ROOM => seal::message::Message::read(kind, body).map(Self::Seal),
+            QUERY_KINDS => query::message::Message::read(kind, body).map(Self::Query),
+            SEAL_KINDS => seal::message::Message::read(kind, body).map(Self::Seal),
             _ if kind == PADDING => Ok(Self::Padding),
             _ => Err(Unread::Unknown),
         };

@@ -41,7 +41,7 @@ pub(crate) use machines;
 pub use output::Transmit;
 
 use crate::congestion::Background;
-use crate::id::ShortId;
+use crate::id::{ShortId, fits};
 use crate::journal::message::OriginName;
 use crate::keys::convergence::Convergence;
 use crate::keys::drift::Clocks;
@@ -49,11 +49,11 @@ use crate::keys::pieces::Pieces;
 use crate::keys::store::{OwnWriter, Store};
 use crate::keys::survey::Survey;
 use crate::keys::transfer::Transfer;
-use crate::member::{Claim, Phase, Table, VERSIONS, fits};
+use crate::member::{Claim, Phase, Table, VERSIONS};
 use crate::membership::claim::OwnClaim;
 use crate::membership::context::State;
+use crate::membership::detector::FailureDetector;
 use crate::membership::detector::rules::Rules;
-use crate::membership::detector::{FailureDetector, Verdict};
 use crate::membership::direct::limits::Limits;
 use crate::membership::direct::recent::Recent;
 use crate::membership::dormant::Dormant;
@@ -76,7 +76,7 @@ use crate::util::hash::{Key, Stamp};
 use crate::util::rng::Rng;
 use crate::{
     Address, Config, ConfigError, Epoch, Event, Incarnation, Instant, KeyRing, MAX_ADDRESS,
-    MAX_META, Member, MessageEvent, NodeId, Stats, Tags,
+    MAX_META, Member, MessageEvent, NodeId, Stats, Tags, Verdict,
 };
 
 mod command;

@@ -4,8 +4,8 @@ use super::Node;
 use super::message::check;
 use crate::member::Slot;
 use crate::member::message::Record;
-use crate::seal::{Carrier, Unsealed};
 use crate::transport::source::{Source, Via};
+use crate::wire::{Carrier, Unsealed};
 use crate::{Address, Reject};
 
 /// An accepted datagram or frame.

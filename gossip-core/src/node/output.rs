@@ -7,12 +7,10 @@ use core::time::Duration;
 use super::{Node, tolerated};
 use crate::congestion::Background;
 use crate::membership::context::{Machine, State};
-use crate::membership::detector::draft::Draft as DetectorDraft;
-use crate::seal::{Carrier, Form};
-use crate::transport::draft::{Draft, Outgoing};
+use crate::transport::draft::{DetectorDraft, Draft, Outgoing};
 use crate::transport::unverified::Allowance;
 use crate::util::queue;
-use crate::wire::{Sent, Writer};
+use crate::wire::{Carrier, Form, Sent, Writer};
 use crate::{Address, Event, Instant, NodeId, time};
 
 /// Number of queued datagrams among which a copy or receipt looks for one that it can join: those for a few

@@ -6,16 +6,15 @@ use core::time::Duration;
 
 use super::*;
 use crate::id::ShortId;
-use crate::member::message::RECORD;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Machine;
-use crate::membership::detector::message::{PING, Ping};
-use crate::membership::join::message::{JOIN, Join};
-use crate::membership::repair::draft::{Content, Draft as RepairDraft};
-use crate::membership::repair::message::{DIGESTS, Digests, SYNC, Sync};
-use crate::membership::rumor::draft::Draft as RumorDraft;
+use crate::membership::detector::message::Ping;
+use crate::membership::join::message::Join;
+use crate::membership::repair::message::{Digests, Sync};
 use crate::membership::testing::{claim, id};
 use crate::replica::Set;
+use crate::transport::draft::{Content, RepairDraft, RumorDraft};
+use crate::wire::kind::{DIGESTS, JOIN, PING, RECORD, SYNC};
 use crate::wire::{CHECK, ENVELOPE, Items, Writer};
 use crate::{JoinError, JoinEvent, LocalEvent, MessageEvent, Reject, Status};
 

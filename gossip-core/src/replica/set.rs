@@ -2,6 +2,8 @@
 
 use core::ops::{Index, IndexMut};
 
+use crate::wire::kind::OF_KEYS;
+
 /// A set of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Set {
@@ -11,9 +13,6 @@ pub(crate) enum Set {
     Keys,
 }
 
-/// Bit of a kind that tells messages about keys from those about members.
-const KEYS: u8 = 8;
-
 impl Set {
     pub(crate) const ALL: [Self; 2] = [Self::Members, Self::Keys];
 
@@ -21,13 +20,13 @@ impl Set {
     pub(crate) const fn kind(self, kind: u8) -> u8 {
         match self {
             Self::Members => kind,
-            Self::Keys => kind | KEYS,
+            Self::Keys => kind | OF_KEYS,
         }
     }
 
     /// Splits the kind of a message about records into the set and the kind about members.
     pub(crate) const fn split(kind: u8) -> (Self, u8) {
-        if kind & KEYS == 0 { (Self::Members, kind) } else { (Self::Keys, kind & !KEYS) }
+        if kind & OF_KEYS == 0 { (Self::Members, kind) } else { (Self::Keys, kind & !OF_KEYS) }
     }
 }
 

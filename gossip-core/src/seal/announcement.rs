@@ -9,8 +9,8 @@
 use alloc::vec::Vec;
 
 use super::Seal;
-use super::key::SealKeyId;
 use super::ring::SealMode;
+use crate::id::SealKeyId;
 
 /// The announcement of a member: its mode, and the ids of the keys that it accepts.
 #[derive(Clone, Copy, Debug)]

@@ -5,12 +5,12 @@ use core::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use super::key::{SealKey, SealKeyId};
-use super::message::{KEY_SHARE, KeyShare, Message};
+use super::key::SealKey;
+use super::message::{KeyShare, Message};
 use super::ring::{SealError, SealMode};
-use super::{Announcement, Carrier, Form, Held, Receiver, SealTag, Unsealed};
+use super::{Announcement, Held, Receiver};
 use crate::events::seal::SealEvent;
-use crate::id::ShortId;
+use crate::id::{SealKeyId, ShortId};
 use crate::keys::store::reserved::ANNOUNCED;
 use crate::keys::store::{Holder, Scope};
 use crate::member::{Slot, Table};
@@ -18,7 +18,8 @@ use crate::membership::effect::Effect;
 use crate::node::Node;
 use crate::transport::source::Source;
 use crate::util::rng::Rng;
-use crate::wire::{ENVELOPE, Envelope, SEALED, Writer};
+use crate::wire::kind::KEY_SHARE;
+use crate::wire::{Carrier, ENVELOPE, Envelope, Form, SEALED, SealTag, Unsealed, Writer};
 use crate::{Address, Event, Instant, Member, NodeId, Reject, wire};
 
 /// A key of this node's ring, and its use.

@@ -4,11 +4,8 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
 use super::key::{SealKey, Suite};
+use crate::wire::kind::KEY_SHARE;
 use crate::wire::{Unread, take};
-
-/// Kinds of the messages about keys of the seal.
-pub(crate) const ROOM: u8 = 0xb0;
-pub(crate) const KEY_SHARE: u8 = ROOM;
 
 /// A message about keys of the seal.
 #[derive(Clone, Debug, PartialEq, Eq)]

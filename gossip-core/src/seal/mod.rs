@@ -21,17 +21,17 @@ use alloc::vec::Vec;
 pub(crate) use announcement::Announcement;
 use cipher::Cipher;
 use hashbrown::HashMap;
-use key::{SealKey, SealKeyId};
+use key::SealKey;
 use ring::{KeyRing, MAX_KEYS, SealError, SealMode};
 use rotation::Rotation;
 pub(crate) use session::Origin;
 use session::Session;
 use window::Windows;
 
-use crate::id::ShortId;
+use crate::id::{SealKeyId, ShortId};
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
-use crate::wire::{ENVELOPE, SEAL_MARKS, SEAL_TAG, SealMarks};
+use crate::wire::{Carrier, ENVELOPE, Form, SEAL_MARKS, SEAL_TAG, SealMarks, SealTag, Unsealed};
 use crate::{Instant, Reject};
 
 /// Bytes of a nonce.
@@ -57,49 +57,6 @@ const SESSIONS_PER_MEMBER: usize = 2;
 
 /// Number of sessions that a node remembers besides those of all members: each restart or reseed ends some.
 const ENDED_SESSIONS: usize = 256;
-
-/// The authentication tag of a sealed datagram or frame, or zeros without a seal.
-pub(crate) type SealTag = [u8; SEAL_TAG];
-
-/// The way of sealed bytes. Bytes that take another way are not authentic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Carrier {
-    Datagram,
-    Request,
-    /// The reply to the request with this tag.
-    Reply(SealTag),
-}
-
-impl Carrier {
-    fn is_datagram(self) -> bool {
-        self == Self::Datagram
-    }
-}
-
-/// The form in which bytes came.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
-    Plain,
-    Sealed(SealKeyId),
-}
-
-/// The content of an intact datagram or frame.
-#[derive(Debug)]
-pub(crate) struct Unsealed<'b> {
-    pub(crate) sender: ShortId,
-    pub(crate) messages: &'b [u8],
-    pub(crate) form: Form,
-    /// Whether it was made for this life of this node, or has no seal.
-    pub(crate) is_ours: bool,
-    pub(crate) tag: SealTag,
-}
-
-impl<'b> Unsealed<'b> {
-    /// Returns the content of bytes without a seal.
-    pub(crate) fn plain(sender: ShortId, messages: &'b [u8]) -> Self {
-        Self { sender, messages, form: Form::Plain, is_ours: true, tag: [0; SEAL_TAG] }
-    }
-}
 
 /// The receiver of a datagram or frame, as far as the choice of a key needs it.
 #[derive(Clone, Copy, Debug, Default)]

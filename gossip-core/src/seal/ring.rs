@@ -1,13 +1,15 @@
 //! The key ring that the application gives to a node, and how the node uses it.
 
 use alloc::vec::Vec;
-use core::fmt::{self, Display};
+use core::fmt;
+use core::fmt::Display;
 use core::str::FromStr;
 
 use serde::Serialize;
 
-use super::key::{ParseSealKeyError, SealKey, SealKeyId};
+use super::key::{ParseSealKeyError, SealKey};
 use crate::NodeId;
+use crate::id::SealKeyId;
 
 /// Number of keys in a ring: the primary key and seven others.
 pub(super) const MAX_KEYS: usize = 8;

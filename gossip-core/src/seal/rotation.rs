@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use super::key::SealKeyId;
 use crate::Instant;
+use crate::id::SealKeyId;
 
 /// What a node knows from its last look.
 #[derive(Clone, Copy, Debug, Default)]

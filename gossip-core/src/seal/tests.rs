@@ -7,7 +7,7 @@ use std::format;
 use super::*;
 use crate::Suite;
 use crate::wire::vector::{hex, parse};
-use crate::wire::{Envelope, Writer};
+use crate::wire::{Carrier, Envelope, Form, Unsealed, Writer};
 
 const CLUSTER: [u8; 4] = [0x8b, 0x1b, 0x8f, 0xb0];
 const ALICE: ShortId = ShortId(0x6f49_bf8b);

@@ -1,9 +1,7 @@
 //! Counters of broadcasts.
 
 use super::counters::{counters, message_counters};
-use crate::journal::message::{
-    ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK,
-};
+use crate::wire::kind::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
 
 counters! {
     /// Counters of messages to all members.

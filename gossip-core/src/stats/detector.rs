@@ -1,7 +1,7 @@
 //! Counters of the failure detector.
 
 use super::counters::{counters, message_counters};
-use crate::membership::detector::message::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST};
+use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST};
 
 counters! {
     /// Counters of the failure detector.

@@ -1,7 +1,7 @@
 //! Counters of messages between applications.
 
 use super::counters::{counters, message_counters};
-use crate::membership::direct::message::PAYLOAD;
+use crate::wire::kind::PAYLOAD;
 
 counters! {
     /// Counters of messages between applications.

@@ -1,7 +1,7 @@
 //! Counters of joining.
 
 use super::counters::{counters, message_counters};
-use crate::membership::join::message::{JOIN, WELCOME};
+use crate::wire::kind::{JOIN, WELCOME};
 
 message_counters! {
     /// Messages of joining.

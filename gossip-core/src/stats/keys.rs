@@ -1,7 +1,7 @@
 //! Counters of the replicated keys.
 
 use super::counters::{counters, message_counters};
-use crate::keys::message::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT, WANT};
+use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
 
 counters! {
     /// Counters of the replicated keys.
@@ -37,7 +37,7 @@ message_counters! {
         /// Records of keys.
         key = KEY,
         /// Requests for keys.
-        key_want = WANT,
+        key_want = KEY_WANT,
         /// Pages of histories.
         key_history = HISTORY,
         /// Wall clocks.

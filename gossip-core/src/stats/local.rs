@@ -1,7 +1,7 @@
 //! Counters of the own claim.
 
 use super::counters::{counters, message_counters};
-use crate::membership::claim::message::STANDING;
+use crate::wire::kind::STANDING;
 
 counters! {
     /// Counters of this node's own claim.

@@ -1,7 +1,7 @@
 //! Counters of the member table.
 
 use super::counters::{counters, message_counters};
-use crate::member::message::{RECORD, WANT, WIDE_RECORD};
+use crate::wire::kind::{RECORD, WANT, WIDE_RECORD};
 
 counters! {
     /// Counters of the member table.

@@ -29,7 +29,10 @@ pub use rumor::{RumorMessages, RumorStats};
 pub use seal::{SealMessages, SealStats};
 
 use crate::Reject;
-use crate::wire::{PADDING, ROOM_MASK};
+use crate::wire::kind::{
+    BROADCAST_KINDS, CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, KEY_KINDS,
+    MEMBER_KINDS, PADDING, QUERY_KINDS, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS, group,
+};
 
 /// Counters of one node since its start. They only grow.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -227,18 +230,18 @@ impl MessageStats {
 
     /// Counts messages of one kind.
     pub(crate) fn count(&mut self, kind: u8, count: u64) {
-        let known = match kind & ROOM_MASK {
-            crate::membership::detector::message::ROOM => self.detector.counter(kind),
-            crate::member::message::ROOM => self.member.counter(kind),
-            crate::membership::rumor::message::ROOM => self.rumor.counter(kind),
-            crate::membership::repair::message::ROOM => self.repair.counter(kind),
-            crate::membership::join::message::ROOM => self.join.counter(kind),
-            crate::membership::direct::message::ROOM => self.direct.counter(kind),
-            crate::membership::claim::message::ROOM => self.claim.counter(kind),
-            crate::keys::message::ROOM => self.store.counter(kind),
-            crate::journal::message::ROOM => self.broadcast.counter(kind),
-            crate::topics::query::message::ROOM => self.query.counter(kind),
-            crate::seal::message::ROOM => self.seal.counter(kind),
+        let known = match group(kind) {
+            DETECTOR_KINDS => self.detector.counter(kind),
+            MEMBER_KINDS => self.member.counter(kind),
+            RUMOR_KINDS => self.rumor.counter(kind),
+            REPAIR_KINDS => self.repair.counter(kind),
+            JOIN_KINDS => self.join.counter(kind),
+            DIRECT_KINDS => self.direct.counter(kind),
+            CLAIM_KINDS => self.claim.counter(kind),
+            KEY_KINDS => self.store.counter(kind),
+            BROADCAST_KINDS => self.broadcast.counter(kind),
+            QUERY_KINDS => self.query.counter(kind),
+            SEAL_KINDS => self.seal.counter(kind),
             _ if kind == PADDING => Some(&mut self.padding),
             _ => None,
         };

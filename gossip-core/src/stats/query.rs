@@ -1,7 +1,7 @@
 //! Counters of queries.
 
 use super::counters::{counters, message_counters};
-use crate::topics::query::message::{ANSWER, QUESTION};
+use crate::wire::kind::{ANSWER, QUESTION};
 
 counters! {
     /// Counters of queries.

@@ -1,7 +1,7 @@
 //! Counters of repair.
 
 use super::counters::{counters, message_counters};
-use crate::membership::repair::message::{
+use crate::wire::kind::{
     DIGESTS, KEY_DIGESTS, KEY_ROOTS, KEY_SYNC, KEY_SYNC_END, ROOTS, SYNC, SYNC_END,
 };
 

@@ -1,7 +1,7 @@
 //! Counters of rumours.
 
 use super::counters::{counters, message_counters};
-use crate::membership::rumor::message::{ADVERTS, KEY_ADVERTS};
+use crate::wire::kind::{ADVERTS, KEY_ADVERTS};
 
 counters! {
     /// Counters of rumours.

@@ -1,7 +1,7 @@
 //! Counters of the seal.
 
 use super::counters::{counters, message_counters};
-use crate::seal::message::KEY_SHARE;
+use crate::wire::kind::KEY_SHARE;
 
 counters! {
     /// Counters of sealed datagrams and frames. The others have a check alone.

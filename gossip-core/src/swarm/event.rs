@@ -7,6 +7,7 @@ use core::fmt::{Debug, Display};
 use super::subtree::Name;
 use super::token::AddressHash;
 use crate::NodeId;
+use crate::journal::kept::KEPT;
 use crate::util::event_queue::Queued;
 use crate::util::text::Bytes;
 
@@ -137,6 +138,8 @@ pub enum Parting {
 }
 
 impl<A> Queued for Event<A> {
+    const MIN_BROADCAST: usize = KEPT;
+
     fn lagged(lost: u64) -> Self {
         Self::Lagged { lost }
     }

@@ -8,9 +8,9 @@ use alloc::boxed::Box;
 
 use super::subtree::Name;
 use super::{Swarm, token};
-use crate::seal::{Carrier, Form, Receiver, Seal, Unsealed};
+use crate::seal::{Receiver, Seal};
 use crate::util::hash::Key;
-use crate::wire::{Envelope, SEALED};
+use crate::wire::{Carrier, Envelope, Form, SEALED, Unsealed};
 use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode, wire};
 
 /// Number of senders whose datagrams may overtake each other.

@@ -6,23 +6,20 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::draft::{Draft, InFlight, RequestKind};
+use super::draft::{
+    Content, DetectorDraft, DirectDraft, Draft, InFlight, QueryDraft, RepairDraft, RequestKind,
+    RumorDraft,
+};
 use crate::id::ShortId;
 use crate::keys::transfer::Delivered;
 use crate::membership::context::{Machine, State};
-use crate::membership::detector::draft::Draft as DetectorDraft;
-use crate::membership::direct::draft::Draft as DirectDraft;
 use crate::membership::effect::Effect;
-use crate::membership::repair::draft::{Content, Draft as RepairDraft};
 use crate::membership::repair::message::SyncEnd;
-use crate::membership::rumor::draft::Draft as RumorDraft;
 use crate::node::Node;
 use crate::replica::Set;
-use crate::seal::{Carrier, SealTag};
-use crate::topics::query::draft::Draft as QueryDraft;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
-use crate::wire::Writer;
+use crate::wire::{Carrier, SealTag, Writer};
 use crate::{Address, Event, Instant, MessageEvent, NodeId, SendId};
 
 /// Number of further requests for one page, if its reply does not fit into a frame.

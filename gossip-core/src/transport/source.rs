@@ -12,8 +12,7 @@ use crate::member::Phase;
 use crate::member::message::Record;
 use crate::membership::repair::Difference;
 use crate::replica::PerSet;
-use crate::seal::Form;
-use crate::wire::AMPLIFICATION;
+use crate::wire::{AMPLIFICATION, Form};
 use crate::{Incarnation, NodeId};
 
 /// Number of records and prefixes with which a node answers one datagram or frame.

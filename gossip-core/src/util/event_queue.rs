@@ -3,10 +3,12 @@
 use alloc::collections::VecDeque;
 
 use super::queue;
-use crate::journal::kept::KEPT;
 
 /// An event, as its queue sees it.
 pub(crate) trait Queued {
+    /// The fewest bytes that a message to all members takes of a window.
+    const MIN_BROADCAST: usize;
+
     /// Returns the event that tells of lost ones.
     fn lagged(lost: u64) -> Self;
 
@@ -74,7 +76,8 @@ impl<E: Queued> EventQueue<E> {
     pub(crate) fn push(&mut self, event: E) -> bool {
         let kept = match event.payload_len() {
             Some(len) => {
-                let least = if event.is_broadcast() { self.max_bytes / KEPT } else { 0 };
+                let least =
+                    if event.is_broadcast() { self.max_bytes / E::MIN_BROADCAST } else { 0 };
                 let kept = self.payloads.take(self.bytes + len <= self.max_bytes, least);
                 self.bytes += if kept { len } else { 0 };
                 kept

@@ -2,7 +2,7 @@
 
 use super::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION};
 use crate::Reject;
-use crate::id::ShortId;
+use crate::id::{SealKeyId, ShortId};
 use crate::util::hash::Stamp;
 
 /// The framing of the messages is broken.
@@ -93,4 +93,47 @@ pub(crate) fn frames(mut rest: &[u8]) -> impl Iterator<Item = Result<(u8, &[u8])
         rest = after;
         Some(Ok((kind, body)))
     })
+}
+
+/// The authentication tag of a sealed datagram or frame, or zeros without a seal.
+pub(crate) type SealTag = [u8; SEAL_TAG];
+
+/// The way of sealed bytes. Bytes that take another way are not authentic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Carrier {
+    Datagram,
+    Request,
+    /// The reply to the request with this tag.
+    Reply(SealTag),
+}
+
+impl Carrier {
+    pub(crate) fn is_datagram(self) -> bool {
+        self == Self::Datagram
+    }
+}
+
+/// The form in which bytes came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    Plain,
+    Sealed(SealKeyId),
+}
+
+/// The content of an intact datagram or frame.
+#[derive(Debug)]
+pub(crate) struct Unsealed<'b> {
+    pub(crate) sender: ShortId,
+    pub(crate) messages: &'b [u8],
+    pub(crate) form: Form,
+    /// Whether it was made for this life of this node, or has no seal.
+    pub(crate) is_ours: bool,
+    pub(crate) tag: SealTag,
+}
+
+impl<'b> Unsealed<'b> {
+    /// Returns the content of bytes without a seal.
+    pub(crate) fn plain(sender: ShortId, messages: &'b [u8]) -> Self {
+        Self { sender, messages, form: Form::Plain, is_ours: true, tag: [0; SEAL_TAG] }
+    }
 }

@@ -1,14 +1,16 @@
-//! The ground floor of the wire: an envelope around messages. This module knows no message;
+//! The ground floor of the wire: an envelope around messages. Of the messages it knows only the kinds;
 //! `docs/protocol.md` lists every byte.
 
 mod envelope;
 mod items;
+pub(crate) mod keys;
+pub(crate) mod kind;
 mod reader;
 #[cfg(test)]
 pub(crate) mod vector;
 mod writer;
 
-pub(crate) use envelope::{Envelope, SealMarks, frames, open};
+pub(crate) use envelope::{Carrier, Envelope, Form, SealMarks, SealTag, Unsealed, frames, open};
 pub(crate) use items::{Bytes, Items, Rest, serialize_bytes};
 pub(crate) use reader::{Reader, Unread, take};
 pub(crate) use writer::{Sent, Writer};
@@ -36,13 +38,6 @@ pub(crate) const CHECK: usize = 4;
 
 /// Bytes of a kind and of the longest length of a message in a datagram.
 pub(crate) const HEADER: usize = 4;
-
-/// Upper four bits of a kind: the module that owns the message. The lower four bits number the
-/// message within its module.
-pub(crate) const ROOM_MASK: u8 = 0xf0;
-
-/// Kind of a message that only adds length, so that a request is at least a third of its reply.
-pub(crate) const PADDING: u8 = 0;
 
 /// A member sends at most this many times the bytes that it received to an address that is not
 /// verified, so that a forged source address cannot use it as an amplifier.

@@ -6,7 +6,8 @@ use serde::ser::SerializeTuple;
 use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
 
-use super::{ENVELOPE, Envelope, PADDING, SEAL};
+use super::kind::PADDING;
+use super::{ENVELOPE, Envelope, SEAL};
 use crate::id::ShortId;
 
 /// The kinds written, each with the number of its messages.

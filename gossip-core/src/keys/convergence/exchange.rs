@@ -8,10 +8,10 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::keys::draft::Draft;
 use crate::keys::message::HistoryPage;
-use crate::keys::store::history::Place;
 use crate::membership::context::Context;
+use crate::transport::draft::KeysDraft;
+use crate::wire::keys::Place;
 use crate::{Address, Instant, NodeId};
 
 /// Number of requests for one page before a node gives the peer up.
@@ -113,7 +113,7 @@ impl Exchange {
     fn request<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
         let timeout = cx.now + cx.config.detector.probe_timeout;
         self.stage = Stage::Asking { source, timeout, tries: tries + 1 };
-        cx.send(source.0, Draft::Question { from: self.place.unwrap_or(Place::FIRST) });
+        cx.send(source.0, KeysDraft::Question { from: self.place.unwrap_or(Place::FIRST) });
     }
 
     /// Handles a page, which this node has learnt already if its sender's keys are `equal`.

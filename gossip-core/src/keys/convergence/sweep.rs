@@ -16,10 +16,10 @@ use crate::id::{ShortId, ShortIds};
 use crate::keys::message::KeyRecord;
 use crate::keys::store::{Holder, Scope, Store};
 use crate::membership::context::Context;
-use crate::membership::repair::draft::{Content, Draft as RepairDraft, LISTED};
+use crate::membership::repair::encode::LISTED;
 use crate::membership::repair::message::{Digests, Sync};
-use crate::membership::rumor::draft::Draft as RumorDraft;
 use crate::replica::{Entry, Prefix, Set};
+use crate::transport::draft::{Content, RepairDraft, RumorDraft};
 use crate::wire::NOT_A_RUMOR;
 use crate::{Address, Instant, NodeId};
 

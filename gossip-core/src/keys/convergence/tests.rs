@@ -5,12 +5,12 @@ use alloc::collections::VecDeque;
 use super::*;
 use crate::Scope;
 use crate::keys::message::HistoryPage;
-use crate::keys::store::history::Place;
 use crate::membership::effect::Effect;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::membership::testing::{World, id};
 use crate::replica::Prefix;
 use crate::wire::Items;
+use crate::wire::keys::Place;
 
 /// Returns a node that has asked its only peer for its history.
 fn asking(config: Config) -> (World, Convergence) {

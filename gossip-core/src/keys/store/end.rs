@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use super::merge::KeyName;
-use super::sequence::Sequence;
 use super::{Holder, Store, Timed};
 use crate::keys::message::KeyRecord;
 use crate::replica::Entry;
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::keys::Sequence;
 use crate::{Instant, NodeId};
 
 impl Store {

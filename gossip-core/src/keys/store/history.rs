@@ -10,27 +10,14 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
 use super::seen::{Range, Seen};
-use super::sequence::{KeyWriter, Sequence};
+use super::sequence::KeyWriter;
 use crate::Instant;
 use crate::id::ShortId;
 use crate::util::hash::Key;
 use crate::util::oldest::nth_time;
 use crate::wire::Reader;
-
-/// A place in a history: a sequence, and a version of it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Place {
-    pub(crate) of: Sequence,
-    pub(crate) version: u64,
-}
-
-impl Place {
-    pub(crate) const FIRST: Self =
-        Self { of: Sequence { is_shared: false, writer: ShortId(0), life: 0 }, version: 1 };
-}
+use crate::wire::keys::{Place, Sequence};
 
 /// How much of a sequence a page contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -369,6 +356,7 @@ fn hash(cluster: Key, of: Sequence, seen: &Seen) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use crate::wire::keys::Place;
     use proptest::prelude::*;
 
     use super::*;

@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::history::{Extent, Extract, Place};
-use super::sequence::Sequence;
+use super::history::{Extent, Extract};
 use super::{Held, Store, millis};
 use crate::Instant;
 use crate::keys::message::{KeyRecord, More, Value};
+use crate::wire::keys::{Place, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader};
 
 /// Bytes of the length before an entry.

@@ -1,8 +1,7 @@
 //! The writers of keys, and the sequences of their versions.
 
-use serde::{Deserialize, Serialize};
-
 use crate::id::ShortId;
+use crate::wire::keys::Sequence;
 
 /// The only node that may write a key, or the last of all that may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,28 +43,5 @@ impl KeyWriter {
             Self::Owner { short, life } => Sequence { is_shared: false, writer: short, life },
             Self::Last { short, .. } => Sequence { is_shared: true, writer: short, life: 0 },
         }
-    }
-}
-
-/// The versions that one writer numbers: those of the keys that it owns in one life, or those of the shared
-/// keys that it writes under one name. Or all versions of one shared key that was removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Sequence {
-    pub(crate) is_shared: bool,
-    /// The short id of the owner, or the name.
-    pub(crate) writer: ShortId,
-    /// The tag of the life of an owner, or 0 for a name.
-    #[serde(with = "postcard::fixint::le")]
-    pub(crate) life: u32,
-}
-
-impl Sequence {
-    /// Returns the sequence of a removed shared key, by a hash of the key.
-    pub(crate) fn of_removal(hash: u64) -> Self {
-        Self { is_shared: true, writer: ShortId(hash as u32), life: (hash >> 32) as u32 | 1 }
-    }
-
-    pub(crate) fn is_removal(&self) -> bool {
-        self.is_shared && self.life != 0
     }
 }

@@ -6,13 +6,14 @@ use core::time::Duration;
 
 use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::reserved::is_reserved;
-use super::sequence::{KeyWriter, Sequence};
+use super::sequence::KeyWriter;
 use super::usage::Usage;
 use super::{Holder, OwnWriter, Scope, Store};
 use crate::Instant;
 use crate::id::ShortId;
 use crate::keys::message::{KeyRecord, More, Value};
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::keys::Sequence;
 
 /// The counter from which on an owner surpasses no forged record: it leaves room for later writes.
 const MAX_FORGED: u64 = 1 << 63;

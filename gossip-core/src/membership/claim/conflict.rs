@@ -9,9 +9,8 @@ use smallvec::SmallVec;
 
 use super::{OwnClaim, own_id, own_incarnation};
 use crate::membership::context::State;
-use crate::membership::detector::draft::Draft as DetectorDraft;
 use crate::membership::effect::Effect;
-use crate::transport::draft::Draft;
+use crate::transport::draft::{DetectorDraft, Draft};
 use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 
 /// Number of pings to another bearer of this node's id.

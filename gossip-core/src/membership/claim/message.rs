@@ -4,11 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Incarnation;
 use crate::member::{Claim, Level, Member, Phase};
+use crate::wire::kind::STANDING;
 use crate::wire::{Reader, Unread};
-
-/// Kinds of the messages about the receiver's own claim.
-pub(crate) const ROOM: u8 = 0x70;
-pub(crate) const STANDING: u8 = ROOM;
 
 /// A message about the receiver's own claim.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The own claim: how it grows, and how this node defends it and gives it up.
 
 mod conflict;
-pub(crate) mod draft;
+pub(crate) mod encode;
 mod leave;
 pub(crate) mod message;
 mod refute;

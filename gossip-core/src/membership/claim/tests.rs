@@ -5,9 +5,8 @@ use alloc::vec::Vec;
 
 use super::*;
 use crate::member::{Level, Status};
-use crate::membership::detector::draft::Draft as DetectorDraft;
 use crate::membership::testing::{World, claim, id};
-use crate::transport::draft::Draft;
+use crate::transport::draft::{DetectorDraft, Draft};
 use crate::{Config, Epoch, Event, LocalEvent, OnConflict};
 
 /// The situation of a node without trouble.

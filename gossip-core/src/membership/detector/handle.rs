@@ -3,14 +3,12 @@
 use core::time::Duration;
 
 use super::RINGS;
-use super::draft::Draft as DetectorDraft;
 use super::message::{Ack, Message as DetectorMessage, Ping, PingRequest};
 use super::relay::relayed;
 use crate::membership::claim::Situation;
-use crate::membership::claim::draft::Draft as ClaimDraft;
 use crate::node::Node;
 use crate::replica::PerSet;
-use crate::transport::draft::Draft;
+use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId};
 

@@ -3,15 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
+use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST};
 use crate::wire::{Reader, Unread, take};
-
-/// Kinds of the failure detector's messages.
-pub(crate) const ROOM: u8 = 0x10;
-pub(crate) const PING: u8 = ROOM;
-pub(crate) const ACK: u8 = ROOM | 1;
-pub(crate) const PING_REQUEST: u8 = ROOM | 2;
-pub(crate) const INDIRECT_ACK: u8 = ROOM | 3;
-pub(crate) const NACK: u8 = ROOM | 4;
 
 /// A message of the failure detector.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 //! in time.
 
 mod belief;
-pub(crate) mod draft;
+pub(crate) mod encode;
 pub(crate) mod handle;
 mod health;
 mod isolation;
@@ -40,14 +40,13 @@ use suspicion::Suspicion;
 use target::ProbeTarget;
 use trouble::Trouble;
 use verdict::Verdicts;
-pub use verdict::{FailedProbe, Verdict};
 
 use super::context::{Context, Machine, State};
 use crate::member::Table;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
-use crate::{Address, Config, Instant, NodeId, Status, time};
+use crate::{Address, Config, Instant, NodeId, Status, Verdict, time};
 
 /// Number of probe intervals without any packet of a member after which a node is cut off.
 const SILENT_INTERVALS: u32 = 4;

@@ -5,21 +5,19 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::FailureDetector;
-use super::draft::Draft;
 use super::quorum::is_reachable;
 use super::relay::relayed;
 use super::target::ProbeTarget;
 use super::timing::{Timing, answer_time};
-use super::verdict::FailedProbe;
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::round_trips;
 use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
-use crate::transport::draft::RequestKind;
+use crate::transport::draft::{DetectorDraft, RequestKind};
 use crate::util::rtt::Rtt;
-use crate::{Address, DetectorEvent, Incarnation, Instant, NodeId, Status};
+use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status};
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
 /// round trip, however late it comes.
@@ -194,7 +192,7 @@ impl FailureDetector {
         }
         for &relay in &relays {
             let nonce = relayed(cx.table, &relay, nonce);
-            cx.send(relay, Draft::PingRequest { target, nonce });
+            cx.send(relay, DetectorDraft::PingRequest { target, nonce });
         }
         if probe.remaining.rounds == cx.rules.rounds {
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
@@ -274,7 +272,7 @@ impl FailureDetector {
             self.on_reached(cx);
         }
         if let Some(relay) = self.relays.remove(&nonce) {
-            cx.send(relay.origin, Draft::IndirectAck { nonce: relay.nonce });
+            cx.send(relay.origin, DetectorDraft::IndirectAck { nonce: relay.nonce });
             return Some(relay.target);
         }
         let probe = self.probes.remove(&nonce)?;

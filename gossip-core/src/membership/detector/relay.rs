@@ -1,11 +1,11 @@
 //! Probes on behalf of other members.
 
-use super::draft::Draft;
 use super::timing::ack_timeout;
 use super::{FailureDetector, MAX_RELAYS};
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::transport::draft::DetectorDraft;
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
@@ -56,7 +56,7 @@ impl FailureDetector {
         if relay.nacked {
             return;
         }
-        cx.send(relay.origin, Draft::Nack { nonce: relay.nonce });
+        cx.send(relay.origin, DetectorDraft::Nack { nonce: relay.nonce });
         // An ack that comes after all is still passed on.
         let at = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
         self.relays.set(ours, at, Relay { nacked: true, ..relay });

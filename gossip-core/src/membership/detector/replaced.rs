@@ -5,10 +5,9 @@ use smallvec::SmallVec;
 use super::FailureDetector;
 use super::suspicion::{Suspicion, raise};
 use super::timeout::time_for;
-use super::verdict::FailedProbe;
 use crate::member::Slot;
 use crate::membership::context::Context;
-use crate::{Address, Incarnation, NodeId};
+use crate::{Address, FailedProbe, Incarnation, NodeId};
 
 /// Number of members that a node accuses at once because another one answered at their address.
 const MAX_REPLACED: usize = 16;

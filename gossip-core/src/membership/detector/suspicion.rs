@@ -24,12 +24,12 @@ use super::rings::tell_watchers;
 use super::target::ProbeTarget;
 use super::timeout::{announce_delay, flap_delay, time_for};
 use super::timing::{ack_timeout, answer_time, patience};
-use super::verdict::{FailedProbe, KnownVerdict};
+use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::util::rtt::Rtt;
-use crate::{Address, Incarnation, Instant, NodeId};
+use crate::{Address, FailedProbe, Incarnation, Instant, NodeId};
 
 /// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
 /// hear a lone accuser, and could not refute; nor do the members that reach the suspect.

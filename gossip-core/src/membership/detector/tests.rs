@@ -9,15 +9,13 @@ mod timing;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::draft::Draft;
 use super::relay::relayed;
 use super::target::ProbeTarget;
 use super::*;
 use crate::member::{Accusation, Level};
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
-use crate::transport::draft as outbox;
-use crate::transport::draft::RequestKind;
+use crate::transport::draft::{DetectorDraft, Draft, RequestKind};
 use crate::util::rtt::Rtt;
 
 /// The configuration with SWIM's rules, which need the fewest effects.
@@ -46,13 +44,13 @@ fn next(world: &mut World, detector: &mut FailureDetector) -> Vec<Effect<u32>> {
 }
 
 /// Returns the sending of a message to member 1.
-fn sent(draft: Draft) -> Effect<u32> {
+fn sent(draft: DetectorDraft) -> Effect<u32> {
     Effect::Send { to: id(1), draft: draft.into() }
 }
 
 /// Answers the request of a ping as a relay that has not heard from the target.
-fn nack(world: &World, detector: &mut FailureDetector, relay: NodeId, request: &outbox::Draft) {
-    let outbox::Draft::Detector(Draft::PingRequest { nonce, .. }) = *request else {
+fn nack(world: &World, detector: &mut FailureDetector, relay: NodeId, request: &Draft) {
+    let Draft::Detector(DetectorDraft::PingRequest { nonce, .. }) = *request else {
         panic!("{request:?}");
     };
     detector.on_nack(&world.table, relay, nonce);
@@ -81,7 +79,7 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
     requests[..2].sort_by_key(|effect| matches!(effect, Effect::Send { to, .. } if *to == id(3)));
     let asked = |relay| {
         let nonce = relayed(&world.table, &relay, nonce);
-        Effect::Send { to: relay, draft: Draft::PingRequest { target, nonce }.into() }
+        Effect::Send { to: relay, draft: DetectorDraft::PingRequest { target, nonce }.into() }
     };
     let kind = RequestKind::Ping { nonce };
     assert_eq!(requests, [asked(id(2)), asked(id(3)), Effect::Request { to: target, kind }]);
@@ -215,10 +213,10 @@ fn relay_forwards_ack_even_after_its_nack() {
     assert_eq!(target, id(2));
     world.now = detector.relays.next().unwrap();
     detector.on_timeout(&mut world);
-    assert_eq!(world.effects()[0], sent(Draft::Nack { nonce: 77 }));
+    assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     world.wait(100);
     assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(id(2)));
-    assert_eq!(world.effects(), [sent(Draft::IndirectAck { nonce: 77 })]);
+    assert_eq!(world.effects(), [sent(DetectorDraft::IndirectAck { nonce: 77 })]);
     assert_eq!(detector.relays.len(), 0);
 }
 
@@ -231,7 +229,7 @@ fn relay_of_watchers_sends_nack_in_time() {
     let requested = world.now;
     world.now = detector.relays.next().unwrap();
     detector.on_timeout(&mut world);
-    assert_eq!(world.effects()[0], sent(Draft::Nack { nonce: 77 }));
+    assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     // The nack arrives within the second round of the shortest probe.
     let shortest = world.config.detector.probe_timeout / 2;
     assert!(world.now < requested + shortest * 2 / 3);

@@ -1,13 +1,11 @@
 //! Payloads that arrive.
 
-use super::draft::Draft as DirectDraft;
 use super::message::Payload;
 use crate::id::ShortId;
 use crate::member::Slot;
-use crate::membership::detector::draft::Draft as DetectorDraft;
 use crate::membership::detector::message::Ping;
 use crate::node::Node;
-use crate::transport::draft::Draft;
+use crate::transport::draft::{DetectorDraft, DirectDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Event, MessageEvent, NodeId};
 

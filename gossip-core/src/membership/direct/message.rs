@@ -3,11 +3,8 @@
 use serde::Serialize;
 
 use crate::NodeId;
+use crate::wire::kind::PAYLOAD;
 use crate::wire::{Reader, Unread};
-
-/// Kinds of the messages between applications.
-pub(crate) const ROOM: u8 = 0x60;
-pub(crate) const PAYLOAD: u8 = ROOM;
 
 /// A message between applications.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Payloads from one application to another.
 
-pub(crate) mod draft;
+pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod limits;
 pub(crate) mod message;

@@ -1,11 +1,10 @@
 //! Joins and welcomes that arrive.
 
-use super::draft::Draft as JoinDraft;
 use super::message::Message;
 use crate::Address;
 use crate::id::ShortId;
 use crate::node::Node;
-use crate::transport::draft::Draft;
+use crate::transport::draft::{Draft, JoinDraft};
 use crate::transport::source::{Reply, Source};
 
 impl<A: Address> Node<A> {

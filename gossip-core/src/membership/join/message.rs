@@ -3,13 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::keys::message::Reading;
+use crate::wire::keys::Reading;
+use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{Reader, Unread, take};
-
-/// Kinds of the messages of joining.
-pub(crate) const ROOM: u8 = 0x50;
-pub(crate) const JOIN: u8 = ROOM;
-pub(crate) const WELCOME: u8 = ROOM | 1;
 
 /// A message of joining.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Joining: how a node becomes part of a cluster, and finds it again after a partition.
 
-pub(crate) mod draft;
+pub(crate) mod encode;
 mod handle;
 pub(crate) mod message;
 mod round;
@@ -11,13 +11,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use draft::Draft;
 use message::Welcome;
 use round::Round;
 
 use super::context::{Context, Machine, State};
 use super::effect::Effect;
 use crate::member::{Slot, Table};
+use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId};
 
@@ -262,7 +262,7 @@ fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
 
 /// Asks the node at an address to admit this one.
 fn ask<A: Address>(address: &A, nonce: u32) -> Effect<A> {
-    Effect::SendTo { address: address.clone(), draft: Draft::Join { nonce }.into() }
+    Effect::SendTo { address: address.clone(), draft: JoinDraft::Join { nonce }.into() }
 }
 
 /// Keeps the seed of a join. The oldest one gives way to it.

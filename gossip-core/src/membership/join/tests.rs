@@ -1,9 +1,9 @@
 //! Joining by itself.
 
 use super::*;
-use crate::keys::message::Reading;
 use crate::membership::testing::{World, id};
-use crate::transport::draft as outbox;
+use crate::transport::draft::Draft;
+use crate::wire::keys::Reading;
 
 fn seeds(world: &World) -> Seeds<u32> {
     Seeds::new(world.now, &world.config, &[3; 32])
@@ -20,7 +20,7 @@ fn catch_up(seed: u32) -> Effect<u32> {
 /// Takes what the node asks of the seeds: address and nonce.
 fn asked(world: &mut World) -> Vec<(u32, u32)> {
     let join = |effect| match effect {
-        Effect::SendTo { address, draft: outbox::Draft::Join(Draft::Join { nonce }) } => {
+        Effect::SendTo { address, draft: Draft::Join(JoinDraft::Join { nonce }) } => {
             (address, nonce)
         }
         other => panic!("{other:?}"),

@@ -1,6 +1,6 @@
 //! The search for differing records: down the table, prefix by prefix, to the records themselves.
 
-use super::draft::LISTED;
+use super::encode::LISTED;
 use super::message::{Digests, Roots, Sync};
 use crate::Address;
 use crate::id::ShortIds;

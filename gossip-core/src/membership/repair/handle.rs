@@ -2,13 +2,12 @@
 
 use smallvec::SmallVec;
 
-use super::draft::{Content, Draft as RepairDraft};
 use super::message::{Message as RepairMessage, Roots, Sync};
 use super::{Difference, differing_digits};
-use crate::membership::rumor::draft::{Draft as RumorDraft, MAX_RECORDS};
+use crate::membership::rumor::encode::MAX_RECORDS;
 use crate::node::Node;
 use crate::replica::{PerSet, Set, Want};
-use crate::transport::draft::Draft;
+use crate::transport::draft::{Content, Draft, RepairDraft, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId};
 

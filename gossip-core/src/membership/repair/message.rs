@@ -6,18 +6,8 @@ use crate::Address;
 use crate::id::ShortId;
 use crate::membership::view::View;
 use crate::replica::{Prefix, Set};
+use crate::wire::kind::{DIGESTS, ROOTS, SYNC, SYNC_END};
 use crate::wire::{Items, Unread, take};
-
-/// Kinds of the messages of repair.
-pub(crate) const ROOM: u8 = 0x40;
-pub(crate) const SYNC: u8 = ROOM;
-pub(crate) const SYNC_END: u8 = ROOM | 1;
-pub(crate) const ROOTS: u8 = ROOM | 2;
-pub(crate) const DIGESTS: u8 = ROOM | 3;
-pub(crate) const KEY_SYNC: u8 = Set::Keys.kind(SYNC);
-pub(crate) const KEY_SYNC_END: u8 = Set::Keys.kind(SYNC_END);
-pub(crate) const KEY_ROOTS: u8 = Set::Keys.kind(ROOTS);
-pub(crate) const KEY_DIGESTS: u8 = Set::Keys.kind(DIGESTS);
 
 /// A message of repair, about one set of records.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Repair of what rumours missed: comparison of tables, and exchange of the records that differ.
 
 mod descent;
-pub(crate) mod draft;
+pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod reconcile;

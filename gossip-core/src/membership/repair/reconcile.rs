@@ -15,11 +15,11 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::draft::{Content, Draft};
 use crate::member::Slot;
 use crate::membership::context::{Context, Machine, State};
 use crate::membership::effect::Effect;
 use crate::replica::{Prefix, Set};
+use crate::transport::draft::{Content, RepairDraft};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
@@ -224,7 +224,7 @@ impl Reconciler {
             cx.push(Effect::Exchange { set: self.set, with, in_doubt: false });
         } else {
             let content = Content::Descend(Prefix::ROOT.children(again));
-            cx.send(with, Draft { set: self.set, content });
+            cx.send(with, RepairDraft { set: self.set, content });
             cx.stats.repair.syncs += 1;
         }
     }
@@ -312,7 +312,7 @@ mod tests {
 
     fn descend(with: NodeId, digits: u16) -> Effect<u32> {
         let content = Content::Descend(Prefix::ROOT.children(digits));
-        Effect::Send { to: with, draft: Draft { set: Set::Members, content }.into() }
+        Effect::Send { to: with, draft: RepairDraft { set: Set::Members, content }.into() }
     }
 
     #[test]

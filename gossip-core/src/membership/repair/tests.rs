@@ -3,21 +3,26 @@
 use alloc::vec::Vec;
 
 use super::descent::Difference;
-use super::draft::{Content, Draft};
-use super::message::{DIGESTS, Digests, Message, SYNC, Sync};
+use super::message::{Digests, Message, Sync};
 use crate::Config;
 use crate::id::ShortId;
 use crate::membership::testing::{World, id};
 use crate::membership::view::View;
 use crate::replica::{Entry, Prefix, Prefixes, Set};
+use crate::transport::draft::{Content, RepairDraft};
 use crate::util::hash::{Key, Stamp};
+use crate::wire::kind::{DIGESTS, SYNC};
 use crate::wire::{Items, Writer, frames, open};
 
 const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
 
 /// Writes a draft in one datagram of `budget` bytes. Returns kinds and bodies, and whether there is
 /// a rest.
-fn written(world: &mut World, draft: &mut Draft, budget: usize) -> (Vec<(u8, Vec<u8>)>, bool) {
+fn written(
+    world: &mut World,
+    draft: &mut RepairDraft,
+    budget: usize,
+) -> (Vec<(u8, Vec<u8>)>, bool) {
     let mut buf = [0; 60_000];
     let mut writer = Writer::datagram(&mut buf, budget, STAMP, ShortId(0));
     let more = draft.write(&world.cx(), &mut writer, &mut Vec::new());
@@ -26,8 +31,8 @@ fn written(world: &mut World, draft: &mut Draft, budget: usize) -> (Vec<(u8, Vec
     (frames.map(|frame| frame.map(|(kind, body)| (kind, body.into())).unwrap()).collect(), more)
 }
 
-fn draft(content: Content) -> Draft {
-    Draft { set: Set::Members, content }
+fn draft(content: Content) -> RepairDraft {
+    RepairDraft { set: Set::Members, content }
 }
 
 fn short(world: &World, index: u32) -> ShortId {

@@ -1,10 +1,9 @@
 //! Names of members and keys that arrive.
 
-use super::draft::{Draft as RumorDraft, padded_want};
 use crate::Address;
 use crate::node::Node;
 use crate::replica::{Advert, Set};
-use crate::transport::draft::Draft;
+use crate::transport::draft::{Draft, RumorDraft, padded_want};
 use crate::transport::source::{Reply, Source};
 use crate::wire::Items;
 

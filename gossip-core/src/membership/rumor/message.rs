@@ -1,12 +1,8 @@
 //! The message of rumours.
 
 use crate::replica::{Advert, Set};
+use crate::wire::kind::ADVERTS;
 use crate::wire::{HEADER, Items, Unread, Writer, take};
-
-/// Kinds of the rumours' messages.
-pub(crate) const ROOM: u8 = 0x30;
-pub(crate) const ADVERTS: u8 = ROOM;
-pub(crate) const KEY_ADVERTS: u8 = Set::Keys.kind(ADVERTS);
 
 /// A message of rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]

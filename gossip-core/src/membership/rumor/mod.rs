@@ -15,7 +15,7 @@
 //! advertise it. A rumour therefore lasts longer when datagrams are lost, up to a limit.
 //! Reconciliation finds what is still missing then.
 
-pub(crate) mod draft;
+pub(crate) mod encode;
 mod handle;
 pub(crate) mod message;
 
@@ -23,7 +23,6 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use draft::Draft;
 use message::write_names;
 use smallvec::SmallVec;
 
@@ -32,6 +31,7 @@ use super::view::View;
 use crate::id::{ShortId, ShortIds};
 use crate::member::Slot;
 use crate::replica::{Advert, Set};
+use crate::transport::draft::RumorDraft;
 use crate::util::rng::Rng;
 use crate::wire::Writer;
 use crate::{Address, Instant, NodeId, time};
@@ -222,7 +222,7 @@ impl Rumors {
         let count = usize::from(cx.config.rumors.fanout);
         for hops in 0..push_ages.saturating_sub(youngest) {
             for to in self.draw(cx, count, source) {
-                cx.send(to, Draft::Push { set: self.set, hops, first: 0 });
+                cx.send(to, RumorDraft::Push { set: self.set, hops, first: 0 });
             }
         }
     }
@@ -283,7 +283,7 @@ impl Rumors {
             let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
             let count = times * usize::from(cx.config.rumors.fanout);
             for to in self.draw(cx, count, None) {
-                cx.send(to, Draft::Adverts(self.set));
+                cx.send(to, RumorDraft::Adverts(self.set));
             }
         }
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Old) {
@@ -407,7 +407,7 @@ impl Rumors {
             }
             // Without others, this node requests the record from the next member that advertises it.
             if let Some(from) = others.pop() {
-                cx.send(from, Draft::want(self.set, advert.short));
+                cx.send(from, RumorDraft::want(self.set, advert.short));
                 self.note_request(cx, advert, others);
             }
         }

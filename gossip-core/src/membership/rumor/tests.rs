@@ -7,11 +7,12 @@ use crate::Config;
 use crate::id::ShortId;
 use crate::keys::store::Scope;
 use crate::member::Level;
-use crate::member::message::{RECORD, Record};
+use crate::member::message::Record;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
-use crate::transport::draft as outbox;
+use crate::transport::draft::Draft;
 use crate::util::hash::{Key, Stamp};
+use crate::wire::kind::RECORD;
 use crate::wire::{frames, open};
 
 const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
@@ -27,23 +28,23 @@ fn spread(world: &mut World, rumors: &mut Rumors, index: u32, age: u8, from: Opt
 }
 
 /// Takes the messages that the rumour mill sends.
-fn sent(world: &mut World) -> Vec<(NodeId, Draft)> {
+fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
     let sent = |effect| match effect {
-        Effect::Send { to, draft: outbox::Draft::Rumor(draft) } => (to, draft),
+        Effect::Send { to, draft: Draft::Rumor(draft) } => (to, draft),
         other => panic!("{other:?}"),
     };
     world.effects().into_iter().map(sent).collect()
 }
 
 /// Advances to the next timeout and returns the messages.
-fn next(world: &mut World, rumors: &mut Rumors) -> Vec<(NodeId, Draft)> {
+fn next(world: &mut World, rumors: &mut Rumors) -> Vec<(NodeId, RumorDraft)> {
     world.now = rumors.next_timeout(world).unwrap();
     rumors.on_timeout(world);
     sent(world)
 }
 
-fn is_advertising((_, draft): &(NodeId, Draft)) -> bool {
-    matches!(draft, Draft::Adverts(_))
+fn is_advertising((_, draft): &(NodeId, RumorDraft)) -> bool {
+    matches!(draft, RumorDraft::Adverts(_))
 }
 
 /// Returns the records in a datagram of pushes to `to` with their ages, and the index for the next.
@@ -97,8 +98,8 @@ fn rumour_is_pushed_then_advertised_then_dropped() {
     // 3, to three members each. It does so after a short delay, in which other rumours may join.
     let pushes = next(&mut world, &mut rumors);
     assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.coalesce_delay);
-    let hops = |(_, draft): &(NodeId, Draft)| match draft {
-        Draft::Push { hops, .. } => *hops,
+    let hops = |(_, draft): &(NodeId, RumorDraft)| match draft {
+        RumorDraft::Push { hops, .. } => *hops,
         other => panic!("{other:?}"),
     };
     assert_eq!(pushes.iter().map(hops).collect::<Vec<_>>(), [0, 0, 0, 1, 1, 1, 2, 2, 2]);
@@ -124,7 +125,7 @@ fn sender_and_subject_receive_no_push() {
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 1, 0, Some(id(2)));
     let pushes = next(&mut world, &mut rumors);
-    assert_eq!(pushes, [(id(1), Draft::Push { set: Set::Members, hops: 0, first: 0 })]);
+    assert_eq!(pushes, [(id(1), RumorDraft::Push { set: Set::Members, hops: 0, first: 0 })]);
     assert_eq!(pushed(&mut world, &mut rumors, 2, 0), []);
     assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [], "the subject of the record");
 }
@@ -172,7 +173,7 @@ fn key_that_changes_often_is_pushed_once_per_round() {
         rumors.spread(&mut world.cx(), slot, 0, None);
         world.wait(5);
         rumors.on_timeout(&mut world);
-        let is_push = |(_, draft): &(NodeId, Draft)| matches!(draft, Draft::Push { .. });
+        let is_push = |(_, draft): &(NodeId, RumorDraft)| matches!(draft, RumorDraft::Push { .. });
         pushes += usize::from(sent(&mut world).iter().any(is_push));
     }
     assert!((4..=6).contains(&pushes), "{pushes} in half a second");
@@ -248,7 +249,7 @@ fn retries_go_to_other_advertisers() {
     for from in [6, 6, 7, 8] {
         assert_eq!(receive(&mut world, from, &[first, second]), []);
     }
-    let want = |from: u32, advert: Advert| (id(from), Draft::want(Set::Members, advert.short));
+    let want = |from: u32, advert: Advert| (id(from), RumorDraft::want(Set::Members, advert.short));
     assert_eq!(next(&mut world, &mut rumors), [want(7, first), want(8, second)]);
     assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.interval / 4);
     // The second record arrives.

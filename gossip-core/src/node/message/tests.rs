@@ -14,34 +14,35 @@ use crate::journal::author::Author;
 use crate::journal::heads::hash;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::journal::message::{
-    ASK, Ask, Asks, COPY, Copy, Fragment, HAVE, HEADS, Have, Message as BroadcastMessage,
-    OriginName, Part, RECEIVED, Range, Receipt, STABILITY_ANSWER, STABILITY_CHECK, Span,
-    StabilityAnswer, StabilityCheck, Surplus,
+    Ask, Asks, Copy, Fragment, Have, Message as BroadcastMessage, OriginName, Part, Range, Receipt,
+    Span, StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::keys::message::{
-    CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, Message as StoreMessage, More, PIECE, PIECE_WANT,
-    Piece, PieceWant, Reading, Value, WANT as KEY_WANT, WallClock,
+    HistoryPage, KeyRecord, Message as StoreMessage, More, Piece, Value, WallClock,
 };
-use crate::keys::store::history::{Extent, History, Place};
+use crate::keys::store::history::{Extent, History};
 use crate::keys::store::sequence::KeyWriter;
 use crate::keys::store::{Holder, KeyMerge, OwnWriter, Store};
-use crate::member::message::{Message as MemberMessage, WANT, WIDE_RECORD, write_record};
+use crate::member::message::{Message as MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::membership::claim::message::{Message as ClaimMessage, STANDING, Standing};
+use crate::membership::claim::message::{Message as ClaimMessage, Standing};
 use crate::membership::detector::message::{
-    ACK, Ack, INDIRECT_ACK, IndirectAck, Message as DetectorMessage, NACK, Nack, PING,
-    PING_REQUEST, Ping, PingRequest,
+    Ack, IndirectAck, Message as DetectorMessage, Nack, Ping, PingRequest,
 };
-use crate::membership::direct::message::{Message as DirectMessage, PAYLOAD, Payload};
-use crate::membership::join::message::{JOIN, Join, Message as JoinMessage, WELCOME, Welcome};
-use crate::membership::repair::message::{
-    DIGESTS, Digests, Message as RepairMessage, ROOTS, Roots, SYNC, SYNC_END, Sync, SyncEnd,
-};
-use crate::membership::rumor::message::{ADVERTS, Message as RumorMessage, write_names};
+use crate::membership::direct::message::{Message as DirectMessage, Payload};
+use crate::membership::join::message::{Join, Message as JoinMessage, Welcome};
+use crate::membership::repair::message::{Digests, Message as RepairMessage, Roots, Sync, SyncEnd};
+use crate::membership::rumor::message::{Message as RumorMessage, write_names};
 use crate::replica::{Advert, Entry, Set, Want};
-use crate::seal::message::{KEY_SHARE, KeyShare, Message as SealMessage};
-use crate::topics::query::message::{ANSWER, Answer, Message as QueryMessage, QUESTION, Question};
+use crate::seal::message::{KeyShare, Message as SealMessage};
+use crate::topics::query::message::{Answer, Message as QueryMessage, Question};
 use crate::util::hash::{Key, Stamp};
+use crate::wire::keys::{PieceWant, Place, Reading};
+use crate::wire::kind::{
+    ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, INDIRECT_ACK, JOIN, KEY,
+    KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING, PING_REQUEST, QUESTION, RECEIVED,
+    ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING, SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
+};
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECK, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{Config, Epoch, Incarnation, Instant, MAX_META, NodeId, Order, SealKey, Suite, Topic};

@@ -4,15 +4,14 @@
 use super::cluster::{Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::hidden_difference::colliding_metas;
 use super::*;
-use crate::member::message::WANT;
 use crate::member::{Claim, Meta};
-use crate::membership::detector::message::{INDIRECT_ACK, IndirectAck, PING_REQUEST, PingRequest};
+use crate::membership::detector::message::{IndirectAck, PingRequest};
 use crate::membership::detector::{RINGS, ring_distance};
-use crate::membership::direct::message::{PAYLOAD, Payload};
-use crate::membership::rumor::message::ADVERTS;
+use crate::membership::direct::message::Payload;
 use crate::replica::Want;
 use crate::signed::Proofs;
 use crate::wire::Rest;
+use crate::wire::kind::{ADVERTS, INDIRECT_ACK, PAYLOAD, PING_REQUEST, WANT};
 use crate::{Admission, Identity, KeyRing, MemberEvent, NodeId, Scope, SealKey, Suite};
 
 /// A member that left, and one that crashed.

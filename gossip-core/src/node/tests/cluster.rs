@@ -2,9 +2,8 @@
 
 use super::*;
 use crate::member::{Claim, Meta};
-use crate::seal::Carrier;
 use crate::signed::Statement;
-use crate::wire::Rest;
+use crate::wire::{Carrier, Rest};
 use crate::{Identity, NodeId};
 
 /// The honest nodes of the tests, and the liar.

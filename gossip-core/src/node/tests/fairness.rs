@@ -5,13 +5,14 @@ use alloc::collections::BTreeMap;
 use serde::Serialize;
 
 use super::*;
-use crate::journal::message::{ASK, Ask, OriginName, RECEIVED, Receipt};
-use crate::keys::message::{PIECE_WANT, PieceWant};
+use crate::journal::message::{Ask, OriginName, Receipt};
 use crate::member::message::Message as MemberMessage;
 use crate::membership::view::write_want;
 use crate::node::message::{Message, messages};
 use crate::replica::{Entry, Set};
 use crate::wire::Bytes;
+use crate::wire::keys::PieceWant;
+use crate::wire::kind::{ASK, PIECE_WANT, RECEIVED};
 use crate::{Order, Scope, Topic, wire};
 
 /// The number of members besides the node.

@@ -1,8 +1,9 @@
 //! Payloads that arrive by datagram and by request.
 
 use super::*;
-use crate::membership::detector::message::{ACK, Ack};
-use crate::membership::direct::message::{PAYLOAD, Payload};
+use crate::membership::detector::message::Ack;
+use crate::membership::direct::message::Payload;
+use crate::wire::kind::{ACK, PAYLOAD};
 use crate::{Delivery, MemberEvent, wire};
 
 /// Forges bytes with an envelope that names `sender` and a payload that names `from`.

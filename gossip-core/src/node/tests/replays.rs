@@ -5,8 +5,7 @@ use alloc::collections::BTreeSet;
 use super::cluster::Cluster;
 use super::*;
 use crate::replica::Prefix;
-use crate::seal::Carrier;
-use crate::wire::{ENVELOPE, Envelope};
+use crate::wire::{Carrier, ENVELOPE, Envelope};
 use crate::{Delivery, Identity, Reject, Scope, SealKey, Suite};
 
 const SENDER: usize = 0;

@@ -3,10 +3,11 @@
 use super::cluster::{Accuser, Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::*;
 use crate::member::{Claim, Meta};
-use crate::membership::claim::message::{STANDING, Standing};
+use crate::membership::claim::message::Standing;
 use crate::membership::detector::ACCUSERS_NEEDED;
 use crate::signed::Statement;
 use crate::wire::Rest;
+use crate::wire::kind::STANDING;
 use crate::{Admission, Identity, LocalEvent, MemberEvent, NodeId};
 
 mod certificates;

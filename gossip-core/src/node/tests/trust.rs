@@ -3,9 +3,10 @@
 use super::super::message::Message;
 use super::*;
 use crate::member::message::write_record;
-use crate::membership::detector::message::{INDIRECT_ACK, IndirectAck, Message as DetectorMessage};
+use crate::membership::detector::message::{IndirectAck, Message as DetectorMessage};
 use crate::wire;
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::kind::INDIRECT_ACK;
 
 /// Forges the claim of a member to have left, at the end of the numbers of an epoch.
 fn last_words(node: &Node<u32>, member: u32, epoch: u64) -> Vec<u8> {

@@ -6,7 +6,6 @@
 //!
 //! This file decides who gets a copy. [Congestion control](crate::congestion) decides when.
 
-use super::draft::Draft;
 use super::ring::{Ring, STEP};
 use super::{Broadcast, ring, timeout};
 use crate::congestion::{Cost, Estimate, Loss, Packet};
@@ -14,6 +13,7 @@ use crate::journal::kept::Kept;
 use crate::journal::message::{OriginName, Part, Span};
 use crate::member::Table;
 use crate::membership::context::Context;
+use crate::transport::draft::BroadcastDraft;
 use crate::{Address, DetectorEvent, Event, Instant, NodeId};
 
 /// Number of copies for a part until this node gives it up: to one member after the other, or all to the
@@ -130,7 +130,7 @@ impl Broadcast {
         };
         while let Some((to, packet)) = self.sender.poll_transmit(now, is_wanted) {
             let Route { name: origin, sequence: first, part, .. } = packet.route;
-            cx.send(to, Draft::Copies { origin, first, count: 1, part });
+            cx.send(to, BroadcastDraft::Copies { origin, first, count: 1, part });
         }
     }
 

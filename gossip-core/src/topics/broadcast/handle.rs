@@ -1,13 +1,12 @@
 //! Messages to all members: commands, and what arrives.
 
-use super::draft::Draft as BroadcastDraft;
 use super::{Taken, name_of, repair};
 use crate::id::ShortId;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::Message as JournalMessage;
 use crate::journal::message::{Copy, Have, Message, Part, Receipt};
 use crate::node::Node;
-use crate::transport::draft::Draft;
+use crate::transport::draft::{BroadcastDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, CommandError, Instant, NodeId, Order, Topic};
 

@@ -10,8 +10,9 @@
 //! Order, gaps and the anti-entropy that finds what the ring missed are the business of the [journal](crate::journal).
 
 mod delegate;
-pub(crate) mod draft;
+pub(crate) mod encode;
 pub(crate) mod handle;
+pub(crate) mod legacy;
 mod payload;
 mod publish;
 mod receipts;
@@ -24,6 +25,7 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use delegate::Route;
+use legacy::has_old_member;
 use publish::Publisher;
 use stability::Calls;
 
@@ -32,8 +34,7 @@ use crate::events::Report;
 use crate::events::topic::TopicEvent;
 use crate::journal::author::{Author, Byline, Generation};
 use crate::journal::kept::Duty;
-use crate::journal::legacy::has_old_member;
-use crate::journal::message::{ASK, Copy, HEADS, OriginName, Part, Receipt};
+use crate::journal::message::{Copy, OriginName, Part, Receipt};
 use crate::journal::origin::Whole;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
@@ -41,6 +42,7 @@ use crate::member::Table;
 use crate::membership::context::{Context, Machine, State};
 use crate::stats::broadcast::BroadcastStats;
 use crate::util::hash::Key;
+use crate::wire::kind::{ASK, HEADS};
 use crate::{
     Address, BroadcastConfig, Config, Epoch, Event, Incarnation, Instant, Member, NodeId, time,
 };

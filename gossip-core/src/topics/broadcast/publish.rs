@@ -7,13 +7,13 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use super::legacy::{has_member_without_checks, has_old_member};
 use super::payload::{Stream, fragment_size, max_payload, pace};
 use super::stability::Call;
 use super::{Broadcast, Taken, delegate, ring};
 use crate::events::topic::TopicEvent;
 use crate::id::ShortIds;
 use crate::journal::kept::{Dated, Kept, published_at};
-use crate::journal::legacy::{has_member_without_checks, has_old_member};
 use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
 use crate::journal::numbering::{Heading, Large, Numbering, Piece};
 use crate::journal::seen::Seen;

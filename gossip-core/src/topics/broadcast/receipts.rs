@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Broadcast;
-use super::draft::Draft;
 use crate::congestion::RecentAcks;
 use crate::journal::message::{Receipt, Receipts};
 use crate::membership::context::Context;
+use crate::transport::draft::BroadcastDraft;
 use crate::{Instant, NodeId};
 
 /// Time for which an ack waits for others. A sender whose window is full waits as long.
@@ -65,7 +65,7 @@ impl Broadcast {
             due.get_or_insert(cx.now + DELAY);
         } else {
             let (to, receipts) = members.swap_remove(place);
-            cx.send(to, Draft::Received(receipts));
+            cx.send(to, BroadcastDraft::Received(receipts));
         }
     }
 
@@ -74,7 +74,7 @@ impl Broadcast {
         if self.receipts.due.is_some_and(|due| due <= cx.now) {
             self.receipts.due = None;
             for (to, receipts) in self.receipts.members.drain(..) {
-                cx.send(to, Draft::Received(receipts));
+                cx.send(to, BroadcastDraft::Received(receipts));
             }
         }
     }

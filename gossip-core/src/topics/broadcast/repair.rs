@@ -1,7 +1,6 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and whose word counts.
 
 use super::delegate::{estimate, packet};
-use super::draft::Draft;
 use super::{Broadcast, Taken, find_origin, timeout};
 use crate::journal::author::Author;
 use crate::journal::draft::Draft as JournalDraft;
@@ -11,6 +10,7 @@ use crate::journal::{Host, Sender};
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::signed::Signature;
+use crate::transport::draft::BroadcastDraft;
 use crate::wire::Writer;
 use crate::{Address, NodeId};
 
@@ -92,7 +92,7 @@ impl Broadcast {
             if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
                 cx.greet(to, None);
             }
-            cx.send(to, Draft::Journal(request));
+            cx.send(to, BroadcastDraft::Journal(request));
         }
     }
 
@@ -137,7 +137,7 @@ impl Broadcast {
 /// Sends a member what the journal has for it.
 pub(super) fn send<A>(cx: &mut Context<'_, A>, to: Option<NodeId>, draft: Option<JournalDraft>) {
     if let Some((to, draft)) = to.zip(draft) {
-        cx.send(to, Draft::Journal(draft));
+        cx.send(to, BroadcastDraft::Journal(draft));
     }
 }
 

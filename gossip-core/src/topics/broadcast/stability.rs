@@ -12,16 +12,16 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::draft::Draft;
 use super::ring::{PARTS, Ring};
 use super::{Broadcast, ring, timeout};
 use crate::id::{ShortId, ShortIds};
 use crate::journal::message::{
-    HAVE, Have, MAX_SEQUENCE, OriginName, Range, STABILITY_ANSWER, STABILITY_CHECK, Span,
-    StabilityAnswer, StabilityCheck, write_items,
+    Have, MAX_SEQUENCE, OriginName, Range, Span, StabilityAnswer, StabilityCheck, write_items,
 };
 use crate::membership::context::Context;
+use crate::transport::draft::BroadcastDraft;
 use crate::util::deadline::Deadlines;
+use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId};
 
@@ -176,7 +176,7 @@ impl Call {
             branch.to = to;
             // The answer of a part takes a few round trips.
             branch.ask_at = cx.now + timeout::usual(cx) * 3 * u32::from(branch.tries);
-            cx.send(to, Draft::StabilityCheck { origin, range: branch.range });
+            cx.send(to, BroadcastDraft::StabilityCheck { origin, range: branch.range });
         }
     }
 
@@ -229,7 +229,7 @@ impl Broadcast {
         // The same question again, perhaps of another member, gets the same answer.
         if let Some(call) = self.calls.get_mut(&origin).filter(|call| call.is_about(high, range)) {
             call.asker = Some(from);
-            cx.send(from, Draft::StabilityAnswer { origin });
+            cx.send(from, BroadcastDraft::StabilityAnswer { origin });
             return;
         }
         let excused = excused.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
@@ -320,7 +320,7 @@ impl Broadcast {
         self.calls.set(origin, next, call);
         match asker {
             _ if !has_ended => {}
-            Some(to) => cx.send(to, Draft::StabilityAnswer { origin }),
+            Some(to) => cx.send(to, BroadcastDraft::StabilityAnswer { origin }),
             None => self.confirm(cx, high),
         }
     }

@@ -9,7 +9,6 @@ mod window;
 
 use alloc::vec::Vec;
 
-use super::draft::Draft;
 use super::*;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::{Aged, Head};
@@ -17,7 +16,7 @@ use crate::journal::message::{Fragment, Have, Span, Surplus};
 use crate::journal::topic::Order;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, claim, id};
-use crate::transport::draft as outbox;
+use crate::transport::draft::{BroadcastDraft, Draft};
 
 /// A topic to which the node subscribes, and one to which it does not.
 const NEWS: Topic = Topic(7);
@@ -114,7 +113,7 @@ impl Bench {
     /// Takes the requests that the node sends: the member asked, and the holes.
     fn requests(&mut self) -> Vec<(NodeId, Vec<(u64, u64)>)> {
         let request = |(to, draft)| match draft {
-            Draft::Journal(JournalDraft::Request { spans, .. }) => {
+            BroadcastDraft::Journal(JournalDraft::Request { spans, .. }) => {
                 Some((to, spans.iter().map(|span| (span.first, span.last)).collect()))
             }
             _ => None,
@@ -135,16 +134,16 @@ impl Bench {
     }
 
     /// Takes the messages that the node sends.
-    fn sent(&mut self) -> Vec<(NodeId, Draft)> {
+    fn sent(&mut self) -> Vec<(NodeId, BroadcastDraft)> {
         let sent = |effect| match effect {
-            Effect::Send { to, draft: outbox::Draft::Broadcast(draft) } => Some((to, draft)),
+            Effect::Send { to, draft: Draft::Broadcast(draft) } => Some((to, draft)),
             _ => None,
         };
         self.world.effects().into_iter().filter_map(sent).collect()
     }
 
     /// Takes a copy. Returns the messages that the node sends.
-    fn after(&mut self, copy: Copy<'_>) -> Vec<(NodeId, Draft)> {
+    fn after(&mut self, copy: Copy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
         assert_eq!(self.take(copy), Taken::Here);
         self.sent()
     }

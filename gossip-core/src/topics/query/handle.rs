@@ -3,10 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::draft::Draft as QueryDraft;
 use super::message::{Message, Question};
 use crate::journal::Host;
 use crate::node::Node;
+use crate::transport::draft::QueryDraft;
 use crate::transport::source::Source;
 use crate::wire::take;
 use crate::{Address, CommandError, Instant, NodeId, Order, QueryId, QuestionId, Targets, Topic};

@@ -3,12 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::journal::topic::Topic;
+use crate::wire::kind::{ANSWER, QUESTION};
 use crate::wire::{Unread, take};
-
-/// Kinds of the messages of queries.
-pub(crate) const ROOM: u8 = 0xa0;
-pub(crate) const QUESTION: u8 = ROOM;
-pub(crate) const ANSWER: u8 = ROOM | 1;
 
 /// A message of queries.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 //! declined, left or died.
 
 mod asked;
-pub(crate) mod draft;
+pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod open;
@@ -17,7 +17,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use asked::{Heard, MAX_OF_ONE, Questions, Untaken};
-use draft::Draft;
 use message::{Answer, Question};
 use open::{Open, Plan};
 
@@ -25,7 +24,7 @@ use crate::events::query::{QueryEvent, QueryId, QuestionId};
 use crate::journal::topic::Topic;
 use crate::membership::context::{Context, Machine, State};
 use crate::membership::effect::Effect;
-use crate::transport::draft::RequestKind;
+use crate::transport::draft::{QueryDraft, RequestKind};
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
@@ -260,7 +259,7 @@ impl Queries {
         } else if len > max_datagram_answer(cx.config) {
             cx.push(Effect::Request { to, kind: RequestKind::Answer(question) });
         } else {
-            cx.send(to, Draft::Answer(question));
+            cx.send(to, QueryDraft::Answer(question));
         }
     }
 

@@ -6,12 +6,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::FEW;
-use super::draft::Draft;
 use super::message::Question;
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
 use crate::member::Slot;
 use crate::membership::context::Context;
+use crate::transport::draft::QueryDraft;
 use crate::{Address, Instant, NodeId};
 
 /// Longest time until the asker asks the silent members again.
@@ -119,7 +119,7 @@ impl Open {
         let (table, own) = (cx.table, cx.table.local().member.id);
         for &(to, progress) in &self.members {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_meant) {
-                cx.send(to, Draft::Question { id: self.id });
+                cx.send(to, QueryDraft::Question { id: self.id });
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::member::Claim;
 use crate::membership::testing::{World, claim, id};
-use crate::transport::draft as outbox;
+use crate::transport::draft::Draft;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -160,7 +160,7 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
         queries.cancel(&mut world.cx(), query);
         let effects = world.effects();
         if has_old {
-            let draft = outbox::Draft::Query(Draft::Question { id: query.0 });
+            let draft = Draft::Query(QueryDraft::Question { id: query.0 });
             let told = |to| Effect::Send { to, draft: draft.clone() };
             let is_told = |member| effects.contains(&told(id(member)));
             assert!((1..=70).all(is_told) && !is_told(71));

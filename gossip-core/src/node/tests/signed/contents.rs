@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::journal::message::{COPY, Copy, HEADS, OriginName};
-use crate::keys::message::{KEY, KeyRecord, More, Value as KeyValue};
+use crate::journal::message::{Copy, OriginName};
+use crate::keys::message::{KeyRecord, More, Value as KeyValue};
 use crate::keys::store::sequence::KeyWriter;
+use crate::wire::kind::{COPY, HEADS, KEY};
 use crate::{Order, Scope, Topic, TopicEvent, wire};
 
 #[test]

@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::Scope;
-use crate::keys::message::{KEY, KeyRecord};
+use crate::keys::message::KeyRecord;
 use crate::keys::store::Holder;
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::kind::KEY;
 
 /// Lets the victim write a key. Returns its record as the liar knows it.
 fn recorded(cluster: &mut Cluster, ttl: Option<Duration>) -> Vec<u8> {

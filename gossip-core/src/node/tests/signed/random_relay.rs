@@ -6,10 +6,11 @@ use std::{env, format};
 use super::certificates::certified;
 use super::*;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::journal::message::{COPY, Copy, HEADS, Part, Range, Span};
+use crate::journal::message::{Copy, Part, Range, Span};
 use crate::util::hash::Stamp;
 use crate::util::rng::Rng;
 use crate::wire::Reader;
+use crate::wire::kind::{COPY, HEADS};
 use crate::{Order, Topic, TopicEvent, wire};
 
 /// The environment variable with the seeds, as in `0..10000`. Without it there are few runs.

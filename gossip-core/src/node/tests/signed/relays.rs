@@ -1,8 +1,8 @@
 //! A member that passes on lies about messages, and records in another form.
 
 use super::*;
-use crate::journal::message::{COPY, Copy};
-use crate::member::message::WIDE_RECORD;
+use crate::journal::message::Copy;
+use crate::wire::kind::{COPY, WIDE_RECORD};
 use crate::wire::{Bytes, Reader};
 use crate::{Order, Topic, TopicEvent, wire};
 

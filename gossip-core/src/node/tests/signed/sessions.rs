@@ -1,8 +1,7 @@
 //! Lies of a member with the key of the seal about the sessions of others.
 
 use super::*;
-use crate::seal::Carrier;
-use crate::wire::{ENVELOPE, Envelope, SEALED};
+use crate::wire::{Carrier, ENVELOPE, Envelope, SEALED};
 use crate::{SealKey, Suite};
 
 /// Returns the sessions in which `sender` has encrypted what the liar can read: its datagrams to the liar, and

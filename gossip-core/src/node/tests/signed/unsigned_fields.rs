@@ -2,10 +2,12 @@
 
 use super::*;
 use crate::Scope;
-use crate::keys::message::{KEY, KeyRecord, More, Value};
+use crate::keys::message::{KeyRecord, More, Value};
 use crate::keys::store::Holder;
-use crate::keys::store::history::{Extent, Place};
+use crate::keys::store::history::Extent;
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::keys::Place;
+use crate::wire::kind::KEY;
 
 const LEASE: &[u8] = b"lease";
 const TTL: Duration = Duration::from_secs(10);

@@ -12,9 +12,9 @@ use crate::member::Level;
 type Sent = (NodeId, Part);
 
 /// Returns the copies among messages. They are of one message.
-fn copies(sent: Vec<(NodeId, Draft)>) -> Vec<Sent> {
+fn copies(sent: Vec<(NodeId, BroadcastDraft)>) -> Vec<Sent> {
     let copy = |(to, draft)| match draft {
-        Draft::Copies { part, .. } => Some((to, part)),
+        BroadcastDraft::Copies { part, .. } => Some((to, part)),
         _ => None,
     };
     sent.into_iter().filter_map(copy).collect()
@@ -145,7 +145,7 @@ fn silent_member_is_shunned_for_a_while() {
         for _ in 0..50 {
             bench.pass(Duration::from_millis(1));
             for (to, draft) in bench.sent() {
-                let Draft::Copies { first: sequence, .. } = draft else { continue };
+                let BroadcastDraft::Copies { first: sequence, .. } = draft else { continue };
                 assert_ne!(to, silent);
                 acknowledge(&mut bench, to, sequence);
             }

@@ -9,7 +9,7 @@ use crate::wire::Items;
 /// Returns the questions that the node sends: the member asked, and its part of the ring.
 fn questions(bench: &mut Bench) -> Vec<(NodeId, Range)> {
     let question = |(to, draft)| match draft {
-        Draft::StabilityCheck { range, .. } => Some((to, range)),
+        BroadcastDraft::StabilityCheck { range, .. } => Some((to, range)),
         _ => None,
     };
     bench.sent().into_iter().filter_map(question).collect()
@@ -17,7 +17,8 @@ fn questions(bench: &mut Bench) -> Vec<(NodeId, Range)> {
 
 /// Returns the members to which the node sends an answer.
 fn answered(bench: &mut Bench) -> Vec<NodeId> {
-    let answer = |(to, draft)| matches!(draft, Draft::StabilityAnswer { .. }).then_some(to);
+    let answer =
+        |(to, draft)| matches!(draft, BroadcastDraft::StabilityAnswer { .. }).then_some(to);
     bench.sent().into_iter().filter_map(answer).collect()
 }
 

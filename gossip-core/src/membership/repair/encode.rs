@@ -2,12 +2,14 @@
 
 use alloc::vec::Vec;
 
-use super::message::{DIGESTS, Digests, SYNC, SYNC_END, Sync, SyncEnd};
+use super::message::{Digests, Sync, SyncEnd};
 use crate::Address;
-use crate::id::{ShortId, ShortIds};
+use crate::id::ShortId;
 use crate::membership::context::Context;
 use crate::membership::view::View;
 use crate::replica::{Prefix, Prefixes, Set};
+use crate::transport::draft::{Content, RepairDraft};
+use crate::wire::kind::{DIGESTS, SYNC, SYNC_END};
 use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 
 /// Number of records below a prefix up to which repair lists them instead of their digests.
@@ -21,30 +23,7 @@ const PADDED: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
 /// Number of items in a page. The reply to a page can be several times as long.
 const PAGE: usize = 4_096;
 
-/// A message of repair, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Draft {
-    pub(crate) set: Set,
-    pub(crate) content: Content,
-}
-
-/// The content of a [`Draft`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
-    /// The versions of all records from a short id on.
-    Sync { first: ShortId },
-    /// The versions of the records in a range of short ids, both ends included.
-    Range { first: ShortId, last: ShortId },
-    /// The versions or digests below each of these prefixes.
-    Descend(Prefixes),
-    /// A request for the versions or digests below some children of a prefix, one bit for each. Padded, it brings all
-    /// answers also from a peer that has not verified this node's address.
-    Describe { parent: Prefix, digits: u16, is_padded: bool },
-    /// The reply to a page that came by request, and whether there are `more` differences.
-    Answer { records: ShortIds, wants: ShortIds, more: bool },
-}
-
-impl Draft {
+impl RepairDraft {
     /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or
     /// frame. An [`Answer`](Content::Answer) is written by the node, since it holds records.
     pub(crate) fn write<A: Address>(

@@ -1,25 +1,20 @@
 //! The messages that joining wants to send.
 
-use super::message::{JOIN, Join, WELCOME, Welcome};
-use crate::keys::message::Reading;
+use super::message::{Join, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
+use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
+use crate::wire::keys::Reading;
+use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
 /// Number of members that a joiner is told about.
 const INTRODUCED: usize = 24;
 
-/// A message of joining, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
-    Join { nonce: u32 },
-    Welcome { nonce: u32, admitted: bool },
-}
-
-impl Draft {
+impl JoinDraft {
     /// Writes the message. `receiver` is the joiner, if this node knows it.
     pub(crate) fn write<A: Address>(
         &self,

@@ -5,9 +5,11 @@ use smallvec::SmallVec;
 use super::Broadcast;
 use crate::congestion::Load;
 use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::{COPY, OriginName, Part, RECEIVED, Range, Receipt, Receipts};
+use crate::journal::message::{OriginName, Part, Receipt};
 use crate::membership::context::Context;
-use crate::wire::{Bytes, CHECK, ENVELOPE, HEADER, Rest, SEAL, Writer};
+use crate::transport::draft::BroadcastDraft;
+use crate::wire::kind::{COPY, RECEIVED};
+use crate::wire::{Bytes, ENVELOPE, HEADER, Rest, SEAL, Writer};
 use crate::{Address, Instant};
 
 /// Bytes of the ping that goes before the answer to an unverified node.
@@ -16,93 +18,16 @@ const PING: usize = ENVELOPE + 19 + SEAL;
 /// Bytes of the shortest comparison of buckets. An unverified node gets three times as many: a ping and a signed head.
 const COMPARISON: usize = 160;
 
-/// Number of receipts from which on a draft takes no further ones.
-const MAX_RECEIPTS: usize = 128;
-
-/// A message of broadcasts, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
-    /// The copies of `count` messages in a row, from `first` on.
-    Copies {
-        origin: OriginName,
-        first: u64,
-        count: u8,
-        part: Part,
-    },
-    Received(Receipts),
-    Journal(JournalDraft),
-    StabilityCheck {
-        origin: OriginName,
-        range: Range,
-    },
-    StabilityAnswer {
-        origin: OriginName,
-    },
-}
-
-impl Draft {
-    /// Takes over a later draft for the same member if both can share datagrams. Returns whether it did.
-    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
-        match (self, later) {
-            (
-                Self::Copies { origin, first, count, part },
-                Self::Copies { origin: of, first: next, count: more, part: duty },
-            ) if (*origin, *first + u64::from(*count), *part) == (*of, *next, *duty) => {
-                count.checked_add(*more).map(|sum| *count = sum).is_some()
-            }
-            (Self::Received(receipts), Self::Received(more)) if receipts.len() < MAX_RECEIPTS => {
-                receipts.extend(more.iter().copied());
-                true
-            }
-            _ => false,
-        }
-    }
-
-    /// Returns whether the receiver answers this at once.
-    pub(crate) fn is_answered(&self) -> bool {
-        match self {
-            Self::Journal(draft) => !draft.is_answer(),
-            _ => self.is_pushed_copy(),
-        }
-    }
-
-    /// Returns whether this acknowledges copies, and so overtakes them.
-    pub(crate) fn is_ack(&self) -> bool {
-        matches!(self, Self::Received(_))
-    }
-
-    /// Returns whether this may be large, and is not urgent.
-    pub(crate) fn is_bulk(&self) -> bool {
-        matches!(self, Self::Journal(draft) if draft.is_answer())
-    }
-
-    /// Returns whether this is a copy that its receiver acknowledges.
-    pub(crate) fn is_pushed_copy(&self) -> bool {
-        matches!(self, Self::Copies { part, .. } if *part != Part::Pulled)
-    }
-
-    /// Returns the bytes to set aside for this message of those that may go to an unverified address,
-    /// if they are few.
-    pub(crate) fn reserve(&self) -> Option<usize> {
-        match self {
-            Self::Received(receipts) => {
-                Some(ENVELOPE + CHECK + HEADER + 3 + Receipt::SIZE * receipts.len())
-            }
-            _ => None,
-        }
-    }
-}
-
 impl Broadcast {
     /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
     pub(crate) fn write<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
-        draft: &mut Draft,
+        draft: &mut BroadcastDraft,
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            Draft::Copies { origin, first, count, part } => {
+            BroadcastDraft::Copies { origin, first, count, part } => {
                 // One that fits into no datagram is left out.
                 while *count > 0
                     && (self.write_copy(cx.now, *origin, *first, *part, writer)
@@ -112,7 +37,7 @@ impl Broadcast {
                 }
                 *count > 0
             }
-            Draft::Received(receipts) => {
+            BroadcastDraft::Received(receipts) => {
                 let count = writer.room().saturating_sub(HEADER + 3) / Receipt::SIZE;
                 let fitting = receipts.drain(..count.min(receipts.len()));
                 let items: SmallVec<[_; 16]> = fitting.map(Receipt::to_bytes).collect();
@@ -123,7 +48,7 @@ impl Broadcast {
                 }
                 !receipts.is_empty()
             }
-            Draft::Journal(draft) => {
+            BroadcastDraft::Journal(draft) => {
                 let has_rest =
                     self.journal.write(cx.now, draft, writer, |writer, origin, sequence| {
                         self.write_copy(cx.now, origin, sequence, Part::Pulled, writer)
@@ -138,11 +63,11 @@ impl Broadcast {
                 }
                 has_rest
             }
-            Draft::StabilityCheck { origin, range } => {
+            BroadcastDraft::StabilityCheck { origin, range } => {
                 self.write_stability_check(cx, *origin, *range, writer);
                 false
             }
-            Draft::StabilityAnswer { origin } => {
+            BroadcastDraft::StabilityAnswer { origin } => {
                 self.write_stability_answer(*origin, writer);
                 false
             }

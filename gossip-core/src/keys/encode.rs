@@ -3,15 +3,14 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::message::{
-    CLOCK, HISTORY, HistoryPage, KEY, KeyRecord, PIECE, PIECE_WANT, Piece, PieceWant, Reading,
-    Value, WallClock,
-};
-use super::store::history::{Extent, Place};
-use super::store::sequence::Sequence;
+use super::message::{HistoryPage, KeyRecord, Piece, Value, WallClock};
+use super::store::history::Extent;
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::replica::Set;
+use crate::transport::draft::KeysDraft;
+use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
+use crate::wire::kind::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT};
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
 use crate::{Address, Instant};
 
@@ -20,34 +19,7 @@ use crate::{Address, Instant};
 const RECENT: Duration = Duration::from_secs(10);
 const FEW_GAPS: usize = 64;
 
-/// A message about histories, clocks or large values, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
-    /// A question for the history of the receiver.
-    Question {
-        from: Place,
-    },
-    /// A page of this node's history, and what the receiver has in common with this node.
-    Page {
-        from: Place,
-        has_same_history: bool,
-        has_same_keys: bool,
-    },
-    /// The wall clock of this node, and whether it asks for that of the receiver.
-    Clock {
-        asks: bool,
-    },
-    /// The record of a key that has ended here, with its signature, for the owner.
-    Ended(Vec<u8>),
-    WantPieces(PieceWant),
-    /// The `next` pieces of a value, and how many are left to send.
-    Pieces {
-        next: PieceWant,
-        left: u8,
-    },
-}
-
-impl Draft {
+impl KeysDraft {
     /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or frame.
     pub(crate) fn write<A: Address>(
         &mut self,

@@ -1,56 +1,18 @@
 //! The messages that the failure detector wants to send.
 
-use super::message::{
-    ACK, Ack, INDIRECT_ACK, IndirectAck, NACK, Nack, PING, PING_REQUEST, Ping, PingRequest,
-};
+use super::message::{Ack, IndirectAck, Nack, Ping, PingRequest};
 use crate::member::Phase;
 use crate::member::message::write_record_or_bare;
-use crate::membership::claim::message::{STANDING, Standing};
+use crate::membership::claim::message::Standing;
 use crate::membership::context::Context;
-use crate::membership::repair::message::{ROOTS, Roots};
-use crate::replica::{PerSet, Set};
+use crate::membership::repair::message::Roots;
+use crate::replica::Set;
+use crate::transport::draft::DetectorDraft;
+use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST, ROOTS, STANDING};
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
-/// A message of the failure detector, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
-    /// A ping, with the record of `attach`.
-    Ping {
-        nonce: u32,
-        target_tag: u32,
-        attach: Option<NodeId>,
-        /// The ring in which this node watches the receiver, or [`Ping::BACK`].
-        ring: Option<u8>,
-    },
-    /// An ack, with the standing of the receiver, and its record if it is not live here.
-    Ack {
-        nonce: u32,
-        acquainted: bool,
-        /// The receiver, if it should hear its standing: it is not live here, or not where it is.
-        about: Option<NodeId>,
-        /// Whether to add its record.
-        whole: bool,
-        /// Nonce and target tag of a ping to the receiver, until its address is verified.
-        ping_back: Option<(u32, u32)>,
-        /// Whether to add the roots of this node's sets.
-        differs: PerSet<bool>,
-        /// Milliseconds until a watcher should come again.
-        appointment: Option<u16>,
-    },
-    PingRequest {
-        target: NodeId,
-        nonce: u32,
-    },
-    IndirectAck {
-        nonce: u32,
-    },
-    Nack {
-        nonce: u32,
-    },
-}
-
-impl Draft {
+impl DetectorDraft {
     pub(crate) fn write<A: Address>(&self, cx: &mut Context<'_, A>, writer: &mut Writer<'_>) {
         let digest = cx.table.records.digest();
         let keys = cx.store.records.digest();

@@ -1,37 +1,42 @@
 //! Drafts of all modules, and the datagrams and requests that wait to be sent.
 
+mod keys;
+mod membership;
+mod replica;
+mod topics;
+
 use alloc::vec::Vec;
 
+pub(crate) use keys::KeysDraft;
+pub(crate) use membership::{ClaimDraft, DetectorDraft, DirectDraft, JoinDraft};
+pub(crate) use replica::{Content, RepairDraft, RumorDraft, padded_want};
 use smallvec::SmallVec;
+pub(crate) use topics::{BroadcastDraft, QueryDraft};
 
 use crate::id::{ShortId, ShortIds};
-use crate::membership::repair::draft::Content;
-use crate::membership::{claim, detector, direct, join, repair, rumor};
 use crate::replica::Set;
-use crate::seal::{Form, SealTag};
 use crate::signed::CLAIM_PROOF;
-use crate::topics::{broadcast, query};
-use crate::wire::{CHECK, ENVELOPE};
+use crate::wire::{CHECK, ENVELOPE, Form, SealTag};
 use crate::{Instant, NodeId, QuestionId, SendId};
 
 /// A message of any module, not yet written. It is encoded when its datagram or frame leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Draft {
-    Detector(detector::draft::Draft),
-    Rumor(rumor::draft::Draft),
-    Repair(repair::draft::Draft),
-    Join(join::draft::Draft),
-    Direct(direct::draft::Draft),
-    Claim(claim::draft::Draft),
-    Broadcast(broadcast::draft::Draft),
-    Query(query::draft::Draft),
-    Keys(crate::keys::draft::Draft),
+    Detector(DetectorDraft),
+    Rumor(RumorDraft),
+    Repair(RepairDraft),
+    Join(JoinDraft),
+    Direct(DirectDraft),
+    Claim(ClaimDraft),
+    Broadcast(BroadcastDraft),
+    Query(QueryDraft),
+    Keys(KeysDraft),
 }
 
 impl Draft {
     /// Returns a draft of one record.
     pub(crate) fn record(short: ShortId) -> Self {
-        Self::Rumor(rumor::draft::Draft::Records(Set::Members, SmallVec::from_slice(&[short])))
+        Self::Rumor(RumorDraft::Records(Set::Members, SmallVec::from_slice(&[short])))
     }
 
     /// Returns the bytes to set aside for this message of those that may go to an unverified
@@ -39,8 +44,8 @@ impl Draft {
     pub(crate) fn reserve(&self, is_signed: bool) -> Option<usize> {
         let proof = if is_signed { CLAIM_PROOF } else { 0 };
         match self {
-            Self::Detector(detector::draft::Draft::Ack { .. }) => Some(2 * ENVELOPE + 120 + proof),
-            Self::Detector(detector::draft::Draft::Ping { .. }) => Some(ENVELOPE + 19 + CHECK),
+            Self::Detector(DetectorDraft::Ack { .. }) => Some(2 * ENVELOPE + 120 + proof),
+            Self::Detector(DetectorDraft::Ping { .. }) => Some(ENVELOPE + 19 + CHECK),
             Self::Rumor(draft) => draft.reserve(is_signed),
             Self::Claim(_) => Some(ENVELOPE + 140 + proof),
             Self::Broadcast(draft) => draft.reserve(),
@@ -56,7 +61,7 @@ impl Draft {
     /// Returns whether the receiver answers this at once, so that its address is soon verified.
     pub(crate) fn is_answered(&self) -> bool {
         match self {
-            Self::Detector(draft) => matches!(draft, detector::draft::Draft::Ping { .. }),
+            Self::Detector(draft) => matches!(draft, DetectorDraft::Ping { .. }),
             Self::Broadcast(draft) => draft.is_answered(),
             _ => false,
         }
@@ -71,10 +76,10 @@ impl Draft {
     /// record, `own`, is never bulk.
     pub(crate) fn is_bulk(&self, own: ShortId) -> bool {
         match self {
-            Self::Rumor(rumor::draft::Draft::Records(_, items)) => items[..] != [own],
+            Self::Rumor(RumorDraft::Records(_, items)) => items[..] != [own],
             Self::Repair(draft) => !matches!(draft.content, Content::Answer { .. }),
             Self::Broadcast(draft) => draft.is_bulk(),
-            Self::Keys(draft) => matches!(draft, crate::keys::draft::Draft::Pieces { .. }),
+            Self::Keys(draft) => matches!(draft, KeysDraft::Pieces { .. }),
             _ => false,
         }
     }
@@ -83,11 +88,9 @@ impl Draft {
     /// it needs to leave.
     pub(crate) fn weight(&self) -> usize {
         match self {
-            Self::Rumor(rumor::draft::Draft::Records(_, items)) => items.len(),
-            Self::Repair(repair::draft::Draft { content: Content::Descend(prefixes), .. }) => {
-                prefixes.len()
-            }
-            Self::Broadcast(broadcast::draft::Draft::Journal(draft)) => draft.datagrams(),
+            Self::Rumor(RumorDraft::Records(_, items)) => items.len(),
+            Self::Repair(RepairDraft { content: Content::Descend(prefixes), .. }) => prefixes.len(),
+            Self::Broadcast(BroadcastDraft::Journal(draft)) => draft.datagrams(),
             _ => 1,
         }
     }
@@ -97,7 +100,7 @@ impl Draft {
     pub(crate) fn drop_first(&mut self, count: usize) -> bool {
         let some_left = count < self.weight();
         match self {
-            Self::Rumor(rumor::draft::Draft::Records(_, items)) if some_left => {
+            Self::Rumor(RumorDraft::Records(_, items)) if some_left => {
                 items.drain(..count);
             }
             Self::Repair(draft) if some_left => {
@@ -118,44 +121,44 @@ impl Draft {
     }
 }
 
-impl From<detector::draft::Draft> for Draft {
-    fn from(draft: detector::draft::Draft) -> Self {
+impl From<DetectorDraft> for Draft {
+    fn from(draft: DetectorDraft) -> Self {
         Self::Detector(draft)
     }
 }
 
-impl From<rumor::draft::Draft> for Draft {
-    fn from(draft: rumor::draft::Draft) -> Self {
+impl From<RumorDraft> for Draft {
+    fn from(draft: RumorDraft) -> Self {
         Self::Rumor(draft)
     }
 }
 
-impl From<repair::draft::Draft> for Draft {
-    fn from(draft: repair::draft::Draft) -> Self {
+impl From<RepairDraft> for Draft {
+    fn from(draft: RepairDraft) -> Self {
         Self::Repair(draft)
     }
 }
 
-impl From<join::draft::Draft> for Draft {
-    fn from(draft: join::draft::Draft) -> Self {
+impl From<JoinDraft> for Draft {
+    fn from(draft: JoinDraft) -> Self {
         Self::Join(draft)
     }
 }
 
-impl From<broadcast::draft::Draft> for Draft {
-    fn from(draft: broadcast::draft::Draft) -> Self {
+impl From<BroadcastDraft> for Draft {
+    fn from(draft: BroadcastDraft) -> Self {
         Self::Broadcast(draft)
     }
 }
 
-impl From<query::draft::Draft> for Draft {
-    fn from(draft: query::draft::Draft) -> Self {
+impl From<QueryDraft> for Draft {
+    fn from(draft: QueryDraft) -> Self {
         Self::Query(draft)
     }
 }
 
-impl From<crate::keys::draft::Draft> for Draft {
-    fn from(draft: crate::keys::draft::Draft) -> Self {
+impl From<KeysDraft> for Draft {
+    fn from(draft: KeysDraft) -> Self {
         Self::Keys(draft)
     }
 }

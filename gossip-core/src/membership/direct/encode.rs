@@ -1,28 +1,14 @@
 //! Payloads to send, and their acks.
 
-use alloc::vec::Vec;
-
-use super::message::{PAYLOAD, Payload};
+use super::message::Payload;
 use crate::Address;
 use crate::membership::context::Context;
-use crate::membership::detector::message::{ACK, Ack};
+use crate::membership::detector::message::Ack;
+use crate::transport::draft::DirectDraft;
 use crate::wire::Writer;
+use crate::wire::kind::{ACK, PAYLOAD};
 
-/// A message between applications, not yet written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
-    Payload {
-        target_tag: u32,
-        bytes: Vec<u8>,
-        number: u16,
-    },
-    /// The ack to a payload.
-    Taken {
-        nonce: u32,
-    },
-}
-
-impl Draft {
+impl DirectDraft {
     pub(crate) fn write<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
         match self {
             Self::Payload { target_tag, bytes, number } => {

@@ -1,0 +1,32 @@
+//! The drafts of replicated keys.
+
+use alloc::vec::Vec;
+
+use crate::wire::keys::{PieceWant, Place};
+
+/// A message about histories, clocks or large values, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum KeysDraft {
+    /// A question for the history of the receiver.
+    Question {
+        from: Place,
+    },
+    /// A page of this node's history, and what the receiver has in common with this node.
+    Page {
+        from: Place,
+        has_same_history: bool,
+        has_same_keys: bool,
+    },
+    /// The wall clock of this node, and whether it asks for that of the receiver.
+    Clock {
+        asks: bool,
+    },
+    /// The record of a key that has ended here, with its signature, for the owner.
+    Ended(Vec<u8>),
+    WantPieces(PieceWant),
+    /// The `next` pieces of a value, and how many are left to send.
+    Pieces {
+        next: PieceWant,
+        left: u8,
+    },
+}

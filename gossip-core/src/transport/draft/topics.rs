@@ -1,0 +1,93 @@
+//! The drafts of messages to all members, and of queries.
+
+use crate::QuestionId;
+use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::message::{OriginName, Part, Range, Receipt, Receipts};
+use crate::wire::{CHECK, ENVELOPE, HEADER};
+
+/// Number of receipts from which on a draft takes no further ones.
+const MAX_RECEIPTS: usize = 128;
+
+/// A message of broadcasts, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum BroadcastDraft {
+    /// The copies of `count` messages in a row, from `first` on.
+    Copies {
+        origin: OriginName,
+        first: u64,
+        count: u8,
+        part: Part,
+    },
+    Received(Receipts),
+    Journal(JournalDraft),
+    StabilityCheck {
+        origin: OriginName,
+        range: Range,
+    },
+    StabilityAnswer {
+        origin: OriginName,
+    },
+}
+
+impl BroadcastDraft {
+    /// Takes over a later draft for the same member if both can share datagrams. Returns whether it did.
+    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
+        match (self, later) {
+            (
+                Self::Copies { origin, first, count, part },
+                Self::Copies { origin: of, first: next, count: more, part: duty },
+            ) if (*origin, *first + u64::from(*count), *part) == (*of, *next, *duty) => {
+                count.checked_add(*more).map(|sum| *count = sum).is_some()
+            }
+            (Self::Received(receipts), Self::Received(more)) if receipts.len() < MAX_RECEIPTS => {
+                receipts.extend(more.iter().copied());
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether the receiver answers this at once.
+    pub(crate) fn is_answered(&self) -> bool {
+        match self {
+            Self::Journal(draft) => !draft.is_answer(),
+            _ => self.is_pushed_copy(),
+        }
+    }
+
+    /// Returns whether this acknowledges copies, and so overtakes them.
+    pub(crate) fn is_ack(&self) -> bool {
+        matches!(self, Self::Received(_))
+    }
+
+    /// Returns whether this may be large, and is not urgent.
+    pub(crate) fn is_bulk(&self) -> bool {
+        matches!(self, Self::Journal(draft) if draft.is_answer())
+    }
+
+    /// Returns whether this is a copy that its receiver acknowledges.
+    pub(crate) fn is_pushed_copy(&self) -> bool {
+        matches!(self, Self::Copies { part, .. } if *part != Part::Pulled)
+    }
+
+    /// Returns the bytes to set aside for this message of those that may go to an unverified address,
+    /// if they are few.
+    pub(crate) fn reserve(&self) -> Option<usize> {
+        match self {
+            Self::Received(receipts) => {
+                Some(ENVELOPE + CHECK + HEADER + 3 + Receipt::SIZE * receipts.len())
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A message of queries, not yet written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum QueryDraft {
+    /// The question of a query, or that the query is over.
+    Question {
+        id: u32,
+    },
+    Answer(QuestionId),
+}
