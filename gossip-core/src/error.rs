@@ -111,6 +111,8 @@ pub enum CommandError {
     Busy,
     /// This node has left, was shut down, or stopped after a conflict.
     Stopped,
+    /// The command belongs to a protocol that the node was [built](crate::NodeBuilder) without.
+    NotAttached,
 }
 
 impl Display for CommandError {
@@ -134,6 +136,7 @@ impl Display for CommandError {
             Self::QuestionOver => {
                 f.write_str("the asker waits no longer, or the question was answered")
             }
+            Self::NotAttached => f.write_str("this node was built without the protocol: add `.keys()` or `.topics()` to its builder"),
             Self::Malformed => f.write_str("the bytes hold no exported keys"),
             Self::Busy => f.write_str(
                 "too many requests are open, or datagrams queued: wait for Delivered or Failed, or a moment",
@@ -172,6 +175,9 @@ pub enum ConfigError {
     /// The identity of [`Local`](crate::Local) does not admit itself: it is not on its list, or lacks a
     /// certificate for this cluster.
     NotAdmitted,
+    /// [`Local`](crate::Local) has an encryption key, but the node is built without
+    /// [`seal`](crate::NodeBuilder::seal), so it would send in plaintext.
+    SealNotAttached,
 }
 
 const NOT_ASSIGNABLE: &str =
@@ -184,6 +190,7 @@ impl Display for ConfigError {
             Self::Meta { limit } => write!(f, "metadata is longer than {limit} bytes"),
             Self::Address { limit } => write!(f, "the encoded address exceeds {limit} bytes"),
             Self::NotAssignable => f.write_str(NOT_ASSIGNABLE),
+            Self::SealNotAttached => f.write_str("the node has an encryption key, but is built without encryption: add `.seal()` to its builder"),
             Self::NotAdmitted => f.write_str(
                 "the node is not on its own list, or lacks a certificate for this cluster",
             ),

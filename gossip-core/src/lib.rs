@@ -139,9 +139,10 @@ pub use keys::convergence::Barrier;
 pub use keys::store::Scope;
 pub use member::tags::Tags;
 pub use member::{Changes, Member, Status};
+pub use membership::direct::send::Delivery;
 pub use node::keys::{Keys, Value};
 pub use node::owners::Owners;
-pub use node::{Delivery, Local, Node, Request, RequestId, Transmit};
+pub use node::{Local, Node, NodeBuilder};
 pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
 #[cfg(feature = "signed")]
@@ -152,6 +153,8 @@ pub use stats::Stats;
 pub use swarm::Swarm;
 pub use time::Instant;
 pub use topics::query::Targets;
+pub use transport::Transmit;
+pub use transport::requests::{Request, RequestId};
 
 /// Secret keys and identities: the parts of a [`KeyRing`], and who admits whom.
 pub mod security {

@@ -69,3 +69,30 @@ const fn micros(duration: Duration) -> u64 {
     let micros = duration.as_micros();
     if micros > u64::MAX as u128 { u64::MAX } else { micros as u64 }
 }
+
+/// The wall clock as the driver last told it: its milliseconds since 1970 at the origin of [`Instant`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct WallTime(Option<u64>);
+
+impl WallTime {
+    /// Returns the clock that shows these milliseconds since 1970 at `now`.
+    pub(crate) fn at(now: Instant, unix_millis: u64) -> Self {
+        Self(Some(unix_millis.saturating_sub(now.0 / 1_000)))
+    }
+
+    /// Returns the milliseconds since 1970, if they are known.
+    pub(crate) fn get(self, now: Instant) -> Option<u64> {
+        self.0.map(|origin| origin.saturating_add(now.0 / 1_000))
+    }
+
+    /// Sets the clock. Returns its step in milliseconds, which is zero the first time.
+    pub(crate) fn set(&mut self, now: Instant, unix_millis: u64) -> i64 {
+        let before = core::mem::replace(self, Self::at(now, unix_millis)).get(now);
+        before.map_or(0, |before| difference(before, unix_millis))
+    }
+}
+
+/// Returns the milliseconds by which `other` is ahead of `own`.
+pub(crate) fn difference(own: u64, other: u64) -> i64 {
+    i64::try_from(i128::from(other) - i128::from(own)).unwrap_or(i64::MAX)
+}

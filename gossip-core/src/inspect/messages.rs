@@ -17,7 +17,7 @@ use crate::membership::direct::message as direct;
 use crate::membership::join::message as join;
 use crate::membership::repair::message as repair;
 use crate::membership::rumor::message as rumor;
-use crate::node::message::{Message as Read, check, messages};
+use crate::node::decode::{Message as Read, check, messages};
 use crate::replica::{Advert, Set, Want};
 use crate::seal::message as seal;
 use crate::signed::RecordProof;

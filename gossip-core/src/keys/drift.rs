@@ -6,9 +6,11 @@
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
+use super::context::StoreContext;
 use super::encode::write_clock;
 use super::message::WallClock;
 use crate::membership::context::Context;
+use crate::time::difference;
 use crate::transport::draft::KeysDraft;
 use crate::wire::Writer;
 use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
@@ -79,7 +81,7 @@ impl Clocks {
     }
 
     /// Adds this node's clock to a ping, if it is time.
-    pub(crate) fn tell<A: Address>(&mut self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
+    pub(crate) fn tell<A: Address>(&mut self, cx: &StoreContext<'_, A>, writer: &mut Writer<'_>) {
         if self.due <= cx.now && write_clock(cx, false, writer) {
             self.told += 1;
             let is_known = self.told >= HEARD;
@@ -90,7 +92,7 @@ impl Clocks {
     /// Adds this node's clock for an unverified peer, which may have missed its welcome, while stamps are far ahead.
     pub(crate) fn write_for_newcomer<A: Address>(
         &self,
-        cx: &Context<'_, A>,
+        cx: &StoreContext<'_, A>,
         to: Option<NodeId>,
         writer: &mut Writer<'_>,
     ) {
@@ -106,7 +108,7 @@ impl Clocks {
     /// Handles the clock of a member. One that differs gets this node's clock, so that both sides know.
     pub(super) fn on_clock<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         clock: WallClock,
         from: NodeId,
     ) {
@@ -128,7 +130,7 @@ impl Clocks {
     }
 
     /// Reports once that the hybrid clock is far ahead of a wall clock that a peer has confirmed.
-    fn check_stamps<A>(&mut self, cx: &mut Context<'_, A>) {
+    fn check_stamps<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let lead = cx.store.clock.lead(cx.now, cx.store.clock.reading(cx.now));
         let ahead = lead.filter(|&lead| lead > 0 && self.is_far(lead));
         let was_reported = core::mem::replace(&mut self.has_reported_stamps, ahead.is_some());
@@ -136,9 +138,4 @@ impl Clocks {
             cx.emit(Event::Key(KeyEvent::StampsAhead { ahead: ahead.unsigned_abs() }));
         }
     }
-}
-
-/// Returns the milliseconds by which `other` is ahead of `own`.
-pub(crate) fn difference(own: u64, other: u64) -> i64 {
-    i64::try_from(i128::from(other) - i128::from(own)).unwrap_or(i64::MAX)
 }

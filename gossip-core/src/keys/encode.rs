@@ -3,11 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, Piece, Value, WallClock};
 use super::store::history::Extent;
 use crate::member::Table;
-use crate::membership::context::Context;
-use crate::replica::Set;
 use crate::transport::draft::KeysDraft;
 use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
 use crate::wire::kind::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT};
@@ -23,14 +22,15 @@ impl KeysDraft {
     /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or frame.
     pub(crate) fn write<A: Address>(
         &mut self,
-        cx: &Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         writer: &mut Writer<'_>,
-        scratch: &mut Vec<u8>,
     ) -> bool {
         match self {
             Self::Question { from } => write_question(cx, *from, writer),
             &mut Self::Page { from, has_same_history, has_same_keys } => {
-                write_page(cx, from, has_same_history, has_same_keys, writer, scratch);
+                let mut scratch = core::mem::take(&mut cx.transport.scratch);
+                write_page(cx, from, has_same_history, has_same_keys, writer, &mut scratch);
+                cx.transport.scratch = scratch;
             }
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Ended(record) => _ = writer.put(KEY, &Rest(record)),
@@ -42,13 +42,13 @@ impl KeysDraft {
 }
 
 /// Writes the question for the page that begins at a place.
-fn write_question<A>(cx: &Context<'_, A>, from: Place, writer: &mut Writer<'_>) {
+fn write_question<A>(cx: &StoreContext<'_, A>, from: Place, writer: &mut Writer<'_>) {
     writer.put(HISTORY, &page(cx, false, Some(from), &[]));
 }
 
 /// Writes a page of this node's history, without the shared keys if the receiver has seen the same.
 fn write_page<A: Address>(
-    cx: &Context<'_, A>,
+    cx: &StoreContext<'_, A>,
     from: Place,
     has_same_history: bool,
     has_same_keys: bool,
@@ -72,7 +72,7 @@ fn write_page<A: Address>(
 }
 
 fn page<'a, A>(
-    cx: &Context<'_, A>,
+    cx: &StoreContext<'_, A>,
     is_answer: bool,
     place: Option<Place>,
     extracts: &'a [u8],
@@ -88,7 +88,11 @@ fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
 }
 
 /// Writes this node's clock. Returns whether it is known, and fits.
-pub(super) fn write_clock<A>(cx: &Context<'_, A>, asks: bool, writer: &mut Writer<'_>) -> bool {
+pub(super) fn write_clock<A>(
+    cx: &StoreContext<'_, A>,
+    asks: bool,
+    writer: &mut Writer<'_>,
+) -> bool {
     let clock = &cx.store.clock;
     let stamp = Some(clock.reading(cx.now));
     let stamp = Reading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
@@ -97,12 +101,12 @@ pub(super) fn write_clock<A>(cx: &Context<'_, A>, asks: bool, writer: &mut Write
 
 /// Writes the next piece of a value. Returns whether there are more to send.
 fn write_piece<A: Address>(
-    cx: &Context<'_, A>,
+    cx: &StoreContext<'_, A>,
     next: &mut PieceWant,
     left: &mut u8,
     writer: &mut Writer<'_>,
 ) -> bool {
-    let records = cx.view(Set::Keys).slots_of(next.of).into_iter().filter_map(|slot| {
+    let records = cx.store.view().slots_of(next.of).into_iter().filter_map(|slot| {
         let record = cx.store.record(slot, NOT_A_RUMOR, cx.now)?;
         Some((record, cx.store.records.slot(slot).signature()))
     });

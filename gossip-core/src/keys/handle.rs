@@ -3,14 +3,16 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::message;
+use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, Message, Piece};
 use super::pieces::PIECES;
 use super::store::history::Extract;
-use super::store::reserved::{ANNOUNCED, is_reserved};
+use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
 use super::store::{Holder, KeyChange, KeyMerge, Refusal};
-use crate::node::Node;
+use super::{ReplicatedKeys, message};
+use crate::membership::Membership;
+use crate::membership::replication::on_want;
 use crate::replica::Set;
 use crate::signed::Signature;
 use crate::transport::draft::{KeysDraft, RumorDraft};
@@ -19,219 +21,254 @@ use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
-impl<A: Address> Node<A> {
-    pub(crate) fn on_store_message(
+impl ReplicatedKeys {
+    pub(crate) fn on_store_message<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         message: Message<'_>,
+        body: &[u8],
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
         match message {
-            Message::Key(record) => self.on_key(&record, source, reply),
-            Message::Want(want) => self.on_want(Set::Keys, want, source, reply),
-            Message::History(page) => self.on_history(&page, source, reply),
-            Message::Clock(clock) => {
-                self.on_reading(clock.stamp);
-                if let Some(from) = source.member.filter(|_| source.is_verified) {
-                    self.clocks.on_clock(&mut self.state.cx(), clock, from);
+            Message::Key(record) => {
+                let signature = || {
+                    let mut rest = Reader(body);
+                    KeyRecord::take(&mut rest).and_then(|_| rest.array())
+                };
+                if !base.is_signed()
+                    || !source.has_lied && self.is_proven_key(base, &record, signature)
+                {
+                    self.on_key(base, &record, source, reply);
                 }
             }
-            Message::PieceWant(want) => self.on_piece_want(want, source),
-            Message::Piece(piece) => self.on_piece(&piece, source, reply),
+            Message::Want(want) => on_want(&mut base.cx(), Set::Keys, want, source, reply),
+            Message::History(page) => self.on_history(base, &page, source, reply),
+            Message::Clock(clock) => {
+                self.on_reading(base, clock.stamp);
+                if let Some(from) = source.member.filter(|_| source.is_verified) {
+                    self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
+                }
+            }
+            Message::PieceWant(want) => self.on_piece_want(base, want, source),
+            Message::Piece(piece) => self.on_piece(base, &piece, source, reply),
         }
     }
 
     /// Moves the hybrid clock to the reading of a peer. A newcomer repeats the writes that it made without knowing it.
-    pub(crate) fn on_reading(&mut self, reading: Reading) {
-        let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(stamp)) else { return };
-        let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
-        self.state.store.clock.see(now, stamp);
+    pub(crate) fn on_reading<A: Address>(&mut self, base: &mut Membership<A>, reading: Reading) {
+        let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(base, stamp)) else { return };
+        let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
+        self.store.clock.see(now, stamp);
         if self.convergence.take_lacks_clock() {
-            for slot in 0..self.state.store.records.slots() as u32 {
-                if let Some(change) = self.state.store.repeat_write(now, slot, stamp, drift) {
-                    self.on_key_change(change, Some(0), None);
+            for slot in 0..self.store.records.slots() as u32 {
+                if let Some(change) = self.store.repeat_write(now, slot, stamp, drift) {
+                    self.on_key_change(base, change, Some(0), None);
                 }
             }
         }
     }
 
     /// Merges the record of a key from the wire.
-    pub(crate) fn on_key(
+    pub(crate) fn on_key<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
         let holder = match record.writer {
             KeyWriter::Last { short, .. } => Holder::Last(short),
-            KeyWriter::Owner { short, life } => match self.owner(short, life) {
+            KeyWriter::Owner { short, life } => match self.owner(base, short, life) {
                 Some(id) => Holder::Owner(id),
                 None => {
-                    self.state.stats.keys.ownerless += 1;
-                    if short != self.own_id {
+                    base.state.stats.keys.ownerless += 1;
+                    if short != base.state.table.local().short {
                         reply.want_owner(short);
                     }
                     return;
                 }
             },
         };
-        self.merge_key(holder, record, source, reply);
-        self.on_swept_record(source.member, holder, record);
+        self.merge_key(base, holder, record, source, reply);
+        self.on_swept_record(base, source.member, holder, record);
     }
 
-    fn merge_key(
+    fn merge_key<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         holder: Holder,
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if holder == Holder::Owner(self.local().id) {
-            return self.on_own_key(record);
+        if holder == Holder::Owner(base.local_id()) {
+            return self.on_own_key(base, record);
         }
-        if record.writer.is_shared() && self.is_muted(record.stamp) {
-            return self.on_key_refused(Refusal::Implausible);
+        if record.writer.is_shared() && self.is_muted(base, record.stamp) {
+            return self.on_key_refused(base, Refusal::Implausible);
         }
         if let message::Value::Absent(len) = record.value
-            && self.max_value(record.key.len()).is_none_or(|limit| len as usize > limit)
+            && self.max_value(base, record.key.len()).is_none_or(|limit| len as usize > limit)
         {
-            return self.on_key_refused(Refusal::Quota);
+            return self.on_key_refused(base, Refusal::Quota);
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.
-        if self.is_signed_sequence(&record.writer.sequence())
-            && self.state.store.knows(holder, record)
+        if self.is_signed_sequence(base, &record.writer.sequence())
+            && self.store.knows(holder, record)
         {
-            return self.on_key_merge(KeyMerge::Known, None, source);
+            return self.on_key_merge(base, KeyMerge::Known, None, source);
         }
         let is_rumor = record.round != NOT_A_RUMOR;
         let round = is_rumor.then(|| record.round.saturating_add(1));
-        match self.state.store.merge(self.state.now, holder, record) {
+        match self.store.merge(base.state.now, holder, record) {
             KeyMerge::Ghost => {
-                let merge = self.answer_ghost(holder, record, source, reply);
-                self.on_key_merge(merge, Some(0), source);
+                let merge = self.answer_ghost(base, holder, record, source, reply);
+                self.on_key_merge(base, merge, Some(0), source);
             }
-            merge => self.on_key_merge(merge, round, source),
+            merge => self.on_key_merge(base, merge, round, source),
         }
     }
 
     /// Returns whether only a signature of their owner proves the versions of a sequence.
-    fn is_signed_sequence(&self, of: &Sequence) -> bool {
-        !of.is_shared && self.state.table.proofs.is_some()
+    fn is_signed_sequence<A: Address>(&self, base: &Membership<A>, of: &Sequence) -> bool {
+        !of.is_shared && base.state.table.proofs.is_some()
     }
 
     /// Returns whether nodes of minor version 0 refuse a stamp, since it is far ahead of their clocks, and there are
     /// some. To accept it would move the clock of this node, and mute all that it writes in their eyes.
-    fn is_muted(&mut self, stamp: u64) -> bool {
-        let (now, drift) = (self.state.now, self.state.config.keys.max_clock_drift);
-        let is_ahead = self.state.store.clock.is_ahead(now, stamp, drift);
+    fn is_muted<A: Address>(&mut self, base: &mut Membership<A>, stamp: u64) -> bool {
+        let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
+        let is_ahead = self.store.clock.is_ahead(now, stamp, drift);
         if is_ahead && self.old_peers.0 <= now {
-            let has_old = self.state.table.live().any(|slot| !slot.member.claim.knows_histories());
+            let has_old = base.state.table.live().any(|slot| !slot.member.claim.knows_histories());
             self.old_peers = (now + Duration::from_secs(1), has_old);
         }
         is_ahead && self.old_peers.1
     }
 
     /// Handles the outcome of merging a record from the wire.
-    fn on_key_merge(&mut self, merge: KeyMerge, round: Option<u8>, source: &Source<'_, A>) {
+    fn on_key_merge<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        merge: KeyMerge,
+        round: Option<u8>,
+        source: &Source<'_, A>,
+    ) {
         match merge {
-            KeyMerge::Known | KeyMerge::Ghost => self.state.stats.keys.known += 1,
+            KeyMerge::Known | KeyMerge::Ghost => base.state.stats.keys.known += 1,
             KeyMerge::Changed(change) => {
-                self.state.stats.keys.learned += 1;
-                self.on_key_change(change, round, source.member);
+                base.state.stats.keys.learned += 1;
+                self.on_key_change(base, change, round, source.member);
             }
             KeyMerge::NeedsValue { short } => {
                 let is_proven = source.is_verified || source.has_answered;
                 let from = source.member.filter(|_| is_proven && source.via == Via::Datagram);
                 if let Some(from) = from {
-                    self.fetch(from, short, round.is_some());
+                    self.fetch(base, from, short, round.is_some());
                 }
             }
-            KeyMerge::Refused(refusal) => self.on_key_refused(refusal),
+            KeyMerge::Refused(refusal) => self.on_key_refused(base, refusal),
         }
     }
 
     /// Removes a key that somebody brought back. But an owner knows better which keys it has: it may have been
     /// away for so long that this node forgot them. In a signed cluster only the owner can remove its keys, and is asked.
-    fn answer_ghost(
+    fn answer_ghost<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         holder: Holder,
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) -> KeyMerge {
-        let now = self.state.now;
+        let now = base.state.now;
         if let Holder::Owner(id) = holder {
-            let is_signed = self.state.table.proofs.is_some();
+            let is_signed = base.state.table.proofs.is_some();
             let is_its_word = source.member == Some(id);
-            let is_proven = source.is_verified || is_signed && self.is_as_claimed(&id, source);
+            let is_proven =
+                source.is_verified || is_signed && base.state.table.is_live_at(&id, source.address);
             let lives =
-                self.state.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
+                base.state.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
             // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
             let is_harmless = is_signed && !lives && is_reserved(record.key);
             if lives && is_its_word && is_proven || is_harmless {
-                return self.state.store.put(now, holder, record);
+                return self.store.put(now, holder, record);
             }
             if is_signed {
                 if lives && !is_its_word && reply.take_question() {
-                    self.ask_owner(id, record);
+                    self.ask_owner(base, id, record);
                 }
                 return KeyMerge::Refused(Refusal::Ended);
             }
         }
-        self.state.stats.keys.buried += 1;
-        self.state.store.bury(now, holder, record)
+        base.state.stats.keys.buried += 1;
+        self.store.bury(now, holder, record)
     }
 
     /// Asks the owner for a key that has ended here. If the owner has removed it, it learns from the record that
     /// somebody still shows the key, and removes it again.
-    fn ask_owner(&mut self, owner: NodeId, record: &KeyRecord<'_>) {
-        let short = self.state.store.short(Holder::Owner(owner), record.key);
-        self.state.cx().send(owner, RumorDraft::want(Set::Keys, short));
+    fn ask_owner<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        owner: NodeId,
+        record: &KeyRecord<'_>,
+    ) {
+        let short = self.store.short(Holder::Owner(owner), record.key);
+        base.cx().send(owner, RumorDraft::want(Set::Keys, short));
         let is_whole = matches!(record.value, message::Value::Whole(_));
-        let Some(proofs) = self.state.table.proofs.as_ref().filter(|_| is_whole) else { return };
+        let Some(proofs) = base.state.table.proofs.as_ref().filter(|_| is_whole) else { return };
         let record = KeyRecord { round: NOT_A_RUMOR, ..*record };
         let signed = (record, Rest(proofs.checked()), record.more);
         if let Ok(bytes) = postcard::to_extend(&signed, Vec::new()) {
-            self.state.cx().send(owner, KeysDraft::Ended(bytes));
+            base.cx().send(owner, KeysDraft::Ended(bytes));
         }
     }
 
     /// Refutes a record of a key of this node that it did not write. If it cannot surpass the record, it
     /// begins a new life, which voids all records of the present one.
-    fn on_own_key(&mut self, record: &KeyRecord<'_>) {
-        match self.state.store.refute(self.state.now, record) {
+    fn on_own_key<A: Address>(&mut self, base: &mut Membership<A>, record: &KeyRecord<'_>) {
+        match self.store.refute(base.state.now, record) {
             KeyMerge::Changed(change) => {
-                self.state.stats.keys.refuted += 1;
-                self.on_key_change(change, Some(0), None);
+                base.state.stats.keys.refuted += 1;
+                self.on_key_change(base, change, Some(0), None);
             }
             KeyMerge::Refused(refusal) => {
-                self.on_key_refused(refusal);
-                let situation = self.situation();
-                if refusal != Refusal::Ended && self.claim.begin_life(&mut self.state, situation) {
-                    self.state.stats.keys.renewed += 1;
+                self.on_key_refused(base, refusal);
+                if refusal != Refusal::Ended && base.begin_generation() {
+                    base.state.stats.keys.renewed += 1;
                 }
             }
             KeyMerge::Known | KeyMerge::Ghost | KeyMerge::NeedsValue { .. } => {
-                self.state.stats.keys.known += 1;
+                base.state.stats.keys.known += 1;
             }
         }
     }
 
     /// Returns the member that owns keys in this life.
-    pub(crate) fn owner(&self, short: crate::id::ShortId, life: u32) -> Option<NodeId> {
-        let owner = self.state.table.of_life(short, life);
+    pub(crate) fn owner<A: Address>(
+        &self,
+        base: &Membership<A>,
+        short: crate::id::ShortId,
+        life: u32,
+    ) -> Option<NodeId> {
+        let owner = base.state.table.of_life(short, life);
         let owner = owner.filter(|member| member.status() != Status::Left);
         owner.map(|member| member.id)
     }
 
     /// Counts a refused record. Reports a full store once.
-    pub(crate) fn on_key_refused(&mut self, refusal: Refusal) {
-        let stats = &mut self.state.stats.keys;
+    pub(crate) fn on_key_refused<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        refusal: Refusal,
+    ) {
+        let stats = &mut base.state.stats.keys;
         match refusal {
             Refusal::Full => {
                 stats.full += 1;
                 if !core::mem::replace(&mut self.store_full_reported, true) {
-                    self.emit(Event::Key(KeyEvent::StoreFull));
+                    base.emit(Event::Key(KeyEvent::StoreFull));
                 }
             }
             Refusal::Quota => stats.over_quota += 1,
@@ -242,107 +279,122 @@ impl<A: Address> Node<A> {
 
     /// Tells the machines and the application about a change of a key. Spreads it if it is a rumour of
     /// age `round`.
-    pub(crate) fn on_key_change(
+    pub(crate) fn on_key_change<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         change: KeyChange,
         round: Option<u8>,
         from: Option<NodeId>,
     ) {
         let KeyChange { slot, was_shown, is_same, evicted } = change;
-        self.keep_signature(slot);
-        self.on_keys_changed();
+        self.keep_signature(base, slot);
+        self.on_keys_changed(base);
         if let Some(round) = round {
-            self.rumors.keys.spread(&mut self.state.cx(), slot, round, from);
+            self.replication.rumors.spread(&mut base.cx(), &self.store, slot, round, from);
         }
-        let is_shown = self.state.store.records.slot(slot).is_shown();
-        let (owner, key) = self.state.store.name(slot);
-        if let Some(owner) = owner.filter(|_| *key == *ANNOUNCED) {
-            self.on_announcement(&owner);
-        }
+        let is_shown = self.store.records.slot(slot).is_shown();
+        let (owner, key) = self.store.name(slot);
         if is_shown && !is_same {
-            self.emit(Event::Key(KeyEvent::Changed { owner, key }));
+            base.emit(Event::Key(KeyEvent::Changed { owner, key }));
         } else if was_shown && !is_shown {
-            self.emit(Event::Key(KeyEvent::Removed { owner, key }));
+            base.emit(Event::Key(KeyEvent::Removed { owner, key }));
         }
         if let Some((owner, key)) = evicted {
-            self.emit(Event::Key(KeyEvent::Removed { owner, key }));
+            base.emit(Event::Key(KeyEvent::Removed { owner, key }));
         }
     }
 
     /// Voids the keys of a member unless they belong to its present life.
-    pub(crate) fn void_keys(&mut self, id: NodeId) {
-        if self.state.store.records.len() == 0 {
+    pub(crate) fn void_keys<A: Address>(&mut self, base: &mut Membership<A>, id: NodeId) {
+        if self.store.records.len() == 0 {
             return;
         }
-        let table = &self.state.table;
+        let table = &base.state.table;
         let shown = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
         let owner = shown.filter(|member| member.status() != Status::Left);
         let life = owner.map(|member| table.target_tag(&id, member.incarnation()));
-        if self.state.store.void(id, life) {
-            self.on_keys_changed();
-            self.emit(Event::Key(KeyEvent::Voided { owner: id }));
+        if self.store.void(id, life) {
+            self.on_keys_changed(base);
+            base.emit(Event::Key(KeyEvent::Voided { owner: id }));
         }
     }
 
     /// Takes the keys of a member that is back after its end as they come: this node forgot them, and has seen their
     /// versions. The member removes those that it has no more.
-    pub(crate) fn trust_owner(&mut self, id: &NodeId) {
-        let Some(slot) = self.state.table.get(id) else { return };
-        let life = self.state.table.target_tag(id, slot.member.incarnation());
+    pub(crate) fn trust_owner<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
+        let Some(slot) = base.state.table.get(id) else { return };
+        let life = base.state.table.target_tag(id, slot.member.incarnation());
         let owner = KeyWriter::Owner { short: slot.short, life };
-        self.state.store.history.forget(owner.sequence());
+        self.store.history.forget(owner.sequence());
     }
 
     /// Ends tombstones and keys that have had their time.
-    pub(crate) fn expire_keys(&mut self) {
-        while let Some(((owner, key), was_shown)) = self.state.store.expire(self.state.now) {
-            self.on_keys_changed();
+    pub(crate) fn expire_keys<A: Address>(&mut self, base: &mut Membership<A>) {
+        while let Some(((owner, key), was_shown)) = self.store.expire(base.state.now) {
+            self.on_keys_changed(base);
             if was_shown {
-                self.emit(Event::Key(KeyEvent::Removed { owner, key }));
+                base.emit(Event::Key(KeyEvent::Removed { owner, key }));
             }
         }
-        self.store_full_reported &= self.state.store.records.is_overflowing();
+        self.store_full_reported &= self.store.records.is_overflowing();
     }
 
-    fn on_piece_want(&mut self, want: PieceWant, source: &Source<'_, A>) {
+    fn on_piece_want<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        want: PieceWant,
+        source: &Source<'_, A>,
+    ) {
         if let Some(to) = source.member.filter(|_| source.is_verified) {
-            self.state.cx().send(to, KeysDraft::Pieces { next: want, left: PIECES });
+            base.cx().send(to, KeysDraft::Pieces { next: want, left: PIECES });
         }
     }
 
     /// Takes a piece of a large value, and handles the whole record after the last one.
-    fn on_piece(&mut self, piece: &Piece<'_>, source: &Source<'_, A>, reply: &mut Reply) {
-        let limit = self.max_value(piece.record.key.len());
-        let value = self.pieces.on_piece(&mut self.state.cx(), piece, source.member, limit);
+    fn on_piece<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        piece: &Piece<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let limit = self.max_value(base, piece.record.key.len());
+        let value = self.pieces.on_piece(&mut base.cx(), piece, source.member, limit);
         let Some(value) = value else { return };
         let record = KeyRecord { value: message::Value::Whole(&value), ..piece.record };
         let signature = || -> Option<Signature> { Reader(piece.signature).array() };
-        if self.state.table.proofs.is_none() || self.is_proven_key(&record, signature) {
-            self.on_key(&record, source, reply);
+        if base.state.table.proofs.is_none() || self.is_proven_key(base, &record, signature) {
+            self.on_key(base, &record, source, reply);
         }
     }
 
     /// Answers a request for the history of this node, or handles a page of another one.
-    fn on_history(&mut self, page: &HistoryPage<'_>, source: &Source<'_, A>, reply: &mut Reply) {
+    fn on_history<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        page: &HistoryPage<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         let Some(from) = source.member else { return };
         if page.is_answer && source.is_verified && source.via == Via::Datagram {
-            self.on_history_page(from, page);
+            self.on_history_page(base, from, page);
         } else if !page.is_answer && !self.convergence.lacks_history() {
-            let store = &self.state.store;
+            let store = &self.store;
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(Place::FIRST),
                 has_same_history: page.digest == store.history.digest(),
                 has_same_keys: page.keys == store.records.fingerprint(),
             };
-            self.respond(source, reply, page.into());
+            base.cx().respond(source, reply, page.into());
         }
     }
 
     /// Learns from extracts of another history, but not about this node, nor about owners that sign.
-    pub(crate) fn learn_history(&mut self, extracts: &[u8]) {
+    pub(crate) fn learn_history<A: Address>(&mut self, base: &mut Membership<A>, extracts: &[u8]) {
         for extract in Extract::all(extracts) {
-            if !self.state.store.is_own(&extract.of) && !self.is_signed_sequence(&extract.of) {
-                self.state.store.learn(self.state.now, &extract);
+            if !self.store.is_own(&extract.of) && !self.is_signed_sequence(base, &extract.of) {
+                self.store.learn(base.state.now, &extract);
             }
         }
     }

@@ -1,5 +1,12 @@
-//! Replicated keys.
+//! Replicated keys, as a protocol on top of membership.
+//!
+//! The [`store`] holds the records, and an instance of [`Replication`] spreads and repairs them like those of members.
+//! The other parts exist because keys are many, large and busy: [`transfer`] and [`pieces`] move bulk, and
+//! [`convergence`] tells when two nodes have the same keys.
 
+pub(crate) mod annotations;
+pub(crate) mod command;
+pub(crate) mod context;
 pub(crate) mod convergence;
 pub(crate) mod drift;
 pub(crate) mod encode;
@@ -7,6 +14,239 @@ pub(crate) mod handle;
 pub(crate) mod message;
 pub(crate) mod pieces;
 pub(crate) mod quarantine;
+pub(crate) mod signatures;
 pub(crate) mod store;
 pub(crate) mod survey;
+#[cfg(test)]
+pub(crate) mod testing;
 pub(crate) mod transfer;
+
+use context::StoreContext;
+use convergence::Convergence;
+use drift::Clocks;
+use message::Message;
+use pieces::Pieces;
+use store::{OwnWriter, Store};
+use survey::Survey;
+use transfer::Transfer;
+
+use crate::id::ShortId;
+use crate::member::Change;
+use crate::membership::Membership;
+use crate::membership::context::State;
+use crate::membership::detector::message::Ack;
+use crate::membership::dormant::Dormant;
+use crate::membership::protocol::{Notice, Protocol};
+use crate::membership::repair::message::Message as RepairMessage;
+use crate::membership::replication::Replication;
+use crate::membership::rumor::Rumors;
+use crate::membership::rumor::message::Message as RumorMessage;
+use crate::replica::{Set, View};
+use crate::transport::draft::Draft;
+use crate::transport::requests::RequestKind;
+use crate::transport::source::{Reply, Source};
+use crate::wire::kind::{REPAIR_KINDS, RUMOR_KINDS, group};
+use crate::wire::{Unread, Writer};
+use crate::{Address, Instant, NodeId, Status, time};
+
+/// The replicated keys of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct ReplicatedKeys {
+    store: Store,
+    replication: Replication,
+    convergence: Dormant<Convergence>,
+    pieces: Dormant<Pieces>,
+    transfer: Transfer,
+    clocks: Clocks,
+    survey: Survey,
+    /// Whether there are live members of minor version 0, and until when this counts.
+    old_peers: (Instant, bool),
+    store_full_reported: bool,
+}
+
+impl ReplicatedKeys {
+    /// Creates an empty store. `name` is that of this node as a writer of shared keys.
+    pub(crate) fn new<A: Address>(state: &State<A>, entropy: &[u8; 32], name: ShortId) -> Self {
+        let State { now, ref config, ref table, .. } = *state;
+        let own = table.local();
+        let writer =
+            OwnWriter { id: own.member.id, short: own.short, life: table.local_tag(), name };
+        Self {
+            store: Store::new(config, writer, table.cluster, table.secret),
+            replication: Replication::new(entropy, Set::Keys),
+            convergence: Dormant::new(Convergence::new(now, entropy)),
+            pieces: Dormant::new(Pieces::new(now)),
+            transfer: Transfer::new(now),
+            clocks: Clocks::new(now, config.keys.max_clock_drift),
+            survey: Survey::new(entropy),
+            old_peers: (now, false),
+            store_full_reported: false,
+        }
+    }
+
+    pub(crate) fn store(&self) -> &Store {
+        &self.store
+    }
+
+    fn on_member_changed<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        id: NodeId,
+        change: &Change,
+    ) {
+        if change.before == Some(Status::Dead) && change.after.is_live() {
+            self.convergence.fall_behind(&StoreContext::new(base, &self.store), None);
+        }
+        self.void_keys(base, id);
+        if change.before.is_none() && change.after.is_live() {
+            self.trust_owner(base, &id);
+        }
+    }
+}
+
+impl<A: Address> Protocol<A> for ReplicatedKeys {
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread> {
+        match group(kind) {
+            RUMOR_KINDS => RumorMessage::read(kind, body).map(drop),
+            REPAIR_KINDS => RepairMessage::read(kind, body).map(drop),
+            _ => Message::read(kind, body).map(drop),
+        }
+    }
+
+    fn on_message(
+        &mut self,
+        base: &mut Membership<A>,
+        kind: u8,
+        body: &[u8],
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        if let Ok(message) = Message::read(kind, body) {
+            self.on_store_message(base, message, body, source, reply);
+        } else if let Ok((_, message)) = RepairMessage::read(kind, body) {
+            self.on_repair_message(base, message, source, reply);
+        } else if let Ok(RumorMessage::Adverts(_, items)) = RumorMessage::read(kind, body) {
+            self.replication.on_adverts(&mut base.cx(), &self.store, items, source, reply);
+        }
+    }
+
+    fn finish_reply(
+        &mut self,
+        base: &mut Membership<A>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        self.replication.finish_reply(&mut base.cx(), &self.store, source, reply);
+    }
+
+    fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
+        match *notice {
+            Notice::MemberChanged { id, change } => self.on_member_changed(base, id, change),
+            Notice::MemberRemoved { id } => self.void_keys(base, id),
+            Notice::Annotate { annotation, value } => self.annotate(base, annotation, value),
+            Notice::Probed { id } => self.check_zone(base, id),
+            Notice::Digest { from, digest } => {
+                self.replication.on_digest(&mut base.cx(), &self.store, from, digest);
+                self.on_keys_contact(base, from, digest);
+            }
+            Notice::Exchange { with, prefer_request } => {
+                self.begin_exchange(base, with, prefer_request)
+            }
+            Notice::Replied { request, end, delivered }
+                if matches!(request.kind, RequestKind::Sync { .. }) =>
+            {
+                self.on_page_reply(base, request, end, delivered);
+            }
+            Notice::RequestFailed { request } => self.on_request_failed(base, request),
+            Notice::Joined { seed, stamp } => {
+                self.replication.reconciler.catch_up_if_different();
+                self.on_reading(base, stamp);
+                self.convergence
+                    .fall_behind(&StoreContext::new(base, &self.store), stamp.0.map(|_| seed));
+            }
+            Notice::NewGeneration if self.store.renew(base.state.table.local_tag()) => {
+                self.on_keys_changed(base);
+                self.sign_keys(base);
+            }
+            Notice::Leave if !base.is_leaving() => self.hand_over(base),
+            Notice::Left => self.report_handover(base),
+            _ => {}
+        }
+    }
+
+    fn on_ack(
+        &mut self,
+        base: &mut Membership<A>,
+        from: Option<NodeId>,
+        ack: &Ack,
+    ) -> Option<NodeId> {
+        let surveyed = self.survey.on_ack(&mut base.cx(), ack.nonce);
+        surveyed.or_else(|| from.filter(|_| self.on_round_ack(base, from, ack.nonce, ack.keys)))
+    }
+
+    fn on_timeout(&mut self, base: &mut Membership<A>) {
+        let now = base.state.now;
+        self.expire_keys(base);
+        self.replication.on_timeout(&mut base.cx(), &self.store);
+        let is_round_due = self.convergence.is_due(now);
+        if is_round_due {
+            self.convergence.on_timeout(&mut StoreContext::new(base, &self.store));
+        }
+        if self.pieces.is_due(now) {
+            self.pieces.on_timeout(&mut base.cx());
+        }
+        if is_round_due {
+            self.converge(base);
+        }
+        self.survey_zones(base);
+    }
+
+    fn flush(&mut self, _: &mut Membership<A>) {
+        self.convergence.cache_timeout();
+        self.pieces.cache_timeout();
+    }
+
+    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+        time::earliest([
+            self.store.next_expiry(),
+            self.replication.next_timeout(state.is_blocked),
+            self.convergence.next_timeout(),
+            self.pieces.next_timeout(),
+        ])
+    }
+
+    fn encode(
+        &mut self,
+        base: &mut Membership<A>,
+        to: Option<NodeId>,
+        draft: &mut Draft,
+        writer: &mut Writer<'_>,
+    ) -> bool {
+        match draft {
+            Draft::Keys(draft) => draft.write(&mut StoreContext::new(base, &self.store), writer),
+            _ => self.replication.encode(&mut base.cx(), &self.store, to, draft, writer),
+        }
+    }
+
+    fn piggyback(
+        &mut self,
+        base: &mut Membership<A>,
+        to: Option<NodeId>,
+        is_ping: bool,
+        writer: &mut Writer<'_>,
+    ) {
+        let cx = &StoreContext::new(base, &self.store);
+        if is_ping {
+            self.clocks.tell(cx, writer);
+        }
+        self.clocks.write_for_newcomer(cx, to, writer);
+    }
+
+    fn replica(&self) -> Option<(View<'_>, &Rumors)> {
+        Some((&self.store, &self.replication.rumors))
+    }
+
+    fn has_undelivered_data(&self) -> bool {
+        self.convergence.is_handing_over()
+    }
+}

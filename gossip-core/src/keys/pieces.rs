@@ -10,7 +10,8 @@ use core::time::Duration;
 use super::message::Piece;
 use super::store::sequence::KeyWriter;
 use crate::id::ShortId;
-use crate::membership::context::{Context, Machine, State};
+use crate::membership::context::Context;
+use crate::membership::dormant::Timer;
 use crate::transport::draft::KeysDraft;
 use crate::wire::keys::PieceWant;
 use crate::{Address, Instant, NodeId};
@@ -168,22 +169,19 @@ impl Pieces {
         self.turn();
         self.wanted.pop_back();
     }
-}
-
-impl<A: Address> Machine<A> for Pieces {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        (!self.wanted.is_empty()).then_some(self.due)
-    }
 
     /// Asks again for what has not come.
-    fn on_timeout(&mut self, state: &mut State<A>) {
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.silences += 1;
         if self.silences > MAX_SILENCES {
             self.end();
         }
-        self.want(&mut state.cx());
+        self.want(cx);
     }
+}
 
-    // A request that comes too early costs little.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+impl Timer for Pieces {
+    fn next_timeout(&self) -> Option<Instant> {
+        (!self.wanted.is_empty()).then_some(self.due)
+    }
 }

@@ -6,11 +6,12 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::ReplicatedKeys;
 use super::store::quarantine::Quarantine;
 use super::store::reserved::RESTORED;
 use super::store::{Holder, Saved, Scope, saved};
-use crate::node::Node;
-use crate::{Address, Event, Instant, KeyEvent, Member, NodeId};
+use crate::membership::Membership;
+use crate::{Address, Event, KeyEvent, Member, NodeId};
 
 /// Number of contacts with equal keys before the decision. The first peers may be catching up themselves. The contacts
 /// need not come in a row, which busy writers would prevent.
@@ -28,49 +29,42 @@ struct Restored {
     is_released: bool,
 }
 
-impl<A: Address> Node<A> {
-    /// Keeps the keys of an old export from spreading until it is known that nobody has removed them. Returns whether
-    /// there are such keys: only if `bytes` have no history, as those of the first release. `written_at` is in
-    /// milliseconds since 1970.
-    ///
-    /// Call it unless the export is known to be younger than [`KeysConfig::grace`](crate::KeysConfig::grace): after
-    /// [`restore_shared_keys`](Self::restore_shared_keys), before this node joins, and with the same bytes after each
-    /// restart, until [`Keys::has_quarantine`](crate::Keys::has_quarantine) is false.
-    ///
-    /// This node shows the keys meanwhile. If the cluster has one of them in the same version and was running later,
-    /// this node drops those that the cluster lacks, and reports them in [`KeyEvent::Dropped`].
-    pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
-        self.advance(now);
+impl ReplicatedKeys {
+    pub(crate) fn quarantine_shared_keys<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        bytes: &[u8],
+        written_at: u64,
+    ) -> bool {
         let keys = saved(bytes).map(|entry| match entry {
             Some(Saved::Key(record)) => Some(record),
             _ => None,
         });
-        if self.stopped || keys.clone().any(|key| key.is_none()) {
+        if base.state.is_stopped || keys.clone().any(|key| key.is_none()) {
             return false;
         }
-        let (store, mut has_keys) = (&mut self.state.store, false);
+        let (store, mut has_keys) = (&mut self.store, false);
         for record in keys.flatten() {
-            has_keys |= store.put_in_quarantine(self.state.now, &record);
+            has_keys |= store.put_in_quarantine(base.state.now, &record);
         }
         if has_keys {
             store.quarantine = Some(Quarantine {
                 written_at,
                 has_common_key: false,
                 agreements: 0,
-                next_count: self.state.now,
+                next_count: base.state.now,
             });
-            self.announce_restored(Some(Restored { written_at, is_released: false }));
+            self.announce_restored(base, Some(Restored { written_at, is_released: false }));
         }
-        self.run_effects();
         has_keys
     }
 
     /// Notes that a peer has equal keys. Ends the quarantine if that shows that this node has the keys of the cluster.
-    pub(crate) fn review_quarantine(&mut self, with: NodeId) {
-        let Some(quarantine) = &mut self.state.store.quarantine else { return };
-        if self.state.now >= quarantine.next_count {
+    pub(crate) fn review_quarantine<A: Address>(&mut self, base: &mut Membership<A>, with: NodeId) {
+        let Some(quarantine) = &mut self.store.quarantine else { return };
+        if base.state.now >= quarantine.next_count {
             quarantine.agreements = quarantine.agreements.saturating_add(1);
-            quarantine.next_count = self.state.now + SPACING;
+            quarantine.next_count = base.state.now + SPACING;
         }
         let Quarantine { written_at, has_common_key, agreements, .. } = *quarantine;
         if agreements < AGREEMENTS {
@@ -78,61 +72,68 @@ impl<A: Address> Node<A> {
         }
         // The live member with the latest file decides first. Its announcement can overtake its keys, so only its own
         // digest shows that they have arrived.
-        let live = self.restored_members().filter(|(member, _)| member.status().is_live());
+        let live = self.restored_members(base).filter(|(member, _)| member.status().is_live());
         let latest = live.max_by_key(|(_, restored)| restored.written_at);
         if let Some((member, restored)) = latest
-            && self.state.store.is_later(restored.written_at, written_at)
+            && self.store.is_later(restored.written_at, written_at)
             && !(restored.is_released && member.id == with)
         {
             let member = member.id;
             if restored.is_released {
-                self.state.cx().compare(member);
+                base.cx().compare(member);
             }
             return;
         }
-        let released = self.restored_members().filter(|(_, restored)| restored.is_released);
+        let released = self.restored_members(base).filter(|(_, restored)| restored.is_released);
         let ran_until = released.map(|(_, restored)| restored.written_at).max();
-        let store = &mut self.state.store;
+        let store = &mut self.store;
         store.quarantine = None;
         let slots = store.quarantined_slots();
         let is_outlived = ran_until.is_none_or(|ran_until| store.is_later(ran_until, written_at));
         if is_outlived && (has_common_key || slots.is_empty()) {
-            self.drop_keys(&slots);
-            self.announce_restored(None);
+            self.drop_keys(base, &slots);
+            self.announce_restored(base, None);
         } else {
-            slots.into_iter().for_each(|slot| store.release(self.state.now, slot));
-            self.announce_restored(Some(Restored { written_at, is_released: true }));
+            slots.into_iter().for_each(|slot| store.release(base.state.now, slot));
+            self.announce_restored(base, Some(Restored { written_at, is_released: true }));
         }
     }
 
     /// Iterates over the members whose keys come from an old file, dead ones included.
-    fn restored_members(&self) -> impl Iterator<Item = (&Member<A>, Restored)> {
-        self.members().filter_map(|member| {
-            let value = self.state.store.hidden(Holder::Owner(member.id), RESTORED)?;
+    fn restored_members<'a, A: Address>(
+        &'a self,
+        base: &'a Membership<A>,
+    ) -> impl Iterator<Item = (&'a Member<A>, Restored)> {
+        base.state.table.members().filter_map(|member| {
+            let value = self.store.hidden(Holder::Owner(member.id), RESTORED)?;
             Some((member, postcard::from_bytes(value).ok()?))
         })
     }
 
-    fn announce_restored(&mut self, restored: Option<Restored>) {
-        let (now, store) = (self.state.now, &mut self.state.store);
+    fn announce_restored<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        restored: Option<Restored>,
+    ) {
+        let (now, store) = (base.state.now, &mut self.store);
         let written = match restored.and_then(|value| postcard::to_extend(&value, Vec::new()).ok())
         {
             Some(value) => store.set(now, Scope::Own, RESTORED, &value, None),
             None => store.unset(now, Scope::Own, RESTORED),
         };
         if let Ok(Some(change)) = written {
-            self.on_key_change(change, Some(0), None);
+            self.on_key_change(base, change, Some(0), None);
         }
     }
 
-    fn drop_keys(&mut self, slots: &[u32]) {
-        let names = slots.iter().filter_map(|&slot| self.state.store.remove(slot));
+    fn drop_keys<A: Address>(&mut self, base: &mut Membership<A>, slots: &[u32]) {
+        let names = slots.iter().filter_map(|&slot| self.store.remove(slot));
         let keys: Vec<Box<[u8]>> = names.map(|(_, key)| key).collect();
         if !keys.is_empty() {
-            self.emit(Event::Key(KeyEvent::Dropped { keys: keys.clone() }));
+            base.emit(Event::Key(KeyEvent::Dropped { keys: keys.clone() }));
         }
         for key in keys {
-            self.emit(Event::Key(KeyEvent::Removed { owner: None, key }));
+            base.emit(Event::Key(KeyEvent::Removed { owner: None, key }));
         }
     }
 }

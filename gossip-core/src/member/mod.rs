@@ -2,11 +2,13 @@
 
 mod accusation;
 mod addresses;
+mod annotations;
 mod changes;
 mod merge;
 pub(crate) mod message;
 pub(crate) mod ranking;
 mod record;
+mod replica;
 #[cfg(feature = "serde")]
 mod serialize;
 mod slot;
@@ -19,6 +21,7 @@ pub(crate) mod zone;
 mod zones;
 
 pub(crate) use accusation::{Accusation, Accusers, Level};
+pub(crate) use annotations::Annotation;
 pub use changes::Changes;
 pub(crate) use merge::{Change, Merge};
 pub(crate) use record::{Claim, Meta, Phase, VERSIONS};

@@ -82,6 +82,14 @@ impl<A> Slot<A> {
         self.is_verified().then_some(Duration::from_millis(100) * tenths)
     }
 
+    /// Returns whether the member is live, and claims this address.
+    pub(crate) fn is_live_at(&self, address: &A) -> bool
+    where
+        A: PartialEq,
+    {
+        self.member.status().is_live() && self.member.claim.address == *address
+    }
+
     /// Returns whether this node does not show the member to the application any more.
     pub(crate) fn is_hidden(&self) -> bool {
         self.expired || self.member.is_forgotten()

@@ -7,6 +7,7 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::addresses::Addresses;
+use super::annotations::{Annotation, Annotations};
 use super::zone::index::{Place, Zones};
 use super::{Claim, Member, Meta, Slot, Status};
 use crate::id::ShortId;
@@ -37,12 +38,13 @@ pub(crate) struct Table<A> {
     /// All members except this node by their addresses.
     pub(super) addresses: Addresses,
     pub(crate) zones: Zones,
+    annotations: Annotations,
     /// The members after the end of their retention, the oldest first. Some may have come back.
     remembered: VecDeque<NodeId>,
     /// When each of those expires, and later when the table forgets it.
     pub(super) expiry: Deadlines<NodeId>,
-    pub(super) cluster: Key,
-    pub(super) secret: Key,
+    pub(crate) cluster: Key,
+    pub(crate) secret: Key,
     /// Target tag of pings for this node.
     local_tag: u32,
     pub(super) retention: Duration,
@@ -62,6 +64,7 @@ impl<A: Address> Table<A> {
             remembered: VecDeque::new(),
             addresses: Addresses::default(),
             zones: Zones::default(),
+            annotations: Annotations::default(),
             expiry: Deadlines::new(secret),
             cluster,
             secret,
@@ -168,6 +171,36 @@ impl<A: Address> Table<A> {
     /// Returns a member, unless its retention has ended.
     pub(crate) fn visible(&self, id: &NodeId) -> Option<&Slot<A>> {
         self.get(id).filter(|slot| !slot.expired)
+    }
+
+    /// Returns a member that the application sees.
+    pub(crate) fn member(&self, id: &NodeId) -> Option<&Member<A>> {
+        self.get(id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member)
+    }
+
+    /// Iterates over the members that the application sees, this node included.
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Member<A>> {
+        self.records.iter().filter(|slot| !slot.is_hidden()).map(|slot| &slot.member)
+    }
+
+    /// Returns whether a member is live, and claims this address.
+    pub(crate) fn is_live_at(&self, id: &NodeId, address: &A) -> bool {
+        self.get(id).is_some_and(|slot| slot.is_live_at(address))
+    }
+
+    pub(crate) fn annotation(&self, id: &NodeId, annotation: Annotation) -> Option<&[u8]> {
+        self.annotations.get(self.find(id)?, annotation)
+    }
+
+    /// Sets or removes an annotation of a member. Returns whether it has changed.
+    pub(crate) fn annotate(
+        &mut self,
+        id: &NodeId,
+        annotation: Annotation,
+        value: Option<&[u8]>,
+    ) -> bool {
+        let slot = self.find(id).filter(|&slot| self.annotations.get(slot, annotation) != value);
+        slot.map(|slot| self.annotations.set(slot, annotation, value)).is_some()
     }
 
     /// Returns the other members that claim this address.
@@ -398,6 +431,7 @@ impl<A: Address> Table<A> {
         self.focus = LOCAL;
         let hash = self.address_hash(&self.slot(slot).member.claim.address);
         self.addresses.remove(hash, slot);
+        self.annotations.clear(slot);
         let removed = self.records.remove(slot);
         if self.zones.is_used() {
             self.zones.set(slot, removed.short, Place::Absent);

@@ -7,7 +7,8 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::id::ShortId;
-use crate::replica::{Advert, Entry};
+use crate::membership::testing::in_order;
+use crate::replica::{Advert, Entry, View};
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
 use crate::{Config, Epoch, Incarnation, Instant, NodeId};
@@ -112,7 +113,7 @@ proptest! {
             prop_assert!(table.records.all_by_short(slot.short).any(|other| other.member == slot.member));
             let version = merge::version(table.cluster, &slot.member);
             let advert = Advert { short: slot.short, version };
-            prop_assert_eq!(table.records.advert_of(slot.short), Some(advert));
+            prop_assert_eq!((&table as View<'_>).advert_of(slot.short), Some(advert));
             prop_assert!(late < 1 || slot.member.status().is_live() || slot.member.id == local);
         }
         for address in 0..4 {
@@ -122,7 +123,7 @@ proptest! {
         }
         let adverts = (0..table.records.slots() as u32).filter_map(|slot| table.records.advert(slot));
         prop_assert_eq!(adverts.count(), visible.len());
-        let walked: Vec<_> = table.records.range(ShortId(0)).map(|slot| slot.short).collect();
+        let walked: Vec<_> = in_order(&table.records).map(|slot| slot.short).collect();
         prop_assert!(walked.is_sorted());
         prop_assert_eq!(walked.len(), visible.len());
     }

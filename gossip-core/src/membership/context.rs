@@ -1,19 +1,19 @@
 //! What a machine is, the state that all of them share, and the view of it that each gets.
 
 use alloc::collections::VecDeque;
-use core::time::Duration;
 
 use super::detector::rules::Rules;
 use super::effect::Effect;
 use super::paths::Paths;
-use super::view::View;
 use crate::events::Report;
-use crate::keys::store::Store;
 use crate::member::Table;
-use crate::replica::Set;
+use crate::transport::Transport;
 use crate::transport::draft::Draft;
 use crate::util::event_queue::EventQueue;
 use crate::{Address, Config, Event, Instant, NodeId, Stats};
+
+/// Initial capacity of the queue of effects, sufficient for steady state.
+const EFFECTS: usize = 16;
 
 /// The state that all machines of one node share.
 #[derive(Clone, Debug)]
@@ -21,25 +21,39 @@ pub(crate) struct State<A> {
     pub(crate) now: Instant,
     /// Whether the driver cannot send: probes and rumours wait.
     pub(crate) is_blocked: bool,
+    /// Whether this node has stopped: it handles no input and sends nothing any more.
+    pub(crate) is_stopped: bool,
     pub(crate) config: Config,
     pub(crate) rules: Rules,
     pub(crate) table: Table<A>,
-    pub(crate) store: Store,
+    pub(crate) transport: Transport<A>,
     pub(crate) paths: Paths,
     pub(crate) stats: Stats,
     pub(crate) effects: VecDeque<Effect<A>>,
     pub(crate) events: EventQueue<Report<A>>,
 }
 
-impl<A> State<A> {
-    /// Returns a set of records.
-    pub(crate) fn view(&self, set: Set) -> View<'_, A> {
-        match set {
-            Set::Members => View::Members(&self.table),
-            Set::Keys => View::Keys(&self.store),
+impl<A: Address> State<A> {
+    pub(crate) fn new(now: Instant, config: Config, table: Table<A>) -> Self {
+        // All that a hole may hold back, or two frames.
+        let payload_bytes = config.broadcast.window_bytes.max(2 * config.requests.max_frame);
+        Self {
+            now,
+            is_blocked: false,
+            is_stopped: false,
+            rules: Rules::of(&config.detector),
+            transport: Transport::new(now, &config, &table),
+            table,
+            paths: Paths::UNKNOWN,
+            stats: Stats::default(),
+            effects: VecDeque::with_capacity(EFFECTS),
+            events: EventQueue::new(config.queues.max_events, payload_bytes),
+            config,
         }
     }
+}
 
+impl<A> State<A> {
     pub(crate) fn cx(&mut self) -> Context<'_, A> {
         Context {
             now: self.now,
@@ -47,30 +61,13 @@ impl<A> State<A> {
             config: &self.config,
             rules: &self.rules,
             table: &self.table,
-            store: &self.store,
+            transport: &mut self.transport,
             paths: &mut self.paths,
             stats: &mut self.stats,
             effects: &mut self.effects,
             events: &mut self.events,
         }
     }
-}
-
-/// A part of the node that acts by itself when its time has come.
-pub(crate) trait Machine<A> {
-    /// Returns when there is something to do.
-    fn next_timeout(&self, state: &State<A>) -> Option<Instant>;
-
-    /// Does what is due. The node calls it whenever the deadline of any machine has come, but that of a dormant one
-    /// only at its own.
-    fn on_timeout(&mut self, state: &mut State<A>);
-
-    /// Gives other members more time, since this node has just paused. What the application waits for
-    /// ends in time all the same.
-    fn postpone(&mut self, state: &State<A>, pause: Duration);
-
-    /// Lets a machine remember its deadline. The node calls it at the end of each input.
-    fn cache_timeout(&mut self, _: &State<A>) {}
 }
 
 /// A machine's view of the shared state: the table is read-only, and what a machine does to others is an effect.
@@ -80,22 +77,14 @@ pub(crate) struct Context<'a, A> {
     pub(crate) config: &'a Config,
     pub(crate) rules: &'a Rules,
     pub(crate) table: &'a Table<A>,
-    pub(crate) store: &'a Store,
+    pub(crate) transport: &'a mut Transport<A>,
     pub(crate) paths: &'a mut Paths,
     pub(crate) stats: &'a mut Stats,
     effects: &'a mut VecDeque<Effect<A>>,
     events: &'a mut EventQueue<Report<A>>,
 }
 
-impl<'a, A> Context<'a, A> {
-    /// Returns a set of records.
-    pub(crate) fn view(&self, set: Set) -> View<'a, A> {
-        match set {
-            Set::Members => View::Members(self.table),
-            Set::Keys => View::Keys(self.store),
-        }
-    }
-
+impl<A> Context<'_, A> {
     /// Queues an effect. The node runs it at the end of the present input.
     pub(crate) fn push(&mut self, effect: Effect<A>) {
         self.effects.push_back(effect);

@@ -1,17 +1,184 @@
-//! Membership: the base of a node. It knows the members, detects failures, and spreads and repairs records.
+//! Membership: the base of a node. It knows the members, detects failures, and spreads and repairs their records.
+//!
+//! Each part that acts by itself is a *machine*, which sees the shared state through a [`Context`] and leaves what it
+//! wants from others as an [`Effect`]. The `handle.rs` of a folder says what its messages do, and `encode.rs` writes them.
+//!
+//! Other protocols stand on top. They call [`Membership`], which knows them only as [`Protocols`].
 
 pub(crate) mod claim;
+pub(crate) mod command;
 pub(crate) mod context;
 pub(crate) mod detector;
 pub(crate) mod direct;
 pub(crate) mod dormant;
 pub(crate) mod effect;
 pub(crate) mod join;
+pub(crate) mod message;
 pub(crate) mod paths;
+pub(crate) mod protocol;
 pub(crate) mod records;
 pub(crate) mod repair;
+pub(crate) mod replication;
+pub(crate) mod requests;
 pub(crate) mod rumor;
+pub(crate) mod run;
+pub(crate) mod send;
 pub(crate) mod signatures;
 #[cfg(test)]
 pub(crate) mod testing;
-pub(crate) mod view;
+
+use core::time::Duration;
+
+use claim::OwnClaim;
+use context::{Context, State};
+use detector::FailureDetector;
+use direct::limits::Limits;
+use direct::recent::Recent;
+use effect::Effect;
+use join::Seeds;
+use protocol::{Notice, Protocols};
+use replication::Replication;
+
+use crate::member::Table;
+use crate::replica::Set;
+use crate::{Address, Config, Event, Instant, MessageEvent, NodeId, time};
+
+/// The membership of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Membership<A> {
+    pub(crate) state: State<A>,
+    detector: FailureDetector,
+    pub(crate) replication: Replication,
+    claim: OwnClaim<A>,
+    seeds: Seeds<A>,
+    payload_limits: Limits,
+    recent_payloads: Recent,
+    /// The tag of the generation of which the protocols know.
+    generation: u32,
+    table_full_reported: bool,
+}
+
+impl<A: Address> Membership<A> {
+    pub(crate) fn new(now: Instant, config: Config, table: Table<A>, entropy: &[u8; 32]) -> Self {
+        Self {
+            detector: FailureDetector::new(now, &config, entropy, table.secret),
+            replication: Replication::new(entropy, Set::Members),
+            claim: OwnClaim::new(entropy),
+            seeds: Seeds::new(now, &config, entropy),
+            payload_limits: Limits::new(table.secret),
+            recent_payloads: Recent::default(),
+            generation: table.local_tag(),
+            table_full_reported: false,
+            state: State::new(now, config, table),
+        }
+    }
+
+    pub(crate) fn cx(&mut self) -> Context<'_, A> {
+        self.state.cx()
+    }
+
+    /// Queues an event and returns whether it was kept.
+    pub(crate) fn emit(&mut self, event: Event<A>) -> bool {
+        self.cx().emit(event)
+    }
+
+    pub(crate) fn local_id(&self) -> NodeId {
+        self.state.table.local().member.id
+    }
+
+    pub(crate) fn detector(&self) -> &FailureDetector {
+        &self.detector
+    }
+
+    /// Returns whether the last few peers had the same table, and no join, rumour or catch-up is in progress.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.replication.is_settled(self.state.table.live().len()) && self.seeds.is_idle()
+    }
+
+    /// Notes a datagram or frame that a member has sent.
+    pub(crate) fn on_heard(&mut self, from: NodeId) {
+        self.detector.on_heard(&mut self.state.cx(), from);
+    }
+
+    /// Notes that a node of another cluster or version is at this address.
+    pub(crate) fn on_foreign(&mut self, address: &A) {
+        self.seeds.on_foreign(address);
+    }
+
+    /// Returns when there is something to do.
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
+        let state = &self.state;
+        time::earliest([
+            state.table.next_expiry(),
+            self.claim.next_timeout(),
+            self.seeds.next_timeout(state),
+            state.transport.requests.next_timeout(),
+            self.detector.next_timeout(state),
+            self.replication.next_timeout(state.is_blocked),
+            state.transport.outbox.background.next_send(),
+        ])
+    }
+
+    /// Does what is due.
+    pub(crate) fn on_timeout(&mut self, protocols: &mut Protocols<'_, A>) {
+        self.expire_members(protocols);
+        let (tolerance, state) = (self.tolerance(), &mut self.state);
+        state.is_blocked |=
+            state.transport.outbox.waited(state.now).is_some_and(|waited| waited >= tolerance);
+        self.claim.on_timeout(state);
+        self.seeds.on_timeout(state);
+        while let Some(request) = state.transport.requests.pop_expired(state.now) {
+            state.cx().push(Effect::RequestFailed(request));
+        }
+        self.detector.on_timeout(state);
+        let cx = &mut state.cx();
+        self.replication.on_timeout(cx, cx.table);
+        cx.transport.outbox.background.on_wake(cx.now);
+        protocols.iter_mut().for_each(|protocol| protocol.on_timeout(self));
+    }
+
+    /// Returns the delay of a driver from which on it counts as a pause, or as unable to send.
+    pub(crate) fn tolerance(&self) -> Duration {
+        self.state.config.detector.probe_timeout / 2
+    }
+
+    /// Gives other members more time, since this node has just paused. What the application waits for, such as a join,
+    /// ends in time all the same.
+    pub(crate) fn postpone(&mut self, protocols: &mut Protocols<'_, A>, pause: Duration) {
+        let state = &mut self.state;
+        state.stats.traffic.pauses += 1;
+        self.claim.postpone(pause);
+        self.detector.postpone(state, pause);
+        state.transport.outbox.last_drained = state.transport.outbox.last_drained + pause;
+        protocols.notify(self, Notice::Paused(pause));
+    }
+
+    /// Notes that the driver takes datagrams. Returns whether it was blocked until now.
+    pub(crate) fn on_drained(&mut self) -> bool {
+        let state = &mut self.state;
+        let since = core::mem::replace(&mut state.transport.outbox.last_drained, state.now);
+        let was_blocked = core::mem::take(&mut state.is_blocked);
+        if was_blocked {
+            let pause = state.now.saturating_duration_since(since);
+            self.detector.resume(&state.cx(), pause);
+        }
+        was_blocked
+    }
+
+    /// Stops this node: it handles no input and queues nothing any more. Queued datagrams leave if it is to `flush`.
+    pub(crate) fn stop(&mut self, protocols: &mut Protocols<'_, A>, flush: bool) {
+        self.state.is_stopped = true;
+        self.state.transport.outbox.close(flush);
+        for effect in core::mem::take(&mut self.state.effects) {
+            // The application waits for the outcome of its payloads.
+            if let Effect::RequestFailed(request) = effect {
+                self.on_request_failed(protocols, &request);
+            }
+        }
+        for id in self.state.transport.requests.clear() {
+            self.emit(Event::Message(MessageEvent::Failed { id }));
+        }
+        protocols.notify(self, Notice::Stopped);
+        self.seeds.stop(&mut self.state.cx());
+    }
+}

@@ -1,11 +1,12 @@
-//! The effects of a record on the table, on the machines and on the application.
+//! The effects of a record on the table, on the machines, on the protocols and on the application.
 
 use core::time::Duration;
 
-use crate::id::ShortId;
+use super::Membership;
+use super::protocol::{Notice, Protocols};
+use super::replication::on_want;
 use crate::member::message::{Message, Record};
 use crate::member::{Accusation, Change, Claim, Merge};
-use crate::node::Node;
 use crate::replica::Set;
 use crate::transport::source::{Reply, Source};
 use crate::wire::NOT_A_RUMOR;
@@ -15,28 +16,31 @@ use crate::{Address, Event, MemberEvent, NodeId, Status};
 /// latency, which ages do not include: nodes would otherwise prolong each other's retention indefinitely.
 const EXPIRY_TOLERANCE: u32 = 10;
 
-impl<A: Address> Node<A> {
+impl<A: Address> Membership<A> {
     pub(crate) fn on_member_message(
         &mut self,
+        protocols: &mut Protocols<'_, A>,
         message: Message<'_, A>,
         source: &mut Source<'_, A>,
         reply: &mut Reply,
-        sender: ShortId,
     ) {
         match message {
             Message::Record(record) => {
-                self.apply_record(&record, source, reply);
-                if self.state.table.short(&record.id) == sender && sender != self.own_id {
+                let Some(record) = self.proven(record, source) else { return };
+                self.apply_record(protocols, &record, source, reply);
+                if self.state.table.short(&record.id) == source.sender
+                    && source.sender != self.state.table.local().short
+                {
                     let Claim { incarnation, phase, .. } = record.claim;
                     reply.shown = Some((record.id, incarnation, phase));
                 }
-                if source.member.is_none() && sender != self.own_id {
+                if source.member.is_none() && source.sender != self.state.table.local().short {
                     // The sender may have just introduced itself.
-                    let slot = self.state.table.sender(sender, source.address);
+                    let slot = self.state.table.sender(source.sender, source.address);
                     source.member = slot.map(|slot| slot.member.id);
                 }
             }
-            Message::Want(want) => self.on_want(Set::Members, want, source, reply),
+            Message::Want(want) => on_want(&mut self.cx(), Set::Members, want, source, reply),
         }
     }
 
@@ -44,6 +48,7 @@ impl<A: Address> Node<A> {
     /// node, or that of a member whose end it missed.
     pub(crate) fn apply_record(
         &mut self,
+        protocols: &mut Protocols<'_, A>,
         record: &Record<A, &[u8]>,
         source: &mut Source<'_, A>,
         reply: &mut Reply,
@@ -81,7 +86,7 @@ impl<A: Address> Node<A> {
         // ahead of its claim, no other accusation would count any more.
         let accusation = accusation.filter(|a| a.incarnation <= claim.incarnation);
         if known.is_none() && record.displaces_departed() {
-            self.make_room(id);
+            self.make_room(protocols, id);
         }
         let state = &mut self.state;
         let weighed =
@@ -101,7 +106,7 @@ impl<A: Address> Node<A> {
                 state.stats.members.records_learned += 1;
                 let is_rumor = record.round != NOT_A_RUMOR;
                 let round = is_rumor.then(|| record.round.saturating_add(1));
-                self.on_change(*id, change, round, source.member);
+                self.on_change(protocols, *id, change, round, source.member);
             }
         }
         if was_expired && self.state.table.visible(id).is_none() {
@@ -121,24 +126,24 @@ impl<A: Address> Node<A> {
         let tolerance = state.config.repair.interval * EXPIRY_TOLERANCE;
         if record.is_live() {
             if reply.take_items(1) > 0 {
-                reply.differences[Set::Members].records.push(state.table.short(&record.id));
+                self.replication.difference.records.push(state.table.short(&record.id));
             }
         } else if state.table.retain_forgotten(state.now, &record.id, age, tolerance) {
-            self.reconcilers.members.on_change();
+            self.replication.reconciler.on_change();
             let round = if record.round == NOT_A_RUMOR { 0 } else { record.round + 1 };
             self.spread(record.id, round, None);
         }
     }
 
     /// Drops a member from a full table for a live newcomer.
-    fn make_room(&mut self, newcomer: &NodeId) {
+    fn make_room(&mut self, protocols: &mut Protocols<'_, A>, newcomer: &NodeId) {
         if self.state.table.records.is_full()
             && let Some((id, was_shown)) = self.state.table.drop_least(newcomer)
         {
             self.state.stats.members.dropped += 1;
             self.detector.on_dropped(&self.state.cx(), id);
-            self.reconcilers.members.on_change();
-            self.void_keys(id);
+            self.replication.reconciler.on_change();
+            protocols.notify(self, Notice::MemberRemoved { id });
             if was_shown {
                 self.emit(Event::Member(MemberEvent::Forgotten { id }));
             }
@@ -148,33 +153,42 @@ impl<A: Address> Node<A> {
     /// Spreads the record of a member.
     pub(crate) fn spread(&mut self, id: NodeId, round: u8, from: Option<NodeId>) {
         if let Some(slot) = self.state.table.find(&id) {
-            self.rumors.members.spread(&mut self.state.cx(), slot, round, from);
+            let cx = &mut self.state.cx();
+            self.replication.rumors.spread(cx, cx.table, slot, round, from);
         }
     }
 
     /// Merges this node's own accusation.
-    pub(crate) fn accuse(&mut self, id: NodeId, accusation: &Accusation) {
+    pub(crate) fn accuse(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+        accusation: &Accusation,
+    ) {
         self.sign_accusation(&id, accusation);
         let merged = self.state.table.accuse(self.state.now, &id, accusation);
         if let Merge::Changed(change) = merged {
-            self.on_change(id, change, Some(0), None);
+            self.on_change(protocols, id, change, Some(0), None);
         }
     }
 
     /// Tells the machines and the application about a change in the table. Spreads the record if it
     /// is a rumour of age `round`.
-    fn on_change(&mut self, id: NodeId, change: Change, round: Option<u8>, from: Option<NodeId>) {
+    fn on_change(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+        change: Change,
+        round: Option<u8>,
+        from: Option<NodeId>,
+    ) {
         let Change { before, after, news, .. } = change;
         let was_live = before.is_some_and(Status::is_live);
         let cx = &mut self.state.cx();
         self.detector.on_change(cx, id, after.is_live() && !was_live);
-        self.reconcilers.members.on_change();
+        self.replication.reconciler.on_change();
         if before == Some(Status::Dead) && after.is_live() {
-            self.reconcilers.members.catch_up(cx);
-            self.convergence.fall_behind(cx, None);
-        }
-        if after.is_live() && !was_live && !self.broadcast.is_idle() {
-            self.broadcast.journal.expect_differences(cx.now);
+            self.replication.reconciler.catch_up(cx);
         }
         if after == Status::Dead && before != Some(Status::Dead) {
             self.seeds.on_dead(cx.table, &id);
@@ -183,13 +197,7 @@ impl<A: Address> Node<A> {
             self.spread(id, round, from);
         }
         self.report(id, change, was_live);
-        if was_live && !after.is_live() {
-            self.queries.on_gone(&mut self.state.cx(), id);
-        }
-        self.void_keys(id);
-        if before.is_none() && after.is_live() {
-            self.trust_owner(&id);
-        }
+        protocols.notify(self, Notice::MemberChanged { id, change: &change });
         if change.forgotten {
             self.emit(Event::Member(MemberEvent::Forgotten { id }));
         }
@@ -208,7 +216,7 @@ impl<A: Address> Node<A> {
             self.emit(Event::Member(MemberEvent::Updated { member: member.clone(), changes }));
         }
         let event = match after {
-            Status::Dead if was_live => match self.why(&id) {
+            Status::Dead if was_live => match self.detector.why(&self.state.table, &id) {
                 Some(why) => MemberEvent::Failed { member, why },
                 None => return,
             },
@@ -235,10 +243,10 @@ impl<A: Address> Node<A> {
     }
 
     /// Removes the members at the end of their retention.
-    pub(crate) fn expire_members(&mut self) {
+    pub(crate) fn expire_members(&mut self, protocols: &mut Protocols<'_, A>) {
         while let Some((id, was_shown)) = self.state.table.expire(self.state.now) {
-            self.reconcilers.members.on_change();
-            self.void_keys(id);
+            self.replication.reconciler.on_change();
+            protocols.notify(self, Notice::MemberRemoved { id });
             if was_shown {
                 self.emit(Event::Member(MemberEvent::Forgotten { id }));
             }

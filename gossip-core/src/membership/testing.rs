@@ -1,21 +1,18 @@
 //! A world for one machine: a table of peers, and what the machine wants done.
 
-use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 use core::time::Duration;
 
-use super::context::State;
-use super::detector::rules::Rules;
+use super::context::{Context, State};
 use super::effect::Effect;
-use super::paths::Paths;
 use crate::id::ShortId;
-use crate::keys::store::{OwnWriter, Store};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
+use crate::replica::{Entry, Records, View};
 use crate::util::event_queue::EventQueue;
 use crate::util::hash::Key;
-use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Stats, Tags};
+use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Tags};
 
 pub(crate) struct World(State<u32>);
 
@@ -76,20 +73,19 @@ impl World {
 
     fn of(own: Member<u32>, config: Config) -> Self {
         let (cluster, secret) = (Key::of_cluster("test"), Key::new(1, 2));
-        let writer =
-            OwnWriter { id: own.id, short: cluster.short(&own.id), life: 1, name: ShortId(1) };
-        Self(State {
-            now: Instant::ORIGIN,
-            is_blocked: false,
-            table: Table::new(own, &config, cluster, secret),
-            store: Store::new(&config, writer, cluster, secret),
-            rules: Rules::of(&config.detector),
-            config,
-            paths: Paths::UNKNOWN,
-            stats: Stats::default(),
-            effects: VecDeque::new(),
-            events: EventQueue::new(1 << 20, 1 << 30),
-        })
+        let table = Table::new(own, &config, cluster, secret);
+        let mut state = State::new(Instant::ORIGIN, config, table);
+        state.events = EventQueue::new(1 << 20, 1 << 30);
+        Self(state)
+    }
+
+    /// Calls a machine that replicates the members.
+    pub(crate) fn with_members<T>(
+        &mut self,
+        call: impl FnOnce(&mut Context<'_, u32>, View<'_>) -> T,
+    ) -> T {
+        let cx = &mut self.cx();
+        call(cx, cx.table)
     }
 
     pub(crate) fn wait(&mut self, millis: u64) {
@@ -127,4 +123,9 @@ impl World {
     pub(crate) fn reported(&mut self) -> Vec<Event<u32>> {
         core::iter::from_fn(|| self.events.pop()).map(Event::from).collect()
     }
+}
+
+/// Iterates over the visible records of a set, in the order of their short ids.
+pub(crate) fn in_order<E: Entry>(records: &Records<E>) -> impl Iterator<Item = &E> {
+    records.order().numbers(0).map(|slot| records.slot(slot)).filter(|entry| !entry.is_expired())
 }

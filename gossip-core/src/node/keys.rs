@@ -1,18 +1,16 @@
-//! Commands for replicated keys: to read, write, save and restore them, and to set the clock that orders them.
+//! The methods of a node for replicated keys: to read, write, save and restore them, and to set the clock that orders
+//! them.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Node;
+use crate::keys::ReplicatedKeys;
+use crate::keys::command::ensure_key;
 use crate::keys::convergence::Barrier;
-use crate::keys::drift::difference;
-use crate::keys::message::KeyRecord;
-use crate::keys::store::reserved::is_reserved;
-use crate::keys::store::saved::aged;
-use crate::keys::store::{Held, Holder, KeyChange, KeyMerge, Refusal, Saved, Scope, Store, saved};
-use crate::signed::Signature;
-use crate::wire::{ENVELOPE, HEADER, SEAL};
-use crate::{Address, CommandError, Instant, MAX_KEY, NodeId, Status};
+use crate::keys::store::{Held, Holder, Scope, Store};
+use crate::membership::Membership;
+use crate::{Address, CommandError, Instant, NodeId, Status};
 
 /// The value of a key, as this node knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +28,8 @@ pub struct Value<'a> {
     pub owner_status: Option<Status>,
 }
 
-/// The replicated keys, as this node knows them. [`Node::keys`] returns it.
+/// The replicated keys, as this node knows them. [`Node::keys`] returns it. On a node without the protocol it
+/// is empty, and has converged.
 #[derive(Debug)]
 pub struct Keys<'a, A>(&'a Node<A>);
 
@@ -52,42 +51,47 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns the value of a shared key.
     #[must_use]
     pub fn get_shared(self, key: &[u8]) -> Option<Value<'a>> {
-        self.find(self.store().holder(Scope::Shared), key)
+        self.find(self.store()?.holder(Scope::Shared), key)
     }
 
     /// Iterates over the keys of a member, in an order that is equal on all nodes.
     pub fn of(self, owner: &NodeId) -> impl Iterator<Item = Value<'a>> + use<'a, A> {
-        self.store().shown_of(*owner).map(move |held| self.value(held))
+        let owner = *owner;
+        self.store()
+            .into_iter()
+            .flat_map(move |store| store.shown_of(owner).map(move |held| self.value(store, held)))
     }
 
     /// Iterates over all keys, owned and shared. The order is reproducible and otherwise unspecified.
     pub fn iter(self) -> impl Iterator<Item = Value<'a>> {
-        self.store().shown().map(move |held| self.value(held))
+        self.store()
+            .into_iter()
+            .flat_map(move |store| store.shown().map(move |held| self.value(store, held)))
     }
 
     /// Returns the number of records: keys, tombstones, and records that ended a short time ago.
     #[must_use]
     pub fn records(self) -> usize {
-        self.store().records.len()
+        self.store().map_or(0, |store| store.records.len())
     }
 
     /// Returns the bytes of all keys and values, tombstones included.
     #[must_use]
     pub fn bytes(self) -> usize {
-        self.store().bytes()
+        self.store().map_or(0, Store::bytes)
     }
 
     /// Returns a keyed hash of all keys and values. Equal stores of one cluster have equal
     /// fingerprints; different ones collide with probability 2^-64.
     #[must_use]
     pub fn fingerprint(self) -> u64 {
-        self.store().records.fingerprint()
+        self.store().map_or(0, |store| store.records.fingerprint())
     }
 
     /// Returns the fingerprint of the shared keys and their tombstones alone.
     #[must_use]
     pub fn shared_fingerprint(self) -> u64 {
-        self.store().shared
+        self.store().map_or(0, |store| store.shared)
     }
 
     /// Returns whether the keys have converged: peers have the writes of this node, and this node has their keys.
@@ -97,7 +101,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// without a pause uses [`Node::keys_barrier`] instead.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.are_keys_settled()
+        self.0.attached.keys.get().is_none_or(|keys| keys.are_keys_settled(&self.0.base))
     }
 
     /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
@@ -105,32 +109,33 @@ impl<'a, A: Address> Keys<'a, A> {
     /// store is full does not catch up.
     #[must_use]
     pub fn is_caught_up(self) -> bool {
-        self.0.is_caught_up()
+        self.0.attached.keys.get().is_none_or(|keys| keys.is_caught_up(&self.0.base))
     }
 
     /// Returns whether this node has passed a barrier of [`Node::keys_barrier`], or has no live peer.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
-        self.0.has_passed(barrier)
+        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(&self.0.base, barrier))
     }
 
     /// Returns whether this node has yet to decide on the keys of [`Node::quarantine_shared_keys`].
     #[must_use]
     pub fn has_quarantine(self) -> bool {
-        self.store().quarantine.is_some()
+        self.store().is_some_and(|store| store.quarantine.is_some())
     }
 
-    fn store(self) -> &'a Store {
-        &self.0.state.store
+    fn store(self) -> Option<&'a Store> {
+        self.0.attached.keys.get().map(ReplicatedKeys::store)
     }
 
     fn find(self, holder: Holder, key: &[u8]) -> Option<Value<'a>> {
         ensure_key(key).ok()?;
-        self.store().get(holder, key).map(|held| self.value(held))
+        let store = self.store()?;
+        store.get(holder, key).map(|held| self.value(store, held))
     }
 
-    fn value(self, held: &'a Held) -> Value<'a> {
-        let owner = self.store().owner(held);
+    fn value(self, store: &Store, held: &'a Held) -> Value<'a> {
+        let owner = store.owner(held);
         let member = owner.and_then(|owner| self.0.member(&owner));
         Value {
             owner,
@@ -142,6 +147,7 @@ impl<'a, A: Address> Keys<'a, A> {
     }
 }
 
+/// Replicated keys. Without the protocol, commands return [`CommandError::NotAttached`] and readers find nothing.
 impl<A: Address> Node<A> {
     /// Returns the replicated keys.
     #[must_use]
@@ -171,16 +177,7 @@ impl<A: Address> Node<A> {
         value: &[u8],
         ttl: Option<Duration>,
     ) -> Result<(), CommandError> {
-        self.advance(now);
-        self.ensure_running()?;
-        ensure_key(key)?;
-        let limit = self.max_value(key.len()).ok_or(CommandError::KeyLength)?;
-        if value.len() > limit {
-            return Err(CommandError::TooLarge { limit });
-        }
-        let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
-        let written = self.state.store.set(self.state.now, scope, key, value, ttl);
-        self.on_written(written)
+        self.command_keys(now, |keys, base| keys.set_key(base, scope, key, value, ttl))?
     }
 
     /// Removes a key, on all members. Returns whether there was such a key.
@@ -197,77 +194,16 @@ impl<A: Address> Node<A> {
         scope: Scope,
         key: &[u8],
     ) -> Result<bool, CommandError> {
-        self.advance(now);
-        self.ensure_running()?;
-        ensure_key(key)?;
-        let written = self.state.store.unset(self.state.now, scope, key);
-        let was_there = !matches!(written, Ok(None));
-        self.on_written(written).map(|()| was_there)
+        self.command_keys(now, |keys, base| keys.remove_key(base, scope, key))?
     }
 
-    /// Returns the largest value of a key of this length, or `None` if the key itself is too long.
-    pub(crate) fn max_value(&self, key: usize) -> Option<usize> {
-        let config = &self.state.config;
-        let whole = if config.requests.enabled {
-            config.requests.max_frame
-        } else {
-            config.datagram_budget
-        };
-        let is_signed = self.state.table.proofs.is_some();
-        let signature = if is_signed { size_of::<Signature>() } else { 0 };
-        let rest = SEAL + ENVELOPE + HEADER + 1 + KeyRecord::OVERHEAD + signature + key;
-        whole.checked_sub(rest).map(|room| room.min(config.keys.max_value))
-    }
-
-    fn on_written(
-        &mut self,
-        written: Result<Option<KeyChange>, Refusal>,
-    ) -> Result<(), CommandError> {
-        let result = match written {
-            Ok(Some(change)) => {
-                let is_shared = self.state.store.records.slot(change.slot).is_shared();
-                self.on_key_change(change, Some(0), None);
-                self.on_key_written(is_shared);
-                Ok(())
-            }
-            Ok(None) => Ok(()),
-            Err(_) => Err(CommandError::StoreFull),
-        };
-        self.run_effects();
-        result
-    }
-
-    /// Returns the live members with wall clocks that differ from that of this node by more than
-    /// [`KeysConfig::max_clock_drift`](crate::KeysConfig::max_clock_drift), each with the milliseconds by which its
-    /// clock is ahead. A node hears of the clocks of some members, not of all in a large cluster.
-    pub fn clock_differences(&self) -> impl Iterator<Item = (NodeId, i64)> {
-        let is_live = |id: &NodeId| {
-            self.state.table.get(id).is_some_and(|slot| slot.member.status().is_live())
-        };
-        self.clocks.differing().filter(move |(id, _)| is_live(id))
-    }
-
-    /// Returns whether the wall clock of this node seems to be wrong: it differs from those of most members of
-    /// which this node has heard.
-    #[must_use]
-    pub fn is_clock_wrong(&self) -> bool {
-        self.clocks.are_most(self.clock_differences().count())
-    }
-
-    /// Tells this node the wall clock, in milliseconds since 1970. It orders the writes of shared keys
-    /// of different members by time. A driver sets it at the start, and again when it was changed.
-    pub fn set_wall_clock(&mut self, now: Instant, unix_millis: u64) {
-        self.advance(now);
-        let now = self.state.now;
-        let before = self.state.store.clock.wall(now);
-        self.state.store.clock.set(now, unix_millis);
-        let step = before.map_or(0, |before| difference(before, unix_millis));
-        // The node cannot tell a step from a sleep that its own clock has missed. Rounding must not add up.
-        if step > 10 {
-            self.broadcast.journal.on_sleep(step as u64);
-        }
-        self.clocks.on_step(&mut self.state.cx(), step);
-        self.run_effects();
+    /// Begins to exchange keys with three peers, or with all in a smaller cluster. Once
+    /// [`Keys::has_passed`](crate::Keys::has_passed) the barrier, they have what this node wrote before the call, and
+    /// this node has what they had then, or later values. That takes a few RTTs, however busy the writers are.
+    ///
+    /// If one peer has confirmed, the others are skipped after some seconds without an answer or without room for keys.
+    pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
+        self.command_keys(now, |keys, base| keys.keys_barrier(base)).unwrap_or_default()
     }
 
     /// Appends the shared keys to `bytes`, for [`restore_shared_keys`](Self::restore_shared_keys) in a later
@@ -292,7 +228,7 @@ impl<A: Address> Node<A> {
         place: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<usize> {
-        self.state.store.save_shared(now.max(self.state.now), place, bytes)
+        self.attached.keys.get()?.store().save_shared(now.max(self.base.state.now), place, bytes)
     }
 
     /// Adds the shared keys of an earlier life, and returns how many it added, removed ones included. Call it
@@ -311,50 +247,65 @@ impl<A: Address> Node<A> {
         bytes: &[u8],
         away: Duration,
     ) -> Result<usize, CommandError> {
+        self.command_keys(now, |keys, base| keys.restore_shared_keys(base, bytes, away))?
+    }
+
+    /// Keeps the keys of an old export from spreading until it is known that nobody has removed them. Returns whether
+    /// there are such keys: only if `bytes` have no history, as those of the first release. `written_at` is in
+    /// milliseconds since 1970.
+    ///
+    /// Call it unless the export is known to be younger than [`KeysConfig::grace`](crate::KeysConfig::grace): after
+    /// [`restore_shared_keys`](Self::restore_shared_keys), before this node joins, and with the same bytes after each
+    /// restart, until [`Keys::has_quarantine`](crate::Keys::has_quarantine) is false.
+    ///
+    /// This node shows the keys meanwhile. If the cluster has one of them in the same version and was running later,
+    /// this node drops those that the cluster lacks, and reports them in [`KeyEvent::Dropped`].
+    pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
+        self.command_keys(now, |keys, base| keys.quarantine_shared_keys(base, bytes, written_at))
+            .unwrap_or(false)
+    }
+
+    fn command_keys<T>(
+        &mut self,
+        now: Instant,
+        command: impl FnOnce(&mut ReplicatedKeys, &mut Membership<A>) -> T,
+    ) -> Result<T, CommandError> {
         self.advance(now);
-        self.ensure_running()?;
-        let entries = saved(bytes);
-        if entries.clone().any(|entry| entry.is_none()) {
-            return Err(CommandError::Malformed);
-        }
-        let (mut restored, mut refused) = (0, Vec::new());
-        for entry in entries.clone().flatten() {
-            let Saved::Key(record) = entry else { continue };
-            if self.max_value(record.key.len()).is_none_or(|limit| record.value.len() > limit) {
-                self.on_key_refused(Refusal::Quota);
-                refused.push(record);
-                continue;
-            }
-            let holder = Holder::Last(record.writer.short());
-            match self.state.store.merge(self.state.now, holder, &aged(record, away)) {
-                KeyMerge::Changed(change) => {
-                    restored += 1;
-                    self.on_key_change(change, None, None);
-                }
-                KeyMerge::Refused(refusal) => {
-                    self.on_key_refused(refusal);
-                    refused.push(record);
-                }
-                KeyMerge::Known | KeyMerge::Ghost | KeyMerge::NeedsValue { .. } => {}
-            }
-        }
-        // The history knows the keys, so it comes behind them.
-        for entry in entries.flatten() {
-            if let Saved::History(extracts) = entry {
-                self.learn_history(extracts);
-            }
-        }
-        // Nobody removed these. If one has expired only because the wall clock is wrong, the others still have it.
-        refused.iter().for_each(|record| self.state.store.unsee(self.state.now, record));
+        let keys = self.attached.keys.get_mut().ok_or(CommandError::NotAttached)?;
+        let outcome = command(keys, &mut self.base);
         self.run_effects();
-        Ok(restored)
+        Ok(outcome)
     }
 }
 
-fn ensure_key(key: &[u8]) -> Result<(), CommandError> {
-    match key.len() {
-        _ if is_reserved(key) => Err(CommandError::KeyReserved),
-        1..=MAX_KEY => Ok(()),
-        _ => Err(CommandError::KeyLength),
+/// The wall clock, which orders the writes of shared keys.
+impl<A: Address> Node<A> {
+    /// Tells this node the wall clock, in milliseconds since 1970. It orders the writes of shared keys
+    /// of different members by time. A driver sets it at the start, and again when it was changed.
+    pub fn set_wall_clock(&mut self, now: Instant, unix_millis: u64) {
+        self.advance(now);
+        let now = self.base.state.now;
+        let step = self.wall_clock.set(now, unix_millis);
+        if let Some(topics) = self.attached.topics.get_mut() {
+            topics.on_clock_step(step);
+        }
+        if let Some(keys) = self.attached.keys.get_mut() {
+            keys.on_clock_step(&mut self.base, self.wall_clock, step);
+        }
+        self.run_effects();
+    }
+
+    /// Returns the live members with wall clocks that differ from that of this node by more than
+    /// [`KeysConfig::max_clock_drift`](crate::KeysConfig::max_clock_drift), each with the milliseconds by which its
+    /// clock is ahead. A node hears of the clocks of some members, not of all in a large cluster.
+    pub fn clock_differences(&self) -> impl Iterator<Item = (NodeId, i64)> {
+        self.attached.keys.get().into_iter().flat_map(|keys| keys.clock_differences(&self.base))
+    }
+
+    /// Returns whether the wall clock of this node seems to be wrong: it differs from those of most members of
+    /// which this node has heard.
+    #[must_use]
+    pub fn is_clock_wrong(&self) -> bool {
+        self.attached.keys.get().is_some_and(|keys| keys.is_clock_wrong(&self.base))
     }
 }

@@ -10,6 +10,7 @@ use super::Node;
 use crate::member::ranking::{Ranking, Scores};
 use crate::{Address, Member, Status};
 
+/// Owners: which member should do a piece of work.
 impl<A: Address> Node<A> {
     /// Returns the owner of a key: the one member that should do the work that the key names. All
     /// nodes with the same members name the same one, on every target, without a message. `None` only
@@ -66,7 +67,7 @@ impl<A: Address> Node<A> {
 
     /// Iterates over the members that own keys.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = &Member<A>> {
-        let (own, stopped) = (self.local().id, self.stopped);
+        let (own, stopped) = (self.local().id, self.base.state.is_stopped);
         self.members().filter(move |member| match member.status() {
             _ if stopped && member.id == own => false,
             Status::Up | Status::Suspect => true,

@@ -1,16 +1,15 @@
-//! Round trips between members: what applications ask, and the node's part in a survey.
+//! RTTs between members.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Node;
-use crate::keys::store::Holder;
-use crate::keys::store::reserved::ROUND_TRIPS;
 use crate::member::ranking::Scores;
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips::{between, surveyor};
-use crate::{Address, DetectorEvent, Event, Member, NodeId, Scope, Status};
+use crate::member::zone::round_trips::between;
+use crate::{Address, Member, NodeId, Status};
 
+/// RTTs between members, by their zones.
 impl<A: Address> Node<A> {
     /// Returns the round-trip time between any two members, without sending anything.
     ///
@@ -27,11 +26,12 @@ impl<A: Address> Node<A> {
         let members = [self.member(one)?, self.member(other)?];
         let measured = match members.map(|member| member.id == self.local().id) {
             _ if one == other => Some(Duration::ZERO),
-            [true, _] => self.detector.rtt(other),
-            [_, true] => self.detector.rtt(one),
+            [true, _] => self.base.detector().rtt(other),
+            [_, true] => self.base.detector().rtt(one),
             _ => None,
         };
-        measured.or_else(|| self.zone_rtt(members.map(|member| self.state.table.label(member))))
+        measured
+            .or_else(|| self.zone_rtt(members.map(|member| self.base.state.table.label(member))))
     }
 
     /// Returns the members that are up and fit, the nearest first: this node, the others of its zone, those of its
@@ -47,60 +47,22 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
-        let (own, here) = (self.local().id, self.state.table.label(self.local()));
+        let (own, here) = (self.local().id, self.base.state.table.label(self.local()));
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();
         members.sort_by_cached_key(|member| {
-            let zone = self.state.table.label(member);
+            let zone = self.base.state.table.label(member);
             let shares = |is_same: bool| is_same && here != Zone::NONE;
             let group =
                 [member.id == own, shares(zone == here), shares(zone.region() == here.region())];
-            let rtt = self.detector.rtt(&member.id).or_else(|| self.zone_rtt([here, zone]));
+            let rtt = self.base.detector().rtt(&member.id).or_else(|| self.zone_rtt([here, zone]));
             (group.map(|is_in| !is_in), rtt.unwrap_or(Duration::MAX), scores.get(&member.id))
         });
         members
     }
 
     fn zone_rtt(&self, zones: [Zone; 2]) -> Option<Duration> {
-        between(&self.state.table, &self.state.store, zones)
-    }
-
-    /// Goes on with the survey if this node is the surveyor of its region, and else removes what it has told. It
-    /// pauses while there are members of minor version 0, which would show the key to their applications.
-    pub(crate) fn survey_zones(&mut self) {
-        if !self.state.table.zones.is_used() {
-            return;
-        }
-        let (own, zone) = (self.local().id, self.state.table.own_zone());
-        let surveyor = surveyor(&self.state.table, zone.region()).map(|slot| slot.member.id);
-        let is_on = zone != Zone::NONE && self.state.table.zones.is_complete();
-        let (now, cx) = (self.state.now, &mut self.state.cx());
-        let written = if is_on && surveyor == Some(own) {
-            let told = cx.store.hidden(Holder::Owner(own), ROUND_TRIPS).unwrap_or_default();
-            let Some(value) = self.survey.go_on(cx, told) else { return };
-            if self.max_value(ROUND_TRIPS.len()).is_none_or(|limit| value.len() > limit) {
-                return;
-            }
-            self.state.store.set(now, Scope::Own, ROUND_TRIPS, &value, None)
-        } else {
-            self.survey.resign();
-            self.state.store.unset(now, Scope::Own, ROUND_TRIPS)
-        };
-        if let Ok(Some(change)) = written {
-            self.on_key_change(change, Some(0), None);
-        }
-    }
-
-    /// Compares the round trip to a member that has just answered a probe with that of the zones.
-    pub(crate) fn check_zone(&mut self, id: NodeId) {
-        if self.state.table.zones.is_used()
-            && let Some(measured) = self.detector.rtt(&id)
-            && let Some(expected) =
-                self.zone_rtt([self.state.table.own_zone(), self.state.table.zone(&id)])
-            && self.survey.agreement.is_broken_by(measured, expected)
-        {
-            self.emit(Event::Detector(DetectorEvent::ZoneDiffers { id, measured, expected }));
-        }
+        between(&self.base.state.table, zones)
     }
 }

@@ -6,12 +6,14 @@ mod prefix;
 mod records;
 mod set;
 mod trie;
+mod view;
 mod want;
 
 pub(crate) use advert::Advert;
 pub(crate) use leaf::grow;
 pub(crate) use prefix::{Prefix, Prefixes};
 pub(crate) use records::{Entry, Records, only};
-pub(crate) use set::{PerSet, Set};
+pub(crate) use set::Set;
 pub(crate) use trie::Trie;
+pub(crate) use view::{Replica, View};
 pub(crate) use want::Want;

@@ -1,7 +1,8 @@
 //! A set of records: a slab of slots, their order by short id, and a fingerprint.
 
 use alloc::vec::Vec;
-use core::ops::Range;
+
+use smallvec::SmallVec;
 
 use super::leaf::grow;
 use super::trie::Trie;
@@ -95,12 +96,6 @@ impl<E: Entry> Records<E> {
         self.trie.children(prefix, share(&self.slots)).map(digest)
     }
 
-    /// Returns the number of records below a prefix of short ids.
-    pub(crate) fn count(&self, prefix: Prefix) -> usize {
-        let (first, last) = prefix.range();
-        self.between(first, last).len()
-    }
-
     /// Returns the number of slots, free ones included.
     pub(crate) fn slots(&self) -> usize {
         self.slots.len()
@@ -150,37 +145,36 @@ impl<E: Entry> Records<E> {
         self.slots.iter().flatten()
     }
 
-    /// Returns the visible records from short id `first` on, in the order of short ids.
-    pub(crate) fn range(&self, first: ShortId) -> impl Iterator<Item = &E> {
-        let from = self.between(first, ShortId(u32::MAX)).start;
-        let slots = self.trie.numbers(from);
-        slots.map(|slot| self.slot(slot)).filter(|entry| !entry.is_expired())
-    }
-
-    /// Returns the places of the records from short id `first` to `last`, expired ones included, in the
-    /// order of short ids.
-    pub(crate) fn between(&self, first: ShortId, last: ShortId) -> Range<usize> {
-        self.trie.between(first, last)
-    }
-
     /// Returns the slots in the order of short ids, expired ones included.
     pub(crate) fn order(&self) -> &Trie {
         &self.trie
     }
 
-    /// Returns short id and version of the visible records from short id `first` on.
-    pub(crate) fn versions(&self, first: ShortId) -> impl Iterator<Item = (ShortId, u32)> {
-        self.range(first).map(|entry| (entry.short(), entry.version()))
+    /// Returns short id and version of the record in a slot, if it is visible.
+    pub(crate) fn version(&self, slot: u32) -> Option<(ShortId, u32)> {
+        let entry = self.get(slot).filter(|entry| !entry.is_expired())?;
+        Some((entry.short(), entry.version()))
+    }
+
+    /// Returns the slots of the visible records with a short id, ordered by a key.
+    pub(crate) fn sorted_slots<K: Ord>(
+        &self,
+        short: ShortId,
+        key: impl Fn(&E) -> K,
+    ) -> SmallVec<[u32; 2]> {
+        let mut slots = SmallVec::<[u32; 2]>::new();
+        // A call of `sort` would take kilobytes of a firmware's code and stack.
+        for slot in self.slots_by_short(short) {
+            let place =
+                slots.partition_point(|&other| key(self.slot(other)) <= key(self.slot(slot)));
+            slots.insert(place, slot);
+        }
+        slots
     }
 
     /// Returns the advert of the record in a slot, if it is visible.
     pub(crate) fn advert(&self, slot: u32) -> Option<Advert> {
         self.adverts.get(slot as usize).copied().flatten().map(Advert::from_bytes)
-    }
-
-    /// Returns the advert of the record with this short id, if it is the only one.
-    pub(crate) fn advert_of(&self, short: ShortId) -> Option<Advert> {
-        only(self.trie.find(short).filter_map(|slot| self.advert(slot)))
     }
 
     /// Notes that a record became smaller, or an end of a key, so that the set has room again.
@@ -236,6 +230,6 @@ fn share<E: Entry>(slots: &[Option<E>]) -> impl Fn(u32) -> u64 {
 }
 
 /// Reduces a fingerprint to four bytes.
-fn digest(fingerprint: u64) -> u32 {
+pub(super) fn digest(fingerprint: u64) -> u32 {
     (fingerprint ^ (fingerprint >> 32)) as u32
 }

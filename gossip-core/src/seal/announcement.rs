@@ -1,24 +1,25 @@
 //! The announcement by which a member tells all others about its keys.
 //!
-//! It is the value of a key that the member owns, so it spreads, is repaired and ends like any other.
+//! It is an annotation: the value of a key that the member owns, which spreads, is repaired and ends like any other.
 //!
 //! That would be a key per member in each table, and three times the bytes of a join. So a node is *silent* while it has
 //! no choice: it holds one key, and requires seals. It says nothing that its datagrams do not show. Once it hears of a
 //! member with a choice it announces as well, so in a rotation all do.
 
-use alloc::vec::Vec;
-
 use super::Seal;
 use super::ring::SealMode;
 use crate::id::SealKeyId;
+use crate::member::{Annotation, Table};
+use crate::{Address, NodeId};
 
 /// The announcement of a member: its mode, and the ids of the keys that it accepts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Announcement<'a>(&'a [u8]);
+pub(crate) struct Announcement<'a>(pub(super) &'a [u8]);
 
 impl<'a> Announcement<'a> {
-    pub(crate) fn read(value: &'a [u8]) -> Self {
-        Self(value)
+    /// Returns what a member has announced, if it is not silent.
+    pub(crate) fn of<A: Address>(table: &'a Table<A>, id: &NodeId) -> Option<Self> {
+        table.annotation(id, Annotation::Keyring).map(Self)
     }
 
     /// Returns whether the member accepts a key.
@@ -46,8 +47,8 @@ impl Seal {
     }
 
     /// Returns what this node announces.
-    pub(crate) fn announcement(&self) -> Vec<u8> {
+    pub(crate) fn announcement(&self) -> impl Iterator<Item = u8> {
         let ids = self.keys.iter().flat_map(|held| held.key.id().0);
-        [self.mode as u8].into_iter().chain(ids).collect()
+        [self.mode as u8].into_iter().chain(ids)
     }
 }

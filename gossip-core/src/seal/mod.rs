@@ -5,6 +5,7 @@
 
 mod announcement;
 mod cipher;
+pub(crate) mod envelope;
 pub(crate) mod handle;
 pub(crate) mod key;
 pub(crate) mod message;

@@ -84,7 +84,7 @@ impl FromStr for SealMode {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRing {
     /// The primary key is the first one.
-    pub(super) keys: Vec<SealKey>,
+    pub(crate) keys: Vec<SealKey>,
     pub(super) mode: SealMode,
     pub(super) is_automatic: bool,
     pub(super) learns: bool,
@@ -225,6 +225,8 @@ pub enum SealError {
     /// A node goes back to an earlier mode only by a restart: members that have heard its seal ignore
     /// what comes without one.
     Downgrade,
+    /// The node was built without [`seal`](crate::NodeBuilder::seal).
+    NotAttached,
 }
 
 impl Display for SealError {
@@ -248,6 +250,9 @@ impl Display for SealError {
                 "{members} live members do not seal yet, or with other keys, {first:.8} among them: set them to \
                  `prefer`, and wait a moment"
             ),
+            Self::NotAttached => {
+                f.write_str("this node was built without encryption: add `.seal()` to its builder")
+            }
             Self::Downgrade => f.write_str("a node goes back to an earlier mode only by a restart"),
         }
     }

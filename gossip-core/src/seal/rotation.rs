@@ -13,8 +13,6 @@ pub(super) struct Rotation {
     pub(super) announces: bool,
     /// The only key before the rotation, until all members have ended their silence.
     pub(super) common: Option<SealKeyId>,
-    /// Whether the store of keys had no room for the last announcement.
-    pub(super) is_unannounced: bool,
     /// The key that all members accepted.
     accepted: Option<SealKeyId>,
 }

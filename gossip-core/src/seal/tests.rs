@@ -165,7 +165,7 @@ fn receiver_decides_on_key() {
     };
     let mut alice = seal(KeyRing::new([key(1), key(2), key(3)]).unwrap());
     let mut chosen = |announced: Option<&[u8]>, answered: Option<SealKeyId>| {
-        let announced = announced.map(Announcement::read);
+        let announced = announced.map(Announcement);
         let answered = answered.map(Form::Sealed);
         let id = alice.choose(Receiver { announced, answered, ..bob() }, Carrier::Datagram);
         (1..=3).find(|&byte| Some(key(byte).id()) == id)
@@ -193,7 +193,7 @@ fn modes_refuse_and_seal_by_steps() {
         "a member without keys reads plain datagrams"
     );
     let announced = [&[0][..], &key(7).id().0].concat();
-    let with_keys = Receiver { announced: Some(Announcement::read(&announced)), ..bob() };
+    let with_keys = Receiver { announced: Some(Announcement(&announced)), ..bob() };
     assert_eq!(alice.choose(with_keys, Carrier::Datagram), Some(key(7).id()));
     assert!(!alice.refuses_plain(ALICE));
     let mut bytes = sealed(&mut seal(key(7)), bob(), Carrier::Datagram);

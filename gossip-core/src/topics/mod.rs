@@ -1,4 +1,159 @@
-//! Topics: messages to all members, and queries.
+//! Topics, as a protocol on top of membership: messages to all members, and the queries that travel with them.
 
 pub(crate) mod broadcast;
 pub(crate) mod query;
+
+use broadcast::Broadcast;
+use query::Queries;
+use query::message::Message as QueryMessage;
+
+use crate::journal::message::{Message as BroadcastMessage, OriginName, Receipts};
+use crate::membership::Membership;
+use crate::membership::context::State;
+use crate::membership::dormant::Dormant;
+use crate::membership::protocol::{Notice, Protocol};
+use crate::transport::draft::{BroadcastDraft, Draft};
+use crate::transport::source::{Reply, Source};
+use crate::wire::kind::{QUERY_KINDS, group};
+use crate::wire::{Unread, Writer};
+use crate::{Address, Event, Instant, NodeId, Status, time};
+
+/// The topics of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Topics {
+    pub(crate) broadcast: Dormant<Broadcast>,
+    pub(crate) queries: Dormant<Queries>,
+    /// The acks for the copies in the present datagram.
+    receipts: Receipts,
+}
+
+impl Topics {
+    pub(crate) fn new<A: Address>(state: &State<A>, entropy: &[u8; 32]) -> Self {
+        let table = &state.table;
+        let own = OriginName { short: table.local().short, life: table.local_tag() };
+        Self {
+            broadcast: Dormant::new(Broadcast::new(state.now, own, &state.config, table.secret)),
+            queries: Dormant::new(Queries::new(entropy, table.secret)),
+            receipts: Receipts::new(),
+        }
+    }
+
+    /// Handles a step of the wall clock, in milliseconds. The node cannot tell it from a sleep that its own clock has
+    /// missed.
+    pub(crate) fn on_clock_step(&mut self, step: i64) {
+        // Rounding must not add up.
+        if step > 10 {
+            self.broadcast.journal.on_sleep(step as u64);
+        }
+    }
+}
+
+impl<A: Address> Protocol<A> for Topics {
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread> {
+        match group(kind) {
+            QUERY_KINDS => QueryMessage::read(kind, body).map(drop),
+            _ => BroadcastMessage::read(kind, body).map(drop),
+        }
+    }
+
+    fn on_message(
+        &mut self,
+        base: &mut Membership<A>,
+        kind: u8,
+        body: &[u8],
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        if let Ok(message) = BroadcastMessage::read(kind, body) {
+            self.on_broadcast_message(base, message, body, source, reply);
+        } else if let Ok(message) = QueryMessage::read(kind, body) {
+            self.on_query_message(base, message, source);
+        }
+    }
+
+    fn finish_reply(
+        &mut self,
+        base: &mut Membership<A>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        if !self.receipts.is_empty() {
+            let received = BroadcastDraft::Received(core::mem::take(&mut self.receipts));
+            base.cx().respond(source, reply, received.into());
+        }
+    }
+
+    fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
+        match *notice {
+            Notice::MemberChanged { id, change } => {
+                match (change.before.is_some_and(Status::is_live), change.after.is_live()) {
+                    (false, true) if !self.broadcast.is_idle() => {
+                        self.broadcast.journal.expect_differences(base.state.now)
+                    }
+                    (true, false) => self.queries.on_gone(&mut base.cx(), id),
+                    _ => {}
+                }
+            }
+            Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
+                self.broadcast.on_ping_ack(&mut base.cx(), id)
+            }
+            // A query ends in time all the same, since the application waits for it.
+            Notice::Paused(pause) => self.broadcast.postpone(pause),
+            Notice::Leave => self.broadcast.leave(&mut base.cx()),
+            Notice::Stopped => self.queries.stop().for_each(|end| _ = base.emit(Event::Query(end))),
+            _ => {}
+        }
+    }
+
+    fn on_timeout(&mut self, base: &mut Membership<A>) {
+        if self.broadcast.is_due(base.state.now) {
+            self.broadcast.on_timeout(&mut base.cx());
+        }
+        if self.queries.is_due(base.state.now) {
+            self.queries.on_timeout(&mut base.cx());
+        }
+    }
+
+    fn flush(&mut self, base: &mut Membership<A>) {
+        if self.broadcast.is_awake() || self.queries.is_awake() {
+            self.exchange_questions(base);
+            self.broadcast.cache_timeout();
+            self.queries.cache_timeout();
+        }
+    }
+
+    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+        time::earliest([self.broadcast.next_timeout(), self.queries.next_timeout()])
+    }
+
+    fn encode(
+        &mut self,
+        base: &mut Membership<A>,
+        _: Option<NodeId>,
+        draft: &mut Draft,
+        writer: &mut Writer<'_>,
+    ) -> bool {
+        match draft {
+            Draft::Broadcast(draft) => return self.broadcast.write(&mut base.cx(), draft, writer),
+            Draft::Query(draft) => self.queries.write(base.state.now, draft, writer),
+            _ => {}
+        }
+        false
+    }
+
+    fn piggyback(
+        &mut self,
+        base: &mut Membership<A>,
+        to: Option<NodeId>,
+        _: bool,
+        writer: &mut Writer<'_>,
+    ) {
+        if let Some(to) = to.filter(|_| !self.broadcast.is_idle()) {
+            self.broadcast.write_summary(&base.cx(), &to, writer);
+        }
+    }
+
+    fn has_undelivered_data(&self) -> bool {
+        !self.broadcast.is_heard()
+    }
+}

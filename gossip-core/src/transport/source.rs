@@ -7,13 +7,10 @@ use smallvec::SmallVec;
 use super::draft::Draft;
 use crate::id::ShortId;
 use crate::journal::draft::ANSWER_BYTES;
-use crate::journal::message::Receipt;
-use crate::member::Phase;
 use crate::member::message::Record;
-use crate::membership::repair::Difference;
-use crate::replica::PerSet;
-use crate::wire::{AMPLIFICATION, Form};
-use crate::{Incarnation, NodeId};
+use crate::member::{Phase, Slot, Table};
+use crate::wire::{AMPLIFICATION, Form, Unsealed};
+use crate::{Address, Incarnation, NodeId};
 
 /// Number of records and prefixes with which a node answers one datagram or frame.
 const MAX_ITEMS: usize = 4_096;
@@ -45,6 +42,8 @@ pub(crate) enum Via {
 pub(crate) struct Source<'a, A> {
     pub(crate) address: &'a A,
     pub(crate) via: Via,
+    /// The short id in the envelope.
+    pub(crate) sender: ShortId,
     /// The member that the sender says it is, if this node knows it.
     pub(crate) member: Option<NodeId>,
     /// Whether the member was verified at this address before.
@@ -63,7 +62,28 @@ pub(crate) struct Source<'a, A> {
     pub(crate) is_ours: bool,
 }
 
-impl<A> Source<'_, A> {
+impl<'a, A: Address> Source<'a, A> {
+    /// Returns the source of bytes from `address`.
+    pub(crate) fn new(table: &Table<A>, address: &'a A, content: &Unsealed<'_>, via: Via) -> Self {
+        let &Unsealed { sender, form, is_ours, .. } = content;
+        let slot = table.sender(sender, address).filter(|_| sender != table.local().short);
+        let is_here = |slot: &Slot<A>| slot.is_verified() && slot.member.claim.address == *address;
+        Self {
+            address,
+            via,
+            sender,
+            member: slot.map(|slot| slot.member.id),
+            // A recorded datagram for another node proves nothing here.
+            is_verified: is_ours && slot.is_some_and(is_here),
+            has_answered: false,
+            has_lied: false,
+            was_refused: false,
+            was_live_refused: false,
+            form,
+            is_ours,
+        }
+    }
+
     /// Returns whether the table had no room for a member like the one in this record.
     pub(crate) fn was_refused<M>(&self, record: &Record<A, M>) -> bool {
         if record.displaces_departed() { self.was_live_refused } else { self.was_refused }
@@ -85,10 +105,8 @@ pub(crate) struct Reply {
     pub(crate) drafts: Vec<Draft>,
     /// The owners of keys that this node does not know, to be requested.
     pub(crate) owners: SmallVec<[ShortId; MAX_OWNERS]>,
-    /// The acknowledgements of copies.
-    pub(crate) receipts: SmallVec<[Receipt; 2]>,
-    /// The differences found, to be answered last.
-    pub(crate) differences: PerSet<Difference>,
+    /// Whether an attached protocol has handled a message, and may have more to answer at the end.
+    pub(crate) involves_protocols: bool,
     /// Whether the source should receive this node's own record.
     pub(crate) own_record: bool,
     /// Whether the member in whose name it came was pinged for it.

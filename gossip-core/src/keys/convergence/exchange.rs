@@ -8,8 +8,8 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::keys::context::StoreContext;
 use crate::keys::message::HistoryPage;
-use crate::membership::context::Context;
 use crate::transport::draft::KeysDraft;
 use crate::wire::keys::Place;
 use crate::{Address, Instant, NodeId};
@@ -92,7 +92,7 @@ impl Exchange {
     /// Begins an exchange if it is time, with a peer whose keys are equal or were swept.
     pub(super) fn ask<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         with: NodeId,
         is_equal: bool,
     ) {
@@ -110,7 +110,7 @@ impl Exchange {
         }
     }
 
-    fn request<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
+    fn request<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
         let timeout = cx.now + cx.config.detector.probe_timeout;
         self.stage = Stage::Asking { source, timeout, tries: tries + 1 };
         cx.send(source.0, KeysDraft::Question { from: self.place.unwrap_or(Place::FIRST) });
@@ -119,7 +119,7 @@ impl Exchange {
     /// Handles a page, which this node has learnt already if its sender's keys are `equal`.
     pub(super) fn on_page<A>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         from: NodeId,
         page: &HistoryPage<'_>,
         is_equal: bool,
@@ -147,7 +147,7 @@ impl Exchange {
     /// [`proceed`](Self::proceed) must follow.
     pub(super) fn take_pages<A: Address>(
         &mut self,
-        cx: &Context<'_, A>,
+        cx: &StoreContext<'_, A>,
         peer: NodeId,
         began: Instant,
     ) -> Option<Vec<Box<[u8]>>> {
@@ -164,7 +164,7 @@ impl Exchange {
     }
 
     /// Requests the next page, or ends the exchange after the last one.
-    pub(super) fn proceed<A>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn proceed<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let Stage::Waiting { source, .. } = self.stage else { return };
         if self.place.is_some() {
             return self.request(cx, source, 0);
@@ -198,7 +198,7 @@ impl Exchange {
         }
     }
 
-    pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn on_timeout<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         match self.stage {
             Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
                 self.give_up(cx.now);
@@ -211,7 +211,7 @@ impl Exchange {
     }
 }
 
-fn source_of<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Source> {
+fn source_of<A: Address>(cx: &StoreContext<'_, A>, id: NodeId) -> Option<Source> {
     let slot = cx.table.get(&id)?;
     Some((id, cx.table.target_tag(&id, slot.member.incarnation())))
 }

@@ -2,206 +2,231 @@
 
 use super::round::Step;
 use super::{Barrier, Freshness, Handover, busy};
+use crate::keys::ReplicatedKeys;
+use crate::keys::context::StoreContext;
 use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::Holder;
+use crate::membership::Membership;
 use crate::membership::repair::message::Message as RepairMessage;
-use crate::node::Node;
 use crate::replica::Set;
-use crate::{Address, Event, Instant, KeyEvent, NodeId, Status};
+use crate::{Address, Event, KeyEvent, NodeId, Status};
 
-impl<A: Address> Node<A> {
-    /// Begins to exchange keys with three peers, or with all in a smaller cluster. Once
-    /// [`Keys::has_passed`](crate::Keys::has_passed) the barrier, they have what this node wrote before the call, and
-    /// this node has what they had then, or later values. That takes a few RTTs, however busy the writers are.
-    ///
-    /// If one peer has confirmed, the others are skipped after some seconds without an answer or without room for keys.
-    pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
-        self.advance(now);
+impl ReplicatedKeys {
+    pub(crate) fn keys_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
         let convergence = &mut *self.convergence;
         let is_queued = convergence.round.is_some() && convergence.covered > convergence.passed;
         convergence.set.0 += 1;
-        if !self.stopped && !is_queued && convergence.handover.is_none() {
-            convergence.begin_round(&self.state.cx());
-            self.advance_round();
+        if !base.state.is_stopped && !is_queued && convergence.handover.is_none() {
+            convergence.begin_round(&StoreContext::new(base, &self.store));
+            self.advance_round(base);
         }
-        self.run_effects();
         self.convergence.set
     }
 
-    pub(crate) fn has_passed(&self, barrier: Barrier) -> bool {
+    pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
         let is_passed = barrier <= self.convergence.passed && self.convergence.seed.is_none();
-        is_passed || self.live_peer_count() == 0
+        is_passed || base.state.table.live().len() == 0
     }
 
     /// Returns whether peers have the writes of this node, and this node had their keys lately.
-    pub(crate) fn are_keys_settled(&self) -> bool {
+    pub(crate) fn are_keys_settled<A: Address>(&self, base: &Membership<A>) -> bool {
         let is_confirmed = matches!(
             self.convergence.freshness,
-            Freshness::Busy { trusted_until, is_confirmed: true } if self.state.now < trusted_until
+            Freshness::Busy { trusted_until, is_confirmed: true } if base.state.now < trusted_until
         );
-        (is_confirmed || self.are_keys_quiet()) && self.convergence.seed.is_none()
+        (is_confirmed || self.are_keys_quiet(base)) && self.convergence.seed.is_none()
     }
 
     /// Returns whether this node had the keys of its peers lately, and has their history.
-    pub(crate) fn is_caught_up(&self) -> bool {
+    pub(crate) fn is_caught_up<A: Address>(&self, base: &Membership<A>) -> bool {
         let convergence = &*self.convergence;
         let is_trusted = match convergence.freshness {
             Freshness::Behind => false,
             Freshness::Quiet => true,
-            Freshness::Busy { trusted_until, .. } => self.state.now < trusted_until,
+            Freshness::Busy { trusted_until, .. } => base.state.now < trusted_until,
         };
         let is_waiting = convergence.seed.is_some() || convergence.history.is_first();
-        (is_trusted || self.do_digests_agree()) && !is_waiting
+        (is_trusted || self.do_digests_agree(base)) && !is_waiting
     }
 
-    fn are_keys_quiet(&self) -> bool {
-        self.rumors.keys.is_idle() && self.do_digests_agree()
+    fn are_keys_quiet<A: Address>(&self, base: &Membership<A>) -> bool {
+        self.replication.is_settled(base.state.table.live().len())
     }
 
-    fn do_digests_agree(&self) -> bool {
-        self.reconcilers.keys.is_settled(self.live_peer_count())
+    fn do_digests_agree<A: Address>(&self, base: &Membership<A>) -> bool {
+        self.replication.reconciler.is_settled(base.state.table.live().len())
     }
 
     /// Notes any change of the keys.
-    pub(crate) fn on_keys_changed(&mut self) {
-        self.reconcilers.keys.on_change();
-        self.convergence.doubt(self.state.now, &self.state.config);
+    pub(crate) fn on_keys_changed<A: Address>(&mut self, base: &mut Membership<A>) {
+        self.share_annotations(base);
+        self.replication.reconciler.on_change();
+        self.convergence.doubt(base.state.now, &base.state.config);
     }
 
     /// Notes a write of the application. A node that is leaving hands a shared key over, too.
-    pub(crate) fn on_key_written(&mut self, is_shared: bool) {
+    pub(crate) fn on_key_written<A: Address>(&mut self, base: &mut Membership<A>, is_shared: bool) {
         self.convergence.on_write();
-        if is_shared && self.claim.is_waiting().is_some() {
-            self.hand_over();
+        if is_shared && base.is_leaving() {
+            self.hand_over(base);
         }
     }
 
     /// Begins to hand the shared keys over to a peer that stays.
-    pub(crate) fn hand_over(&mut self) {
-        if self.state.store.shared != 0 {
+    pub(crate) fn hand_over<A: Address>(&mut self, base: &mut Membership<A>) {
+        if self.store.shared != 0 {
             self.convergence.handover = Some(Handover::Running);
-            self.convergence.begin_round(&self.state.cx());
-            self.advance_round();
+            self.convergence.begin_round(&StoreContext::new(base, &self.store));
+            self.advance_round(base);
         }
     }
 
     /// Reports that this node stops with shared keys that a peer may lack. The last member of a cluster has no peer.
-    pub(crate) fn report_handover(&mut self) {
+    pub(crate) fn report_handover<A: Address>(&mut self, base: &mut Membership<A>) {
         let is_missed = match self.convergence.handover {
             Some(Handover::Running) => true,
-            Some(Handover::Impossible) => self.members().any(|it| it.status() == Status::Dead),
+            Some(Handover::Impossible) => {
+                base.state.table.members().any(|it| it.status() == Status::Dead)
+            }
             Some(Handover::Confirmed) | None => false,
         };
         if is_missed {
-            self.emit(Event::Key(KeyEvent::NotHandedOver));
+            base.emit(Event::Key(KeyEvent::NotHandedOver));
         }
     }
 
     /// Handles the digest of a peer's keys in a ping or ack.
-    pub(crate) fn on_keys_contact(&mut self, with: NodeId, digest: u32) {
-        if digest != self.state.store.records.digest() {
-            return self.convergence.doubt(self.state.now, &self.state.config);
+    pub(crate) fn on_keys_contact<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        with: NodeId,
+        digest: u32,
+    ) {
+        if digest != self.store.records.digest() {
+            return self.convergence.doubt(base.state.now, &base.state.config);
         }
-        self.convergence.on_confirmed(&mut self.state.cx(), with, true);
-        if self.do_digests_agree() {
-            self.convergence.on_agreement(self.state.now);
+        self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
+        if self.do_digests_agree(base) {
+            self.convergence.on_agreement(base.state.now);
             if self.convergence.seed.is_none() {
-                self.reconcilers.keys.end_catch_up();
+                self.replication.reconciler.end_catch_up();
             }
         }
-        self.review_quarantine(with);
+        self.review_quarantine(base, with);
     }
 
     /// Handles an ack if it answers a ping of the round, and returns whether it does.
-    pub(crate) fn on_round_ack(&mut self, from: Option<NodeId>, nonce: u32, digest: u32) -> bool {
+    pub(crate) fn on_round_ack<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        from: Option<NodeId>,
+        nonce: u32,
+        digest: u32,
+    ) -> bool {
         let round = self.convergence.round.as_ref();
         let is_asked =
-            |from: &NodeId| round.is_some_and(|it| it.nonce(&self.state.table, from) == nonce);
+            |from: &NodeId| round.is_some_and(|it| it.nonce(&base.state.table, from) == nonce);
         let Some(from) = from.filter(is_asked) else { return false };
-        let is_equal = digest == self.state.store.records.digest();
+        let is_equal = digest == self.store.records.digest();
         if let Some(round) = &mut self.convergence.round {
-            round.on_ack(&self.state.cx(), from, is_equal);
+            round.on_ack(&StoreContext::new(base, &self.store), from, is_equal);
         }
         if is_equal {
-            self.on_round_confirmed(from, true);
+            self.on_round_confirmed(base, from, true);
         }
-        self.advance_round();
+        self.advance_round(base);
         true
     }
 
     /// Handles an anti-entropy message if it answers the sweep, and returns whether it does.
-    pub(crate) fn on_sweep_answer(
+    pub(crate) fn on_sweep_answer<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         from: Option<NodeId>,
         message: &RepairMessage<'_>,
     ) -> bool {
         let Some(sweep) = self.convergence.sweep_with(from) else { return false };
         let is_progress = match message {
             RepairMessage::Digests(digests) => {
-                sweep.on_digests(&self.state.store, digests).then_some(true)
+                sweep.on_digests(&self.store, digests).then_some(true)
             }
-            RepairMessage::Sync(list) => sweep.on_list(&mut self.state.cx(), *list),
+            RepairMessage::Sync(list) => {
+                sweep.on_list(&mut StoreContext::new(base, &self.store), *list)
+            }
             RepairMessage::Roots(_) | RepairMessage::SyncEnd(_) => None,
         };
         if is_progress == Some(true) {
-            self.on_sweep_progress();
+            self.on_sweep_progress(base);
         }
         is_progress.is_some()
     }
 
     /// Shows the sweep a record that the store has handled.
-    pub(crate) fn on_swept_record(
+    pub(crate) fn on_swept_record<A: Address>(
         &mut self,
+        base: &mut Membership<A>,
         from: Option<NodeId>,
         holder: Holder,
         record: &KeyRecord<'_>,
     ) {
         let sweep = self.convergence.sweep_with(from);
-        if sweep.is_some_and(|sweep| sweep.on_record(&self.state.store, holder, record)) {
-            self.on_sweep_progress();
+        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, holder, record)) {
+            self.on_sweep_progress(base);
         }
     }
 
-    fn on_sweep_progress(&mut self) {
+    fn on_sweep_progress<A: Address>(&mut self, base: &mut Membership<A>) {
         if let Some(round) = &mut self.convergence.round {
             round.timeouts = 0;
         }
-        self.advance_round();
+        self.advance_round(base);
     }
 
     /// Handles a page of a peer's history.
-    pub(crate) fn on_history_page(&mut self, from: NodeId, page: &HistoryPage<'_>) {
-        let is_equal = page.keys == self.state.store.records.fingerprint();
+    pub(crate) fn on_history_page<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        from: NodeId,
+        page: &HistoryPage<'_>,
+    ) {
+        let is_equal = page.keys == self.store.records.fingerprint();
         if is_equal {
-            self.learn_history(page.extracts);
+            self.learn_history(base, page.extracts);
         }
         let convergence = &mut *self.convergence;
-        convergence.history.on_page(&mut self.state.cx(), from, page, is_equal);
+        convergence.history.on_page(
+            &mut StoreContext::new(base, &self.store),
+            from,
+            page,
+            is_equal,
+        );
         if let Some((_, ready)) = convergence.history.awaited() {
             convergence.schedule(ready);
         }
     }
 
     /// Handles the timeout of the round, or the time for the next one.
-    pub(crate) fn converge(&mut self) {
-        if self.convergence.due.is_none_or(|due| due > self.state.now) {
+    pub(crate) fn converge<A: Address>(&mut self, base: &mut Membership<A>) {
+        if self.convergence.due.is_none_or(|due| due > base.state.now) {
             return;
         }
-        let (is_quiet, is_syncing) = (self.are_keys_quiet(), self.requests.is_syncing(Set::Keys));
-        if self.convergence.on_due(&mut self.state.cx(), is_quiet, is_syncing) {
-            self.advance_round();
+        let (is_quiet, is_syncing) =
+            (self.are_keys_quiet(base), base.state.transport.requests.is_syncing(Set::Keys));
+        if self.convergence.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing)
+        {
+            self.advance_round(base);
         }
     }
 
-    fn advance_round(&mut self) {
-        while let Some(step) = self.convergence.advance(&mut self.state.cx()) {
+    fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
+        while let Some(step) = self.convergence.advance(&mut StoreContext::new(base, &self.store)) {
             match step {
                 Step::Swept(peer) => {
-                    self.on_round_confirmed(peer, false);
-                    self.review_quarantine(peer);
+                    self.on_round_confirmed(base, peer, false);
+                    self.review_quarantine(base, peer);
                 }
                 Step::Finished if self.convergence.freshness != Freshness::Behind => {
-                    self.reconcilers.keys.end_catch_up();
+                    self.replication.reconciler.end_catch_up();
                 }
                 Step::Finished | Step::Overdue(_) => {}
             }
@@ -209,17 +234,26 @@ impl<A: Address> Node<A> {
     }
 
     /// Notes that this node has all keys that a peer had when the round began, so it may learn its earlier history.
-    fn on_round_confirmed(&mut self, peer: NodeId, is_equal: bool) {
+    fn on_round_confirmed<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        peer: NodeId,
+        is_equal: bool,
+    ) {
         let Some(began) = self.convergence.round.as_ref().map(|round| round.began) else { return };
         if let Freshness::Busy { is_confirmed, .. } = self.convergence.freshness {
-            self.convergence.freshness = busy(self.state.now, &self.state.config, is_confirmed);
+            self.convergence.freshness = busy(base.state.now, &base.state.config, is_confirmed);
         }
         if self.convergence.handover.is_none()
-            && let Some(pages) = self.convergence.history.take_pages(&self.state.cx(), peer, began)
+            && let Some(pages) = self.convergence.history.take_pages(
+                &StoreContext::new(base, &self.store),
+                peer,
+                began,
+            )
         {
-            pages.iter().for_each(|page| self.learn_history(page));
-            self.convergence.history.proceed(&mut self.state.cx());
+            pages.iter().for_each(|page| self.learn_history(base, page));
+            self.convergence.history.proceed(&mut StoreContext::new(base, &self.store));
         }
-        self.convergence.on_confirmed(&mut self.state.cx(), peer, is_equal);
+        self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);
     }
 }

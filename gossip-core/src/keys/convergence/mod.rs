@@ -11,13 +11,12 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-use core::time::Duration;
-
 use exchange::Exchange;
 use round::{Round, Step};
 use sweep::Sweep;
 
-use crate::membership::context::{Context, Machine, State};
+use super::context::StoreContext;
+use crate::membership::dormant::Timer;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
 
@@ -115,7 +114,11 @@ impl Convergence {
     }
 
     /// Notes that peers may have keys that this node lacks, and that `seed` surely has some.
-    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>, seed: Option<NodeId>) {
+    pub(crate) fn fall_behind<A: Address>(
+        &mut self,
+        cx: &StoreContext<'_, A>,
+        seed: Option<NodeId>,
+    ) {
         let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
         (self.freshness, self.seed) = (Freshness::Behind, self.seed.or(seed));
         self.has_met_keys |= seed.is_some();
@@ -161,7 +164,12 @@ impl Convergence {
     }
 
     /// Notes that this node has all keys of a peer, since both are `equal` or the peer was swept.
-    fn on_confirmed<A: Address>(&mut self, cx: &mut Context<'_, A>, peer: NodeId, is_equal: bool) {
+    fn on_confirmed<A: Address>(
+        &mut self,
+        cx: &mut StoreContext<'_, A>,
+        peer: NodeId,
+        is_equal: bool,
+    ) {
         self.seed.take_if(|seed| *seed == peer);
         if self.seed.is_none() && self.handover.is_none() {
             self.history.ask(cx, peer, is_equal);
@@ -180,7 +188,7 @@ impl Convergence {
     }
 
     /// Returns the peer without which the present round does not finish.
-    fn required<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
+    fn required<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
         let is_live = |id: &NodeId| cx.table.get(id).is_some_and(|it| it.member.status().is_live());
         self.seed = self.seed.filter(is_live);
@@ -193,7 +201,7 @@ impl Convergence {
         self.seed.or(source)
     }
 
-    fn begin_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+    fn begin_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
         let is_urgent = self.set > self.passed || self.freshness == Freshness::Behind;
         let has_source = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
         let quorum = match self.handover {
@@ -207,7 +215,7 @@ impl Convergence {
     }
 
     /// Lets the round do what needs no waiting, and restarts its timeout.
-    fn advance<A: Address>(&mut self, cx: &mut Context<'_, A>) -> Option<Step> {
+    fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<Step> {
         let required = self.required(cx);
         let round = self.round.as_mut()?;
         let step = round.advance(cx, &mut self.rng, required);
@@ -220,7 +228,7 @@ impl Convergence {
         step
     }
 
-    fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
+    fn finish_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
         let Some(round) = self.round.take() else { return };
         let is_confirmed = !round.confirmed.is_empty();
         self.due = None;
@@ -247,7 +255,7 @@ impl Convergence {
     /// round.
     fn on_due<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         is_quiet: bool,
         is_syncing: bool,
     ) -> bool {
@@ -275,22 +283,19 @@ impl Convergence {
         }
         true
     }
+
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) {
+        self.history.on_timeout(cx);
+    }
+}
+
+impl Timer for Convergence {
+    fn next_timeout(&self) -> Option<Instant> {
+        time::earliest([self.due, self.history.next_timeout()])
+    }
 }
 
 fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Freshness {
     let trusted_until = now + config.repair.interval * PERIOD * TRUSTED_PERIODS;
     Freshness::Busy { trusted_until, is_confirmed }
-}
-
-impl<A: Address> Machine<A> for Convergence {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        time::earliest([self.due, self.history.next_timeout()])
-    }
-
-    fn on_timeout(&mut self, state: &mut State<A>) {
-        self.history.on_timeout(&mut state.cx());
-    }
-
-    // Nobody is judged by them.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
 }

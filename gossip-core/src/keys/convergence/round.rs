@@ -5,12 +5,12 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::sweep::Sweep;
+use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK;
 use crate::member::{Phase, Slot, Table};
-use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::replica::Set;
-use crate::transport::draft::RequestKind;
+use crate::transport::requests::RequestKind;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
@@ -82,7 +82,7 @@ impl Round {
     }
 
     /// Returns the time after which the round repeats what has no answer.
-    pub(super) fn timeout<A>(&self, cx: &Context<'_, A>) -> Duration {
+    pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
         let is_resting = self.sweep.is_none() && self.unanswered == 0;
         let doublings = if is_resting { self.failures.min(7) } else { self.timeouts.min(3) };
         cx.config.repair.interval * (1 << doublings)
@@ -94,7 +94,12 @@ impl Round {
     }
 
     /// Handles the answer to a ping of this round.
-    pub(super) fn on_ack<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId, is_equal: bool) {
+    pub(super) fn on_ack<A: Address>(
+        &mut self,
+        cx: &StoreContext<'_, A>,
+        from: NodeId,
+        is_equal: bool,
+    ) {
         self.unanswered = self.unanswered.saturating_sub(1);
         if !cx.table.get(&from).is_some_and(|slot| self.is_candidate(slot)) {
             return;
@@ -116,7 +121,7 @@ impl Round {
     /// last.
     pub(super) fn advance<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         rng: &mut Rng,
         required: Option<NodeId>,
     ) -> Option<Step> {
@@ -154,7 +159,7 @@ impl Round {
     /// round gives up.
     pub(super) fn on_timeout<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         rng: &mut Rng,
         required: Option<NodeId>,
         is_syncing: bool,
@@ -183,7 +188,7 @@ impl Round {
             return Some(with);
         }
         if !is_syncing && (is_bulk || self.timeouts > 1 && sweep.pushes) {
-            cx.push(Effect::Exchange { set: Set::Keys, with, in_doubt: true });
+            cx.push(Effect::Exchange { set: Set::Keys, with, prefer_request: true });
         }
         sweep.retry(cx);
         None
@@ -191,7 +196,7 @@ impl Round {
 
     fn ping<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         rng: &mut Rng,
         required: Option<NodeId>,
     ) {

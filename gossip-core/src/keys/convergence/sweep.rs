@@ -13,9 +13,9 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 use crate::id::{ShortId, ShortIds};
+use crate::keys::context::StoreContext;
 use crate::keys::message::KeyRecord;
 use crate::keys::store::{Holder, Scope, Store};
-use crate::membership::context::Context;
 use crate::membership::repair::encode::LISTED;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
@@ -82,7 +82,7 @@ pub(super) struct Sweep {
 }
 
 impl Sweep {
-    pub(super) fn new<A>(cx: &Context<'_, A>, with: NodeId, is_handover: bool) -> Self {
+    pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_handover: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * LONGEST;
         let (parts, keys) = (Vec::new(), Vec::new());
         let mut sweep = Self { with, deadline, is_handover, pushes: true, parts, keys };
@@ -111,7 +111,7 @@ impl Sweep {
     }
 
     /// Requests the next parts, as far as the window allows.
-    pub(super) fn request_parts<A>(&mut self, cx: &mut Context<'_, A>, is_retry: bool) {
+    pub(super) fn request_parts<A>(&mut self, cx: &mut StoreContext<'_, A>, is_retry: bool) {
         if self.keys.len() > MAX_KEYS / 4 {
             return;
         }
@@ -123,7 +123,7 @@ impl Sweep {
     }
 
     /// Requests again all that has no answer.
-    pub(super) fn retry<A>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn retry<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         self.parts.iter_mut().for_each(|part| part.is_requested = false);
         self.request_parts(cx, true);
         exchange(cx, self.with, &self.keys);
@@ -153,7 +153,7 @@ impl Sweep {
     /// Handles a list of the peer's versions. Returns `None` if it was not requested, or whether it is progress.
     pub(super) fn on_list<A: Address>(
         &mut self,
-        cx: &mut Context<'_, A>,
+        cx: &mut StoreContext<'_, A>,
         list: Sync<'_>,
     ) -> Option<bool> {
         let prefix = Prefix::of_range(list.first, list.last)?;
@@ -180,7 +180,7 @@ impl Sweep {
         if !self.pushes && list.iter().next().is_none() {
             return Some(true);
         }
-        if cx.store.records.count(prefix) > MAX_LISTED {
+        if cx.store.view().count(prefix) > MAX_LISTED {
             self.descend(prefix, u16::MAX);
         } else {
             self.exchange_differences(cx, list);
@@ -188,8 +188,8 @@ impl Sweep {
         Some(true)
     }
 
-    fn exchange_differences<A>(&mut self, cx: &mut Context<'_, A>, list: Sync<'_>) {
-        let ours = cx.store.records.versions(list.first);
+    fn exchange_differences<A>(&mut self, cx: &mut StoreContext<'_, A>, list: Sync<'_>) {
+        let ours = cx.store.view().versions(list.first);
         let ours = ours.take_while(|(short, _)| *short <= list.last);
         let mut found = Vec::new();
         for (short, _) in ours.chain(list.iter()) {
@@ -225,7 +225,7 @@ impl Sweep {
     /// Returns the difference between this node and a list of the peer in one short id, if it matters.
     fn compare<A>(
         &self,
-        cx: &Context<'_, A>,
+        cx: &StoreContext<'_, A>,
         short: ShortId,
         list: Sync<'_>,
     ) -> Option<Difference> {
@@ -253,7 +253,7 @@ impl Sweep {
 
     /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
     /// and a peer refuses a tombstone that is about to expire.
-    fn owed<A>(&self, cx: &Context<'_, A>, slot: u32) -> Option<Version> {
+    fn owed<A>(&self, cx: &StoreContext<'_, A>, slot: u32) -> Option<Version> {
         let store = cx.store;
         let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
         let is_owed = match store.owner(store.records.slot(slot)) {
@@ -300,7 +300,7 @@ fn describe(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
 }
 
 /// Sends the owed versions of some keys, and then requests the peer's, which show that they have arrived.
-fn exchange<A>(cx: &mut Context<'_, A>, with: NodeId, keys: &[Difference]) {
+fn exchange<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
     let owed = keys.iter().filter(|key| key.owed.is_some());
     let owed: ShortIds = owed.map(|key| key.short).collect();
     if !owed.is_empty() {

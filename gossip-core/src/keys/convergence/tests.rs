@@ -5,9 +5,10 @@ use alloc::collections::VecDeque;
 use super::*;
 use crate::Scope;
 use crate::keys::message::HistoryPage;
+use crate::keys::testing::World;
 use crate::membership::effect::Effect;
 use crate::membership::repair::message::{Digests, Sync};
-use crate::membership::testing::{World, id};
+use crate::membership::testing::id;
 use crate::replica::Prefix;
 use crate::wire::Items;
 use crate::wire::keys::Place;
@@ -15,7 +16,7 @@ use crate::wire::keys::Place;
 /// Returns a node that has asked its only peer for its history.
 fn asking(config: Config) -> (World, Convergence) {
     let mut world = World::new(config, 1);
-    let mut convergence = Convergence::new(world.now, &[0; 32]);
+    let mut convergence = Convergence::new(world.base.now, &[0; 32]);
     convergence.history.ask(&mut world.cx(), id(1), false);
     assert!(convergence.history.is_first());
     (world, convergence)
@@ -51,7 +52,7 @@ fn history_without_a_last_page_is_given_up() {
 fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
     let (mut world, mut convergence) = asking(Config::lan());
     convergence.history.on_page(&mut world.cx(), id(1), &page(None, &[0]), false);
-    world.wait(1_000);
+    world.base.wait(1_000);
     convergence.begin_round(&world.cx());
     convergence.advance(&mut world.cx());
     convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
@@ -59,7 +60,7 @@ fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
     for digests in invented_digests().take(600) {
         assert!(convergence.history.awaited().is_some());
         assert!(convergence.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
-        world.wait(100);
+        world.base.wait(100);
         convergence.advance(&mut world.cx());
     }
     assert_eq!(convergence.required(&world.cx()), None);
@@ -86,7 +87,7 @@ fn list_nothing(world: &mut World, convergence: &mut Convergence, peer: u32, dig
 #[test]
 fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer() {
     let mut world = World::new(Config::lan(), 3);
-    let now = world.now;
+    let now = world.base.now;
     for key in 0..400_u16 {
         world.store.set(now, Scope::Shared, &key.to_le_bytes(), b"value", None).unwrap();
     }
@@ -99,7 +100,7 @@ fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer
     for peer in [3, 2] {
         convergence.advance(&mut world.cx());
         list_nothing(&mut world, &mut convergence, peer, 0x00ff);
-        world.wait(200);
+        world.base.wait(200);
         convergence.on_due(&mut world.cx(), false, false);
         assert_eq!(convergence.advance(&mut world.cx()), None);
         list_nothing(&mut world, &mut convergence, peer, 0xff00);
@@ -107,5 +108,5 @@ fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer
         assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Swept(id(peer))));
     }
     assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Finished));
-    assert!(!world.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
+    assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
 }

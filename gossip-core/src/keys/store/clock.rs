@@ -10,6 +10,7 @@
 use core::time::Duration;
 
 use crate::Instant;
+use crate::time::WallTime;
 
 /// Bits that count the writes.
 const COUNTER: u32 = 16;
@@ -28,21 +29,17 @@ pub(crate) struct Clock {
     moved_at: u64,
     /// Number of writes under the present name.
     writes: u16,
-    /// Milliseconds of the wall clock at the origin of this node's clock.
-    origin: Option<u64>,
+    wall: WallTime,
 }
 
 impl Clock {
-    /// Sets the wall clock: milliseconds since 1970.
-    pub(crate) fn set(&mut self, now: Instant, unix_millis: u64) {
-        self.origin = Some(unix_millis.saturating_sub(now.as_micros() / 1_000));
+    pub(crate) fn set(&mut self, wall: WallTime) {
+        self.wall = wall;
     }
 
     /// Returns the wall clock in milliseconds.
     pub(crate) fn wall(&self, now: Instant) -> Option<u64> {
-        let wall =
-            |origin: u64| origin.saturating_add(now.as_micros() / 1_000).min(LAST >> COUNTER);
-        self.origin.map(wall)
+        self.wall.get(now).map(|wall| wall.min(LAST >> COUNTER))
     }
 
     /// Returns the stamp that the next write exceeds, whatever the wall clock says. It is 0 until the first stamp.
@@ -105,17 +102,17 @@ mod tests {
     #[test]
     fn stamps_grow_though_the_wall_clock_goes_back() {
         let mut clock = Clock::default();
-        clock.set(at(0), 1_000_000);
+        clock.set(WallTime::at(at(0), 1_000_000));
         let first = clock.tick(at(5), 0);
         assert_eq!(first, 1_000_005 << 16 | 1);
-        clock.set(at(5), 900_000);
+        clock.set(WallTime::at(at(5), 900_000));
         assert_eq!([clock.tick(at(5), 0), clock.tick(at(6), 0)], [first + 1, first + 2]);
     }
 
     #[test]
     fn clock_that_is_ahead_runs_at_half_speed_until_the_wall_clock_catches_up() {
         let mut clock = Clock::default();
-        clock.set(at(0), 1_000_000);
+        clock.set(WallTime::at(at(0), 1_000_000));
         clock.see(at(0), 1_010_000 << 16);
         let times = [4_000, 20_000, 30_000].map(|millis| clock.tick(at(millis), 0) >> 16);
         assert_eq!(times, [1_012_000, 1_020_000, 1_030_000]);
@@ -124,7 +121,7 @@ mod tests {
     #[test]
     fn stamp_exceeds_all_that_was_seen_and_counts_the_writes() {
         let mut clock = Clock::default();
-        clock.set(at(0), 1_000_000);
+        clock.set(WallTime::at(at(0), 1_000_000));
         for (write, seen) in (1..).zip([5, 2_000_000 << 16, 3_000_000 << 16 | 9_000]) {
             assert!(clock.see(at(0), seen));
             let stamp = clock.tick(at(0), 0);

@@ -5,6 +5,7 @@ use core::cmp::Ordering;
 
 use super::entry::Held;
 use super::history::Extract;
+use super::reserved::is_reserved;
 use super::usage::Usage;
 use super::{Holder, Store, millis};
 use crate::id::ShortId;
@@ -328,10 +329,12 @@ impl Store {
             self.created += held.usage();
         }
         self.writers.add(slot, held);
+        self.note_if_reserved(slot);
     }
 
     /// Takes a record out of the sums.
     pub(super) fn uncount(&mut self, slot: u32) {
+        self.note_if_reserved(slot);
         let held = self.records.slot(slot);
         self.bytes -= held.len();
         self.usage -= held.usage();
@@ -339,6 +342,13 @@ impl Store {
             self.created -= held.usage();
         }
         self.writers.remove(slot, held);
+    }
+
+    fn note_if_reserved(&mut self, slot: u32) {
+        let held = self.records.slot(slot);
+        if is_reserved(held.key()) {
+            self.reserved_changes.extend(self.owner(held));
+        }
     }
 
     pub(crate) fn name(&self, slot: u32) -> KeyName {

@@ -14,6 +14,7 @@ mod entry;
 pub(crate) mod history;
 mod merge;
 pub(crate) mod quarantine;
+pub(crate) mod replica;
 pub(crate) mod reserved;
 pub(crate) mod saved;
 mod seen;
@@ -24,6 +25,7 @@ mod usage;
 mod write;
 mod writers;
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use clock::Clock;
@@ -39,7 +41,7 @@ use writers::Writers;
 
 use super::message::{KeyRecord, More, Value};
 use crate::id::ShortId;
-use crate::replica::Records;
+use crate::replica::{Records, View};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
 use crate::{Config, Instant, MAX_KEY, NodeId};
@@ -110,6 +112,8 @@ pub(crate) struct Store {
     /// The greatest version of this node's own keys.
     counter: u64,
     pub(crate) quarantine: Option<Quarantine>,
+    /// The owners whose reserved keys have changed since the protocol last looked.
+    pub(crate) reserved_changes: Vec<NodeId>,
 }
 
 impl Store {
@@ -135,12 +139,13 @@ impl Store {
             own,
             counter: 0,
             quarantine: None,
+            reserved_changes: Vec::new(),
         }
     }
 
-    /// Returns whether this node takes no further key of others.
-    pub(crate) fn is_full(&self) -> bool {
-        self.usage.keys >= self.limits_of_others.store.keys
+    /// Returns the store as rumours and anti-entropy see it.
+    pub(crate) fn view(&self) -> View<'_> {
+        self
     }
 
     /// Returns the bytes of all keys and values.

@@ -10,6 +10,7 @@ use super::sequence::KeyWriter;
 use super::*;
 use crate::keys::message::{KeyRecord, Value};
 use crate::replica::Entry;
+use crate::time::WallTime;
 use crate::util::rng::Rng;
 use crate::wire::NOT_A_RUMOR;
 use crate::{Config, Instant, NodeId};
@@ -348,9 +349,9 @@ fn grace_may_be_shorter_than_lingering() {
 #[test]
 fn writes_go_on_when_the_wall_clock_goes_back() {
     let mut store = store(&Config::lan());
-    store.clock.set(NOW, 10_000_000);
+    store.clock.set(WallTime::at(NOW, 10_000_000));
     store.set(NOW, Scope::Shared, b"a", b"1", None).unwrap();
-    store.clock.set(NOW, 1_000_000);
+    store.clock.set(WallTime::at(NOW, 1_000_000));
     assert!(store.set(NOW, Scope::Shared, b"a", b"2", None).unwrap().is_some());
     assert_eq!(store.get(store.holder(Scope::Shared), b"a").unwrap().value(), b"2");
 }

@@ -4,6 +4,7 @@
 //! A survey has no deadline of its own. It goes on with each ack, and whenever the node wakes up.
 
 pub(crate) mod agreement;
+pub(crate) mod handle;
 #[cfg(test)]
 pub(crate) mod tests;
 

@@ -14,6 +14,7 @@ mod tests;
 use core::time::Duration;
 
 use crate::id::ShortId;
+use crate::transport::requests::Delivered;
 use crate::{Config, Instant, NodeId};
 
 /// Number of keys from which on a pass transfers them better than datagrams or pushes.
@@ -77,15 +78,6 @@ pub(crate) struct Page {
     pub(crate) source: NodeId,
     pub(crate) first: ShortId,
     pub(crate) last: ShortId,
-}
-
-/// What the reply to a page has brought.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Delivered {
-    /// The length of the frame.
-    pub(crate) bytes: usize,
-    /// Whether it had records that were new to this node.
-    pub(crate) is_progress: bool,
 }
 
 impl Transfer {

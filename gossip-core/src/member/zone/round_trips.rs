@@ -1,4 +1,4 @@
-//! The key in which one member of each region, its surveyor, tells the round trips from there.
+//! The annotation in which one member of each region, its surveyor, tells the round trips from there.
 //!
 //! Its value is a list of destinations, each as two bytes and a varint of microseconds. A destination is a region, of
 //! which the own one stands for its other zones, or [`OWN_ZONE`].
@@ -7,8 +7,7 @@ use core::time::Duration;
 
 use super::label::{Region, Zone};
 use crate::Address;
-use crate::keys::store::reserved::ROUND_TRIPS;
-use crate::keys::store::{Holder, Store};
+use crate::member::annotations::Annotation;
 use crate::member::{Slot, Table};
 use crate::wire::Reader;
 
@@ -22,7 +21,7 @@ pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&
     table.records.get(members.numbers(0).next()?)
 }
 
-/// Returns the microseconds to a destination in a value of the key.
+/// Returns the microseconds to a destination in such an annotation.
 pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
     let mut reader = Reader(value);
     loop {
@@ -35,15 +34,11 @@ pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
 
 /// Returns the round trip between members of two zones, which is the same in both directions. While one surveyor has
 /// not told it, the other one's word counts.
-pub(crate) fn between<A: Address>(
-    table: &Table<A>,
-    store: &Store,
-    zones: [Zone; 2],
-) -> Option<Duration> {
+pub(crate) fn between<A: Address>(table: &Table<A>, zones: [Zone; 2]) -> Option<Duration> {
     let [one, other] = [zones[0].min(zones[1]), zones[0].max(zones[1])];
     let told = |region, destination| {
-        let surveyor = Holder::Owner(surveyor(table, region)?.member.id);
-        read(store.hidden(surveyor, ROUND_TRIPS)?, destination)
+        let surveyor = surveyor(table, region)?.member.id;
+        read(table.annotation(&surveyor, Annotation::ZoneRtts)?, destination)
     };
     let (from, to) = (one.region(), other.region());
     let micros = match one {

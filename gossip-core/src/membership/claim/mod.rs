@@ -12,10 +12,10 @@ use core::time::Duration;
 
 use conflict::Rivalry;
 use leave::Farewell;
-use message::{Message, Standing};
+use message::Standing;
 use refute::Absence;
 
-use super::context::{Machine, State};
+use super::context::State;
 use super::effect::Effect;
 use crate::member::{Accusation, Claim, Meta, Phase};
 use crate::util::rng::Rng;
@@ -141,13 +141,13 @@ impl<A: Address> OwnClaim<A> {
 
     /// Handles a message about this node's claim. Returns whether the sender should receive this
     /// node's record.
-    pub(crate) fn on_message(
+    pub(crate) fn on_standing(
         &mut self,
         state: &mut State<A>,
-        message: Message,
+        standing: Standing,
         situation: Situation,
     ) -> bool {
-        let Message::Standing(Standing { incarnation, left, accused }) = message;
+        let Standing { incarnation, left, accused } = standing;
         let ours = own_incarnation(state);
         if !incarnation.epoch.is_plausible_of_self(ours.epoch) {
             state.stats.members.implausible += 1;
@@ -204,21 +204,19 @@ impl<A: Address> OwnClaim<A> {
         }
         state.cx().push(Effect::SpreadOwn);
     }
-}
 
-impl<A: Address> Machine<A> for OwnClaim<A> {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let farewell = self.farewell.as_ref().map(Farewell::next_timeout);
         time::earliest([farewell, self.rivalry.next_timeout(), self.absence.next_timeout()])
     }
 
-    fn on_timeout(&mut self, state: &mut State<A>) {
+    pub(crate) fn on_timeout(&mut self, state: &mut State<A>) {
         self.on_absence_timeout(state);
         self.on_farewell_timeout(state);
         self.on_rivalry_timeout(state);
     }
 
-    fn postpone(&mut self, _: &State<A>, pause: Duration) {
+    pub(crate) fn postpone(&mut self, pause: Duration) {
         self.rivalry.postpone(pause);
     }
 }

@@ -108,7 +108,7 @@ fn earlier_life_at_own_address_is_outlived() {
 /// Runs timeouts until nothing is left to do. Answers each ping to a rival if `answers`.
 fn duel(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effect<u32>> {
     let mut done = world.effects();
-    while let Some(at) = claim.next_timeout(world) {
+    while let Some(at) = claim.next_timeout() {
         world.now = at;
         claim.on_timeout(world);
         for effect in world.effects() {
@@ -222,8 +222,8 @@ fn implausible_standing_changes_nothing() {
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
     let incarnation = Incarnation { epoch: Epoch::on_wire((1 << 48) - 1).unwrap(), ..before };
-    let left = Message::Standing(Standing { incarnation, left: true, accused: None });
-    assert!(!claim.on_message(&mut world, left, CALM));
+    let left = Standing { incarnation, left: true, accused: None };
+    assert!(!claim.on_standing(&mut world, left, CALM));
     assert_eq!((own(&world), world.stats.members.implausible), (before, 1));
 }
 
@@ -274,7 +274,7 @@ fn witnesses_that_leave_too_do_not_count() {
 
     let mut done = Vec::new();
     while !done.contains(&Effect::Leave) {
-        world.now = claim.next_timeout(&world).unwrap();
+        world.now = claim.next_timeout().unwrap();
         claim.on_timeout(&mut world);
         done = world.effects();
         let told = acknowledge(&mut claim, &mut world, &done);
@@ -305,12 +305,12 @@ fn leaver_gives_up_after_its_timeout() {
         let start = world.now;
         claim.leave(&mut world, is_waiting);
         while world.table.local().member.claim.phase == Phase::Leaving {
-            world.now = claim.next_timeout(&world).unwrap();
+            world.now = claim.next_timeout().unwrap();
             claim.on_timeout(&mut world);
         }
         assert_eq!(world.now, start + Duration::from_millis(first_stage));
         while !world.effects().contains(&Effect::Leave) {
-            world.now = claim.next_timeout(&world).unwrap();
+            world.now = claim.next_timeout().unwrap();
             claim.on_timeout(&mut world);
         }
         assert_eq!(world.now, start + world.config.leave_timeout);
@@ -319,26 +319,24 @@ fn leaver_gives_up_after_its_timeout() {
 
 #[test]
 fn standing_is_answered_like_a_record() {
-    let dead = |incarnation| {
-        Message::Standing(Standing { incarnation, left: false, accused: Some(Level::Dead) })
-    };
+    let dead = |incarnation| Standing { incarnation, left: false, accused: Some(Level::Dead) };
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let first = own(&world);
-    assert!(claim.on_message(&mut world, dead(first), CALM));
+    assert!(claim.on_standing(&mut world, dead(first), CALM));
     assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
     assert_eq!(world.reported(), [accused(true)]);
-    assert!(claim.on_message(&mut world, dead(first), CALM), "the sender missed the refutation");
+    assert!(claim.on_standing(&mut world, dead(first), CALM), "the sender missed the refutation");
     assert_eq!(world.effects(), []);
     let larger = Incarnation { number: 41, ..first };
-    assert!(claim.on_message(&mut world, dead(larger), CALM));
+    assert!(claim.on_standing(&mut world, dead(larger), CALM));
     assert_eq!(own(&world).number, 42);
     let other = Incarnation { epoch: Epoch::new(9).unwrap(), ..first };
-    assert!(claim.on_message(&mut world, dead(other), CALM), "the sender returns its record");
+    assert!(claim.on_standing(&mut world, dead(other), CALM), "the sender returns its record");
     assert_eq!(own(&world).number, 42);
-    let left = Message::Standing(Standing { incarnation: other, left: true, accused: None });
+    let left = Standing { incarnation: other, left: true, accused: None };
     world.wait(1_000);
-    assert!(claim.on_message(&mut world, left, CALM));
+    assert!(claim.on_standing(&mut world, left, CALM));
     assert_eq!(own(&world).epoch, Epoch::new(10).unwrap());
 }
 

@@ -6,16 +6,22 @@ use crate::member::message::write_record_or_bare;
 use crate::membership::claim::message::Standing;
 use crate::membership::context::Context;
 use crate::membership::repair::message::Roots;
-use crate::replica::Set;
+use crate::replica::View;
 use crate::transport::draft::DetectorDraft;
 use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST, ROOTS, STANDING};
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
 impl DetectorDraft {
-    pub(crate) fn write<A: Address>(&self, cx: &mut Context<'_, A>, writer: &mut Writer<'_>) {
+    /// Writes the message. `second` is the set of records that an attached protocol replicates.
+    pub(crate) fn write<A: Address>(
+        &self,
+        cx: &mut Context<'_, A>,
+        second: Option<View<'_>>,
+        writer: &mut Writer<'_>,
+    ) {
         let digest = cx.table.records.digest();
-        let keys = cx.store.records.digest();
+        let keys = second.map_or(0, |view| view.digest());
         match *self {
             Self::Ping { nonce, target_tag, attach, ring } => {
                 // The receiver should know the sender before it answers.
@@ -30,8 +36,11 @@ impl DetectorDraft {
                     // Before all else that may not fit.
                     writer.put(STANDING, &Standing::of(&slot.member));
                 }
-                for set in Set::ALL.into_iter().filter(|set| differs[*set]) {
-                    writer.put(set.kind(ROOTS), &Roots::of(cx.view(set)));
+                for (view, differs) in [Some(cx.table as View<'_>), second].into_iter().zip(differs)
+                {
+                    if let Some(view) = view.filter(|_| differs) {
+                        writer.put(view.set().kind(ROOTS), &Roots::of(view));
+                    }
                 }
                 if let Some((nonce, target_tag)) = ping_back {
                     writer.put(PING, &Ping { nonce, target_tag, digest, ring: Ping::BACK, keys });

@@ -5,23 +5,24 @@ use core::time::Duration;
 use super::RINGS;
 use super::message::{Ack, Message as DetectorMessage, Ping, PingRequest};
 use super::relay::relayed;
+use crate::membership::Membership;
 use crate::membership::claim::Situation;
-use crate::node::Node;
-use crate::replica::PerSet;
+use crate::membership::protocol::{Notice, Protocols};
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId};
 
-impl<A: Address> Node<A> {
+impl<A: Address> Membership<A> {
     pub(crate) fn on_detector_message(
         &mut self,
+        protocols: &mut Protocols<'_, A>,
         message: DetectorMessage,
         source: &mut Source<'_, A>,
         reply: &mut Reply,
     ) {
         match message {
-            DetectorMessage::Ping(ping) => self.on_ping(ping, source, reply),
-            DetectorMessage::Ack(ack) => self.on_ack(ack, source, reply),
+            DetectorMessage::Ping(ping) => self.on_ping(protocols, ping, source, reply),
+            DetectorMessage::Ack(ack) => self.on_ack(protocols, ack, source, reply),
             DetectorMessage::PingRequest(request) => self.on_ping_request(request, source),
             DetectorMessage::IndirectAck(ack) => {
                 if let Some(relay) = source.member {
@@ -37,15 +38,23 @@ impl<A: Address> Node<A> {
         }
     }
 
-    fn on_ping(&mut self, ping: Ping, source: &Source<'_, A>, reply: &mut Reply) {
+    fn on_ping(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        ping: Ping,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         if self.claim.on_ping(&mut self.state, ping.nonce) {
             return;
         }
         if !self.state.table.is_for_this_node(ping.target_tag) {
             // The sender means an earlier node at this address: introduce the present one.
             self.state.stats.detector.pings_misdirected += 1;
-            if let Some(of) = source.member.filter(|id| !self.is_as_claimed(id, source)) {
-                self.respond(source, reply, Draft::Claim(ClaimDraft::Standing { of }));
+            if let Some(of) =
+                source.member.filter(|id| !self.state.table.is_live_at(id, source.address))
+            {
+                self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Standing { of }));
             }
             reply.own_record = true;
             return;
@@ -55,14 +64,14 @@ impl<A: Address> Node<A> {
         }
         let nonce = ping.nonce;
         let differs = ping.digest != self.state.table.records.digest();
-        let keys_differ = ping.keys != self.state.store.records.digest();
+        let keys_differ = protocols.replica().is_some_and(|(keys, _)| ping.keys != keys.digest());
         let mut ack = DetectorDraft::Ack {
             nonce,
             acquainted: false,
             about: None,
             whole: false,
             ping_back: None,
-            differs: PerSet::default(),
+            differs: [false; 2],
             appointment: None,
         };
         if let Some(id) = source.member {
@@ -85,14 +94,14 @@ impl<A: Address> Node<A> {
                 whole: !live,
                 ping_back,
                 // An unverified sender gets too few bytes for both.
-                differs: PerSet { members: differs, keys: keys_differ && verified },
+                differs: [differs, keys_differ && verified],
                 appointment,
             };
             if live && verified && source.via == Via::Datagram {
-                self.on_contact(id, PerSet { members: ping.digest, keys: ping.keys });
+                self.on_digests(protocols, id, [ping.digest, ping.keys]);
             }
         }
-        self.respond(source, reply, Draft::Detector(ack));
+        self.cx().respond(source, reply, Draft::Detector(ack));
     }
 
     /// Returns how this node fares, by its own evidence.
@@ -101,14 +110,6 @@ impl<A: Address> Node<A> {
             is_troubled: self.detector.is_troubled(&self.state),
             is_cut_off: self.detector.is_cut_off(&self.state),
         }
-    }
-
-    /// Returns whether a member is live here, at the address from which the message came.
-    pub(crate) fn is_as_claimed(&self, id: &NodeId, source: &Source<'_, A>) -> bool {
-        let slot = self.state.table.get(id);
-        slot.is_some_and(|slot| {
-            slot.member.status().is_live() && slot.member.claim.address == *source.address
-        })
     }
 
     /// Returns the milliseconds until a watcher in this ring should come again. Where these are more than
@@ -124,22 +125,29 @@ impl<A: Address> Node<A> {
         }
     }
 
-    fn on_ack(&mut self, ack: Ack, source: &mut Source<'_, A>, reply: &mut Reply) {
+    fn on_ack(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        ack: Ack,
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         let by_request = source.via == Via::Reply;
         let appointment = (ack.appointment != Ack::NO_APPOINTMENT)
             .then(|| Duration::from_millis(u64::from(ack.appointment)));
         let cx = &mut self.state.cx();
         let probed = self.detector.on_ack(cx, ack.nonce, by_request, appointment);
         if let Some(id) = probed {
-            self.check_zone(id);
+            protocols.notify(self, Notice::Probed { id });
         }
-        let probed = probed.or_else(|| self.survey.on_ack(&mut self.state.cx(), ack.nonce));
-        let is_of_round = probed.is_none() && self.on_round_ack(source.member, ack.nonce, ack.keys);
+        let probed = probed.or_else(|| {
+            protocols.iter_mut().find_map(|protocol| protocol.on_ack(self, source.member, &ack))
+        });
         let table = &self.state.table;
-        let pinged = || source.member.filter(|id| is_of_round || ack.nonce == table.cookie(id, 0));
+        let pinged = || source.member.filter(|id| ack.nonce == table.cookie(id, 0));
         let Some(id) = probed.or_else(pinged) else {
             if ack.nonce == table.source_cookie(source.address) {
-                self.unverified.validate(table.address_hash(source.address));
+                self.state.transport.outbox.unverified.validate(table.address_hash(source.address));
             } else if !self.claim.on_rival_ack(&mut self.state, ack.nonce)
                 && let Some(from) = source.member
             {
@@ -165,21 +173,34 @@ impl<A: Address> Node<A> {
                 proofs.into_iter().for_each(|proofs| proofs.note_address(&id, address));
                 let table = &self.state.table;
                 let mapping = table.get(&id).map(|slot| table.mapping_hash(slot, source.address));
-                mapping.into_iter().for_each(|mapping| self.unverified.validate(mapping));
+                mapping
+                    .into_iter()
+                    .for_each(|mapping| self.state.transport.outbox.unverified.validate(mapping));
             }
-            if self.broadcast.sender.awaits_ping_ack(id) {
-                self.broadcast.on_ping_ack(&mut self.state.cx(), id);
-            }
+            protocols.notify(self, Notice::Reached { id });
         } else if !by_request && !was_verified {
             self.greet_translated(id);
         }
         if is_here {
             reply.bytes = None;
         }
-        self.on_contact(id, PerSet { members: ack.digest, keys: ack.keys });
+        self.on_digests(protocols, id, [ack.digest, ack.keys]);
         if !ack.acquainted {
-            self.respond(source, reply, Draft::record(self.own_id));
+            let cx = &mut self.cx();
+            cx.respond(source, reply, Draft::record(cx.table.local().short));
         }
+    }
+
+    /// Notes the digests of a member's two sets of records.
+    fn on_digests(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        from: NodeId,
+        [members, digest]: [u32; 2],
+    ) {
+        let cx = &mut self.state.cx();
+        self.replication.on_digest(cx, cx.table, from, members);
+        protocols.notify(self, Notice::Digest { from, digest });
     }
 
     /// Pings a member that answered a probe from another address than it claims. The bound on unverified addresses would withhold
@@ -187,8 +208,12 @@ impl<A: Address> Node<A> {
     fn greet_translated(&mut self, id: NodeId) {
         let table = &self.state.table;
         let Some(slot) = table.get(&id) else { return };
-        self.unverified.on_heard(table.address_hash(&slot.member.claim.address));
-        self.state.cx().greet(id, None);
+        self.state
+            .transport
+            .outbox
+            .unverified
+            .on_heard(table.address_hash(&slot.member.claim.address));
+        self.cx().greet(id, None);
     }
 
     fn on_ping_request(&mut self, request: PingRequest, source: &Source<'_, A>) {

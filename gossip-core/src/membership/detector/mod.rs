@@ -41,7 +41,7 @@ use target::ProbeTarget;
 use trouble::Trouble;
 use verdict::Verdicts;
 
-use super::context::{Context, Machine, State};
+use super::context::{Context, State};
 use crate::member::Table;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
@@ -222,18 +222,8 @@ impl FailureDetector {
         let accusers = known.map(|slot| slot.member.id).collect();
         Some(Verdict { accusers, suspected, declared, probe })
     }
-}
 
-#[cfg(test)]
-mod tests;
-
-/// Returns whether suspicions wait while this node cannot send, since their last probe cannot leave.
-fn judges_later<A>(state: &State<A>) -> bool {
-    state.is_blocked && state.rules.waits_for_outbox
-}
-
-impl<A: Address> Machine<A> for FailureDetector {
-    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+    pub(crate) fn next_timeout<A: Address>(&self, state: &State<A>) -> Option<Instant> {
         let doubt = self.isolation.next_timeout();
         let probing =
             time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), doubt]);
@@ -241,7 +231,7 @@ impl<A: Address> Machine<A> for FailureDetector {
         time::earliest([probing.filter(|_| !state.is_blocked), self.relays.next(), suspicions])
     }
 
-    fn on_timeout(&mut self, state: &mut State<A>) {
+    pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
         let judges_later = judges_later(state);
         let cx = &mut state.cx();
         while !cx.is_blocked
@@ -268,8 +258,16 @@ impl<A: Address> Machine<A> for FailureDetector {
         }
     }
 
-    fn postpone(&mut self, state: &State<A>, pause: Duration) {
+    pub(crate) fn postpone<A: Address>(&mut self, state: &State<A>, pause: Duration) {
         self.trouble.note(state.now);
         self.extend(pause);
     }
+}
+
+#[cfg(test)]
+mod tests;
+
+/// Returns whether suspicions wait while this node cannot send, since their last probe cannot leave.
+fn judges_later<A>(state: &State<A>) -> bool {
+    state.is_blocked && state.rules.waits_for_outbox
 }

@@ -15,7 +15,8 @@ use crate::member::zone::round_trips;
 use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
-use crate::transport::draft::{DetectorDraft, RequestKind};
+use crate::transport::draft::DetectorDraft;
+use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
 use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status};
 
@@ -357,6 +358,6 @@ impl FailureDetector {
 /// Returns the time in which a member in the zone of a target usually answers.
 fn zone_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
     let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
-    let told = round_trips::between(cx.table, cx.store, zones);
+    let told = round_trips::between(cx.table, zones);
     told.map_or(answer_time(cx, target.rtt), |rtt| rtt * 5 / 4)
 }

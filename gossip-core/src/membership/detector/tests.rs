@@ -15,7 +15,8 @@ use super::*;
 use crate::member::{Accusation, Level};
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
-use crate::transport::draft::{DetectorDraft, Draft, RequestKind};
+use crate::transport::draft::{DetectorDraft, Draft};
+use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
 
 /// The configuration with SWIM's rules, which need the fewest effects.

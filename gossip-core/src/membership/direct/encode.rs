@@ -4,12 +4,18 @@ use super::message::Payload;
 use crate::Address;
 use crate::membership::context::Context;
 use crate::membership::detector::message::Ack;
+use crate::replica::View;
 use crate::transport::draft::DirectDraft;
 use crate::wire::Writer;
 use crate::wire::kind::{ACK, PAYLOAD};
 
 impl DirectDraft {
-    pub(crate) fn write<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
+    pub(crate) fn write<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        second: Option<View<'_>>,
+        writer: &mut Writer<'_>,
+    ) {
         match self {
             Self::Payload { target_tag, bytes, number } => {
                 let (from, target_tag, number) = (cx.table.local().member.id, *target_tag, *number);
@@ -17,7 +23,8 @@ impl DirectDraft {
             }
             &Self::Taken { nonce } => {
                 let digest = cx.table.records.digest();
-                let (appointment, keys) = (Ack::NO_APPOINTMENT, cx.store.records.digest());
+                let (appointment, keys) =
+                    (Ack::NO_APPOINTMENT, second.map_or(0, |view| view.digest()));
                 writer.put(ACK, &Ack { nonce, digest, acquainted: true, appointment, keys });
             }
         }

@@ -1,15 +1,13 @@
 //! Payloads that arrive.
 
 use super::message::Payload;
-use crate::id::ShortId;
 use crate::member::Slot;
-use crate::membership::detector::message::Ping;
-use crate::node::Node;
-use crate::transport::draft::{DetectorDraft, DirectDraft, Draft};
+use crate::membership::Membership;
+use crate::transport::draft::{DirectDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Event, MessageEvent, NodeId};
 
-impl<A: Address> Node<A> {
+impl<A: Address> Membership<A> {
     /// Reports a payload to the application. Refuses it if it is not for this life of this node, if the
     /// source is not the member that it names, or if an unverified source sends too many. The second copy of
     /// a datagram changes nothing.
@@ -18,14 +16,13 @@ impl<A: Address> Node<A> {
         payload: Payload<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
-        sender: ShortId,
     ) {
         let Payload { from, target_tag, bytes, number } = payload;
         if !self.state.table.is_for_this_node(target_tag) {
             self.state.stats.direct.payloads_refused += 1;
             return;
         }
-        let Some(slot) = self.sender_of_payload(&from, source, sender) else {
+        let Some(slot) = self.sender_of_payload(&from, source) else {
             self.state.stats.direct.payloads_misattributed += 1;
             return;
         };
@@ -36,7 +33,7 @@ impl<A: Address> Node<A> {
                 self.state.stats.direct.payloads_limited += 1;
                 return;
             }
-            self.ping_back(&from, source, reply);
+            self.cx().ping_back(&from, source, reply);
         }
         if number != 0 && !self.recent_payloads.insert(self.state.now, life, number) {
             return;
@@ -45,32 +42,15 @@ impl<A: Address> Node<A> {
             self.emit(Event::Message(MessageEvent::Received { from, payload: bytes.into() }));
         if kept && source.via == Via::Request {
             let taken = DirectDraft::Taken { nonce: target_tag };
-            self.respond(source, reply, Draft::Direct(taken));
+            self.cx().respond(source, reply, Draft::Direct(taken));
         }
     }
 
     /// Returns the member that a payload names, if the envelope names it as well. A datagram must also
     /// come from the address that the member claims.
-    fn sender_of_payload(
-        &self,
-        from: &NodeId,
-        source: &Source<'_, A>,
-        sender: ShortId,
-    ) -> Option<&Slot<A>> {
-        let slot = self.state.table.visible(from).filter(|slot| slot.short == sender)?;
+    fn sender_of_payload(&self, from: &NodeId, source: &Source<'_, A>) -> Option<&Slot<A>> {
+        let slot = self.state.table.visible(from).filter(|slot| slot.short == source.sender)?;
         let is_here = source.via != Via::Datagram || slot.member.claim.address == *source.address;
-        (is_here && sender != self.own_id).then_some(slot)
-    }
-
-    /// Pings a source, so that it is verified or validated when it sends more.
-    pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
-        let table = &self.state.table;
-        let Some(slot) = table.get(id) else { return };
-        let target_tag = table.target_tag(id, slot.member.incarnation());
-        let is_claimed = slot.member.claim.address == *source.address;
-        let nonce =
-            if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };
-        let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
-        self.respond(source, reply, Draft::Detector(ping));
+        (is_here && source.sender != self.state.table.local().short).then_some(slot)
     }
 }

@@ -5,3 +5,4 @@ pub(crate) mod handle;
 pub(crate) mod limits;
 pub(crate) mod message;
 pub(crate) mod recent;
+pub(crate) mod send;

@@ -4,6 +4,7 @@ use super::message::{Join, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
+use crate::replica::View;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::wire::keys::Reading;
@@ -19,6 +20,7 @@ impl JoinDraft {
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
+        second: Option<View<'_>>,
         rng: &mut Rng,
         receiver: Option<NodeId>,
         writer: &mut Writer<'_>,
@@ -32,8 +34,9 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                let has_keys = cx.store.records.len() + cx.store.history.len() > 0;
-                let stamp = Reading((admitted && has_keys).then(|| cx.store.clock.reading(cx.now)));
+                let stamp = Reading(
+                    second.filter(|_| admitted).and_then(|view| view.clock_reading(cx.now)),
+                );
                 writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
                 if admitted {
                     introduce(cx, rng, receiver, writer);

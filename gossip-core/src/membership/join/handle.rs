@@ -2,27 +2,26 @@
 
 use super::message::Message;
 use crate::Address;
-use crate::id::ShortId;
-use crate::node::Node;
+use crate::membership::Membership;
 use crate::transport::draft::{Draft, JoinDraft};
 use crate::transport::source::{Reply, Source};
 
-impl<A: Address> Node<A> {
+impl<A: Address> Membership<A> {
     pub(crate) fn on_join_message(
         &mut self,
         message: Message,
         source: &Source<'_, A>,
         reply: &mut Reply,
-        sender: ShortId,
     ) {
         match message {
             Message::Join(join) => {
                 // The joiner's record came with the same datagram. The joiner may also be this
                 // node itself, at another of its addresses.
-                let admitted = source.member.is_some() || sender == self.own_id;
+                let admitted =
+                    source.member.is_some() || source.sender == self.state.table.local().short;
                 reply.limit_bytes();
                 let welcome = JoinDraft::Welcome { nonce: join.nonce, admitted };
-                self.respond(source, reply, Draft::Join(welcome));
+                self.cx().respond(source, reply, Draft::Join(welcome));
             }
             Message::Welcome(welcome) => {
                 self.seeds.on_welcome(&mut self.state.cx(), welcome);

@@ -14,9 +14,9 @@ use core::time::Duration;
 use message::Welcome;
 use round::Round;
 
-use super::context::{Context, Machine, State};
+use super::context::{Context, State};
 use super::effect::Effect;
-use crate::member::{Slot, Table};
+use crate::member::Table;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId};
@@ -228,20 +228,18 @@ impl<A: Address> Seeds<A> {
         let seeds = self.fixed.iter().chain(&self.silent).enumerate();
         let later = seeds.clone().skip(self.place);
         let mut seeds = later.chain(seeds.take(self.place));
-        let absent = |seed: &A| !table.records.iter().any(|slot| is_live_at(slot, seed));
+        let absent = |seed: &A| !table.records.iter().any(|slot| slot.is_live_at(seed));
         seeds.find(|(_, seed)| absent(seed)).map(|(place, seed)| (place, seed.clone()))
     }
-}
 
-impl<A: Address> Machine<A> for Seeds<A> {
-    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
+    pub(crate) fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
         let joins = self.joins.iter().map(|join| join.next.min(join.end));
         let has_seeds = !self.fixed.is_empty() || !self.silent.is_empty();
         let missing = has_seeds || state.table.has_departed();
         joins.chain(missing.then_some(self.next)).min()
     }
 
-    fn on_timeout(&mut self, state: &mut State<A>) {
+    pub(crate) fn on_timeout(&mut self, state: &mut State<A>) {
         let cx = &mut state.cx();
         self.try_joins(cx);
         if self.next <= cx.now {
@@ -249,9 +247,6 @@ impl<A: Address> Machine<A> for Seeds<A> {
             self.reconnect(cx);
         }
     }
-
-    // The application waits for the end of a join.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
 }
 
 /// Returns the time between two contacts, which is shorter for a node without a live peer.
@@ -272,8 +267,4 @@ fn keep<A: Address>(silent: &mut VecDeque<A>, seed: &A) {
         silent.pop_front();
     }
     silent.push_back(seed.clone());
-}
-
-fn is_live_at<A: Address>(slot: &Slot<A>, address: &A) -> bool {
-    slot.member.status().is_live() && slot.member.claim.address == *address
 }

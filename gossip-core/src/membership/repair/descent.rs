@@ -2,10 +2,8 @@
 
 use super::encode::LISTED;
 use super::message::{Digests, Roots, Sync};
-use crate::Address;
 use crate::id::ShortIds;
-use crate::membership::view::View;
-use crate::replica::{Prefix, Prefixes};
+use crate::replica::{Prefix, Prefixes, View};
 
 /// The differences that one datagram or frame showed. The node answers them once it has read all
 /// of it.
@@ -29,12 +27,7 @@ impl Difference {
 
     /// Compares the versions in a range with the table. Finds at most `max` records to send.
     /// Returns how many it found.
-    pub(crate) fn on_sync<A: Address>(
-        &mut self,
-        view: View<'_, A>,
-        sync: Sync<'_>,
-        max: usize,
-    ) -> usize {
+    pub(crate) fn on_sync(&mut self, view: View<'_>, sync: Sync<'_>, max: usize) -> usize {
         let before = self.records.len();
         let mut is_equal = max > 0;
         let ours = view.versions(sync.first).take_while(|(short, _)| *short <= sync.last);
@@ -75,9 +68,9 @@ impl Difference {
 
     /// Compares the digests below a prefix with the table. Finds at most `max` prefixes. Returns
     /// how many it found, and how many it had to leave out.
-    pub(crate) fn on_digests<A: Address>(
+    pub(crate) fn on_digests(
         &mut self,
-        view: View<'_, A>,
+        view: View<'_>,
         digests: &Digests,
         max: usize,
     ) -> (usize, usize) {
@@ -97,7 +90,7 @@ impl Difference {
 }
 
 /// Returns the first digits below which a set differs from the sender's, one bit per digit.
-pub(crate) fn differing_digits<A: Address>(view: View<'_, A>, roots: &Roots) -> u16 {
+pub(crate) fn differing_digits(view: View<'_>, roots: &Roots) -> u16 {
     let ours = view.digests(Prefix::ROOT);
     let theirs = roots.digests.map(u16::from_le_bytes);
     bits(|digit| ours[digit] as u16 != theirs[digit])

@@ -2,14 +2,11 @@
 
 use alloc::vec::Vec;
 
-use super::message::{Digests, Sync, SyncEnd};
-use crate::Address;
+use super::message::{Digests, Sync};
 use crate::id::ShortId;
-use crate::membership::context::Context;
-use crate::membership::view::View;
-use crate::replica::{Prefix, Prefixes, Set};
+use crate::replica::{Prefix, Prefixes, Set, View};
 use crate::transport::draft::{Content, RepairDraft};
-use crate::wire::kind::{DIGESTS, SYNC, SYNC_END};
+use crate::wire::kind::{DIGESTS, SYNC};
 use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 
 /// Number of records below a prefix up to which repair lists them instead of their digests.
@@ -25,14 +22,14 @@ const PAGE: usize = 4_096;
 
 impl RepairDraft {
     /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or
-    /// frame. An [`Answer`](Content::Answer) is written by the node, since it holds records.
-    pub(crate) fn write<A: Address>(
+    /// frame. An [`Answer`](Content::Answer) holds records, so the replication writes it.
+    pub(crate) fn write(
         &mut self,
-        cx: &Context<'_, A>,
+        view: View<'_>,
         writer: &mut Writer<'_>,
         scratch: &mut Vec<u8>,
     ) -> bool {
-        let (set, view) = (self.set, cx.view(self.set));
+        let set = self.set;
         match &mut self.content {
             Content::Sync { first } => {
                 write_page(set, view, writer, first, ShortId(u32::MAX), scratch)
@@ -50,24 +47,11 @@ impl RepairDraft {
     }
 }
 
-/// Writes the end of the reply to a page.
-pub(crate) fn write_end<A: Address>(
-    cx: &Context<'_, A>,
-    set: Set,
-    writer: &mut Writer<'_>,
-    more: bool,
-) {
-    writer.put(set.kind(SYNC_END), &SyncEnd { digest: cx.view(set).digest(), more });
-}
-
-/// Bytes of the end of a reply.
-pub(crate) const END: usize = 8;
-
 /// Writes a page of versions from `first` up to `end` at most, and moves `first` to the next page.
 /// Returns whether there is one.
-fn write_page<A: Address>(
+fn write_page(
     set: Set,
-    view: View<'_, A>,
+    view: View<'_>,
     writer: &mut Writer<'_>,
     first: &mut ShortId,
     end: ShortId,
@@ -90,9 +74,9 @@ fn write_page<A: Address>(
 }
 
 /// Writes versions or digests below each prefix, last first, and removes the prefixes written.
-fn write_descent<A: Address>(
+fn write_descent(
     set: Set,
-    view: View<'_, A>,
+    view: View<'_>,
     writer: &mut Writer<'_>,
     prefixes: &mut Prefixes,
     scratch: &mut Vec<u8>,
@@ -113,9 +97,9 @@ fn write_descent<A: Address>(
 }
 
 /// Writes the digests of the children of a prefix, those of the `inverted` ones with all bits flipped.
-fn write_digests<A: Address>(
+fn write_digests(
     set: Set,
-    view: View<'_, A>,
+    view: View<'_>,
     writer: &mut Writer<'_>,
     prefix: Prefix,
     inverted: u16,
@@ -127,9 +111,9 @@ fn write_digests<A: Address>(
     writer.put(set.kind(DIGESTS), &Digests { first, digits: prefix.digits(), digests })
 }
 
-fn write_list<A: Address>(
+fn write_list(
     set: Set,
-    view: View<'_, A>,
+    view: View<'_>,
     writer: &mut Writer<'_>,
     prefix: Prefix,
     scratch: &mut Vec<u8>,

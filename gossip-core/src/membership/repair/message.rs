@@ -2,10 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Address;
 use crate::id::ShortId;
-use crate::membership::view::View;
-use crate::replica::{Prefix, Set};
+use crate::replica::{Prefix, Set, View};
 use crate::wire::kind::{DIGESTS, ROOTS, SYNC, SYNC_END};
 use crate::wire::{Items, Unread, take};
 
@@ -68,7 +66,7 @@ pub(crate) struct Roots {
 }
 
 impl Roots {
-    pub(crate) fn of<A: Address>(view: View<'_, A>) -> Self {
+    pub(crate) fn of(view: View<'_>) -> Self {
         let digests = view.digests(Prefix::ROOT);
         Self { digests: digests.map(|digest| (digest as u16).to_le_bytes()) }
     }

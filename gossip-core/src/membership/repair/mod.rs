@@ -2,7 +2,6 @@
 
 mod descent;
 pub(crate) mod encode;
-pub(crate) mod handle;
 pub(crate) mod message;
 mod reconcile;
 #[cfg(test)]

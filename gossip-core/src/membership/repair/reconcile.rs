@@ -16,9 +16,9 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use crate::member::Slot;
-use crate::membership::context::{Context, Machine, State};
+use crate::membership::context::Context;
 use crate::membership::effect::Effect;
-use crate::replica::{Prefix, Set};
+use crate::replica::{Prefix, Set, View};
 use crate::transport::draft::{Content, RepairDraft};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
@@ -140,11 +140,11 @@ impl Reconciler {
     pub(crate) fn on_contact<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         with: NodeId,
         digest: u32,
         hot: bool,
     ) {
-        let view = cx.view(self.set);
         if digest == view.digest() {
             if self.agreed.len() < AGREEING {
                 self.on_agreement(cx, with);
@@ -189,11 +189,12 @@ impl Reconciler {
     pub(crate) fn on_roots<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         with: NodeId,
         differing: u16,
         hot: u16,
     ) {
-        let lacks_room = cx.view(self.set).is_overflowing();
+        let lacks_room = view.is_overflowing();
         let catching_up = self.next_catch_up.is_some();
         // The roots are short hashes. If they hide a difference, it may be anywhere.
         let (differing, before) = match (differing, self.differed) {
@@ -209,7 +210,7 @@ impl Reconciler {
         if again == 0 || cx.now < self.rest_until {
             return;
         }
-        let fingerprint = cx.view(self.set).fingerprint();
+        let fingerprint = view.fingerprint();
         if self.repaired_at != fingerprint {
             (self.repaired_at, self.repairs) = (fingerprint, 0);
         }
@@ -219,13 +220,39 @@ impl Reconciler {
         self.rest_until = cx.now + cx.config.repair.interval * (1 << doublings) * 3 / 4;
         self.repairs = self.repairs.saturating_add(1);
         if self.repairs > BY_DATAGRAM {
-            cx.push(Effect::Exchange { set: self.set, with, in_doubt: true });
+            cx.push(Effect::Exchange { set: self.set, with, prefer_request: true });
         } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
-            cx.push(Effect::Exchange { set: self.set, with, in_doubt: false });
+            cx.push(Effect::Exchange { set: self.set, with, prefer_request: false });
         } else {
             let content = Content::Descend(Prefix::ROOT.children(again));
             cx.send(with, RepairDraft { set: self.set, content });
             cx.stats.repair.syncs += 1;
+        }
+    }
+
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
+        time::earliest([self.next_catch_up, self.next_recheck])
+    }
+
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
+        if self.next_timeout().is_none_or(|at| at > cx.now) {
+            return;
+        }
+        let peers = cx.table.live().len();
+        if self.agreed.len() >= peers.min(AGREEING) {
+            self.next_catch_up = None;
+        }
+        if view.is_overflowing() || peers == 0 {
+            (self.next_catch_up, self.next_recheck) = (None, None);
+        }
+        // One comparison serves both purposes.
+        let next = cx.now + cx.config.repair.interval;
+        self.next_catch_up = self.next_catch_up.map(|_| next);
+        self.next_recheck = self.next_recheck.map(|_| next);
+        if self.next_catch_up.or(self.next_recheck).is_some()
+            && let Some(&with) = cx.table.sample(&mut self.rng, 1, |_| true).first()
+        {
+            cx.compare(with);
         }
     }
 
@@ -238,9 +265,9 @@ impl Reconciler {
     pub(crate) fn begin_exchange<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         with: NodeId,
     ) -> bool {
-        let view = cx.view(self.set);
         let fingerprint = view.fingerprint();
         let is_first = fingerprint != self.exchanged_at || cx.now >= self.exchanged_until;
         if is_first {
@@ -259,38 +286,6 @@ impl Reconciler {
         }
         begins
     }
-}
-
-impl<A: Address> Machine<A> for Reconciler {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        time::earliest([self.next_catch_up, self.next_recheck])
-    }
-
-    fn on_timeout(&mut self, state: &mut State<A>) {
-        if self.next_timeout(state).is_none_or(|at| at > state.now) {
-            return;
-        }
-        let cx = &mut state.cx();
-        let peers = cx.table.live().len();
-        if self.agreed.len() >= peers.min(AGREEING) {
-            self.next_catch_up = None;
-        }
-        if cx.view(self.set).is_overflowing() || peers == 0 {
-            (self.next_catch_up, self.next_recheck) = (None, None);
-        }
-        // One comparison serves both purposes.
-        let next = cx.now + cx.config.repair.interval;
-        self.next_catch_up = self.next_catch_up.map(|_| next);
-        self.next_recheck = self.next_recheck.map(|_| next);
-        if self.next_catch_up.or(self.next_recheck).is_some()
-            && let Some(&with) = cx.table.sample(&mut self.rng, 1, |_| true).first()
-        {
-            cx.compare(with);
-        }
-    }
-
-    // Nobody is judged by them.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
 }
 
 #[cfg(test)]
@@ -321,39 +316,39 @@ mod tests {
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.wait(10_000);
         let begin = world.now;
-        reconciler.on_roots(&mut world.cx(), id(3), 0b0001, 0b0001);
-        assert_eq!(reconciler.next_timeout(&world), None, "a rumour is under way");
-        reconciler.on_roots(&mut world.cx(), id(3), 0b0010, 0b0001);
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0b0001, 0b0001));
+        assert_eq!(reconciler.next_timeout(), None, "a rumour is under way");
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0b0010, 0b0001));
         for count in 1..=3 {
             assert_eq!(
-                reconciler.next_timeout(&world),
+                reconciler.next_timeout(),
                 Some(begin + count * world.config.repair.interval)
             );
             assert_eq!(world.effects(), []);
-            world.now = reconciler.next_timeout(&world).unwrap();
-            reconciler.on_timeout(&mut world);
+            world.now = reconciler.next_timeout().unwrap();
+            world.with_members(|cx, view| reconciler.on_timeout(cx, view));
             let with = compared(&mut world).unwrap();
             // The first answer is lost, and so is a part of the repair that the second begins.
             if count > 1 {
-                reconciler.on_roots(&mut world.cx(), with, 0b0010, 0);
+                world.with_members(|cx, view| reconciler.on_roots(cx, view, with, 0b0010, 0));
                 assert_eq!(world.effects(), [descend(with, 0b0010)]);
             }
         }
         let digest = world.table.records.digest();
-        reconciler.on_contact(&mut world.cx(), id(4), digest, false);
-        assert_eq!(reconciler.next_timeout(&world), None);
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(4), digest, false));
+        assert_eq!(reconciler.next_timeout(), None);
     }
 
     #[test]
     fn differing_ping_starts_comparison_unless_rumours_are_hot() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
-        assert_eq!(reconciler.next_timeout(&world), None);
-        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
-        world.now = reconciler.next_timeout(&world).unwrap();
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        assert_eq!(reconciler.next_timeout(), None);
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, false));
+        world.now = reconciler.next_timeout().unwrap();
         assert_eq!(world.now, Instant::ORIGIN + world.config.repair.interval);
-        reconciler.on_timeout(&mut world);
+        world.with_members(|cx, view| reconciler.on_timeout(cx, view));
         assert!(compared(&mut world).is_some());
     }
 
@@ -361,10 +356,10 @@ mod tests {
     fn lone_node_stops_comparing() {
         let mut world = World::new(Config::lan(), 0);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        reconciler.on_contact(&mut world.cx(), id(3), 1, false);
-        world.now = reconciler.next_timeout(&world).unwrap();
-        reconciler.on_timeout(&mut world);
-        assert_eq!((world.effects(), reconciler.next_timeout(&world)), ([].into(), None));
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, false));
+        world.now = reconciler.next_timeout().unwrap();
+        world.with_members(|cx, view| reconciler.on_timeout(cx, view));
+        assert_eq!((world.effects(), reconciler.next_timeout()), ([].into(), None));
     }
 
     #[test]
@@ -373,7 +368,7 @@ mod tests {
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.wait(10_000);
         let mut roots = |world: &mut World, differing, hot| {
-            reconciler.on_roots(&mut world.cx(), id(3), differing, hot);
+            world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), differing, hot));
             world.effects()
         };
         let descend = |digits| [descend(id(3), digits)];
@@ -392,13 +387,13 @@ mod tests {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.wait(10_000);
-        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
-        reconciler.on_roots(&mut world.cx(), id(3), 0b0100, 0);
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0b0100, 0));
         assert_eq!(world.effects(), [descend(id(3), 0b0100)]);
         // Roots that are equal by chance hide the difference, which may then be anywhere.
         world.wait(1_000);
-        reconciler.on_contact(&mut world.cx(), id(3), 1, true);
-        reconciler.on_roots(&mut world.cx(), id(3), 0, 0);
+        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0, 0));
         assert_eq!(world.effects(), [descend(id(3), u16::MAX)]);
     }
 
@@ -410,7 +405,8 @@ mod tests {
         assert!(!reconciler.is_settled(9));
         for index in [1, 1, 2, 2, 3] {
             assert!(!reconciler.is_settled(9));
-            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
+            world
+                .with_members(|cx, view| reconciler.on_contact(cx, view, id(index), digest, false));
         }
         assert!(reconciler.is_settled(9));
         reconciler.on_change();
@@ -426,14 +422,15 @@ mod tests {
         let digest = world.table.records.digest();
         for index in 1..=3 {
             assert!(!reconciler.is_settled(9));
-            world.now = reconciler.next_timeout(&world).unwrap();
-            reconciler.on_timeout(&mut world);
+            world.now = reconciler.next_timeout().unwrap();
+            world.with_members(|cx, view| reconciler.on_timeout(cx, view));
             assert!(compared(&mut world).is_some());
-            reconciler.on_contact(&mut world.cx(), id(index), digest, false);
+            world
+                .with_members(|cx, view| reconciler.on_contact(cx, view, id(index), digest, false));
         }
-        world.now = reconciler.next_timeout(&world).unwrap();
-        reconciler.on_timeout(&mut world);
-        assert_eq!((world.effects(), reconciler.next_timeout(&world)), (alloc::vec![], None));
+        world.now = reconciler.next_timeout().unwrap();
+        world.with_members(|cx, view| reconciler.on_timeout(cx, view));
+        assert_eq!((world.effects(), reconciler.next_timeout()), (alloc::vec![], None));
         assert!(reconciler.is_settled(9));
     }
 
@@ -441,20 +438,20 @@ mod tests {
     fn repairs_that_change_nothing_end_in_a_request() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
         let mut done = Vec::new();
         for _ in 0..7 {
             world.wait(1_000);
-            reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+            world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
             done.extend(world.effects());
         }
         let descend = descend(id(3), 1);
-        let request = Effect::Exchange { set: Set::Members, with: id(3), in_doubt: true };
+        let request = Effect::Exchange { set: Set::Members, with: id(3), prefer_request: true };
         assert_eq!(done, [vec![descend.clone(); 5], vec![request; 2]].concat());
         // A change of the table begins anew.
         world.learn(3, 1);
         world.wait(1_000);
-        reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+        world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
         assert_eq!(world.effects(), [descend]);
     }
 
@@ -467,7 +464,7 @@ mod tests {
             let mut count = 0;
             while world.now < end {
                 world.wait(100);
-                reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+                world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
                 count += world.effects().len();
             }
             count
@@ -484,7 +481,10 @@ mod tests {
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         let begun = |reconciler: &mut Reconciler, world: &mut World| -> Vec<u32> {
             let with = (1..=30).flat_map(|index| [index; 2]);
-            with.filter(|&index| reconciler.begin_exchange(&mut world.cx(), id(index))).collect()
+            with.filter(|&index| {
+                world.with_members(|cx, view| reconciler.begin_exchange(cx, view, id(index)))
+            })
+            .collect()
         };
         let first: Vec<u32> = (1..=16).collect();
         assert_eq!(begun(&mut reconciler, &mut world), first);
@@ -497,8 +497,11 @@ mod tests {
         assert_eq!(world.stats.repair.exchanges, 48);
         reconciler.catch_up(&world.cx());
         world.learn(3, 2);
-        assert!(!reconciler.begin_exchange(&mut world.cx(), id(1)), "its list may be older");
-        assert!(reconciler.begin_exchange(&mut world.cx(), id(1)));
+        assert!(
+            !world.with_members(|cx, view| reconciler.begin_exchange(cx, view, id(1))),
+            "its list may be older"
+        );
+        assert!(world.with_members(|cx, view| reconciler.begin_exchange(cx, view, id(1))));
     }
 
     #[test]
@@ -511,11 +514,11 @@ mod tests {
             let mut repairs = 0;
             for _ in 0..60 {
                 world.wait(1_000);
-                reconciler.on_roots(&mut world.cx(), id(3), 1, 0);
+                world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
                 repairs += world.effects().len();
             }
             assert!(expected.contains(&repairs), "{repairs}");
-            assert_eq!(reconciler.next_timeout(&world).is_none(), newcomers > 0, "it compares");
+            assert_eq!(reconciler.next_timeout().is_none(), newcomers > 0, "it compares");
         }
     }
 }

@@ -6,8 +6,7 @@ use super::descent::Difference;
 use super::message::{Digests, Message, Sync};
 use crate::Config;
 use crate::id::ShortId;
-use crate::membership::testing::{World, id};
-use crate::membership::view::View;
+use crate::membership::testing::{World, id, in_order};
 use crate::replica::{Entry, Prefix, Prefixes, Set};
 use crate::transport::draft::{Content, RepairDraft};
 use crate::util::hash::{Key, Stamp};
@@ -25,7 +24,7 @@ fn written(
 ) -> (Vec<(u8, Vec<u8>)>, bool) {
     let mut buf = [0; 60_000];
     let mut writer = Writer::datagram(&mut buf, budget, STAMP, ShortId(0));
-    let more = draft.write(&world.cx(), &mut writer, &mut Vec::new());
+    let more = draft.write(&world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
     let frames = frames(open(&buf[..len], STAMP).unwrap().1);
     (frames.map(|frame| frame.map(|(kind, body)| (kind, body.into())).unwrap()).collect(), more)
@@ -59,7 +58,7 @@ fn pages_cover_the_table_once() {
         }
         next = ShortId(sync.last.0 + 1);
     }
-    let all: Vec<_> = world.table.records.range(ShortId(0)).map(|slot| slot.short).collect();
+    let all: Vec<_> = in_order(&world.table.records).map(|slot| slot.short).collect();
     assert_eq!(listed, all);
 }
 
@@ -104,7 +103,7 @@ fn difference_finds_both_sides_of_a_range() {
     let sync = Sync { first: ShortId(0), last: ShortId(u32::MAX), items: Items(&items) };
     let mut difference = Difference::default();
     // All but the one that is equal: this node's own record and eight others.
-    assert_eq!(difference.on_sync(View::Members(&world.table), sync, 100), 9);
+    assert_eq!(difference.on_sync(&world.table, sync, 100), 9);
     assert!(!difference.records.contains(&short(&world, 1)));
     difference.wants.sort_unstable();
     assert_eq!(difference.wants[..], [ShortId(0), short(&world, 2)]);
@@ -112,21 +111,21 @@ fn difference_finds_both_sides_of_a_range() {
     assert_eq!(difference.unexplained[..], []);
 
     let mut bounded = Difference::default();
-    assert_eq!(bounded.on_sync(View::Members(&world.table), sync, 3), 3);
+    assert_eq!(bounded.on_sync(&world.table, sync, 3), 3);
 }
 
 #[test]
 fn short_equal_list_explains_nothing() {
     for (peers, unexplained) in [(15, 16), (16, 0)] {
         let world = World::new(Config::lan(), peers);
-        let slots: Vec<_> = world.table.records.range(ShortId(0)).collect();
+        let slots: Vec<_> = in_order(&world.table.records).collect();
         let items: Vec<u8> = slots
             .iter()
             .flat_map(|slot| [slot.short.0.to_le_bytes(), slot.version().to_le_bytes()].concat())
             .collect();
         let sync = Sync { first: ShortId(0), last: ShortId(u32::MAX), items: Items(&items) };
         let mut difference = Difference::default();
-        assert_eq!(difference.on_sync(View::Members(&world.table), sync, 100), 0);
+        assert_eq!(difference.on_sync(&world.table, sync, 100), 0);
         assert_eq!(difference.unexplained.len(), unexplained);
     }
 }
@@ -139,8 +138,8 @@ fn differing_digests_lead_below_their_prefix() {
     digests[9][2] ^= 1;
     let digests = Digests { first: ShortId(0), digits: 0, digests };
     let mut difference = Difference::default();
-    assert_eq!(difference.on_digests(View::Members(&world.table), &digests, 100), (2, 0));
+    assert_eq!(difference.on_digests(&world.table, &digests, 100), (2, 0));
     let expected: Prefixes = Prefix::ROOT.children(1 << 3 | 1 << 9);
     assert_eq!(difference.prefixes, expected);
-    assert_eq!(Difference::default().on_digests(View::Members(&world.table), &digests, 1), (1, 1));
+    assert_eq!(Difference::default().on_digests(&world.table, &digests, 1), (1, 1));
 }

@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use super::Rumors;
 use crate::id::ShortIds;
 use crate::membership::context::Context;
-use crate::membership::view::write_want;
+use crate::replica::{Set, View, Want};
 use crate::transport::draft::{RumorDraft, padded_want};
-use crate::wire::{NOT_A_RUMOR, Writer};
+use crate::wire::kind::{KEY_WANT, WANT};
+use crate::wire::{HEADER, Items, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
 /// Number of records in one frame. The receiver merges them within a few milliseconds, and then answers pings again.
@@ -19,26 +20,27 @@ impl Rumors {
     pub(crate) fn write<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         receiver: Option<NodeId>,
         draft: &mut RumorDraft,
         writer: &mut Writer<'_>,
-        scratch: &mut Vec<u8>,
     ) -> bool {
         match draft {
             RumorDraft::Push { hops, first, .. } => {
-                let next = receiver.and_then(|to| self.write_pushes(cx, to, *hops, *first, writer));
+                let next =
+                    receiver.and_then(|to| self.write_pushes(cx, view, to, *hops, *first, writer));
                 *first = next.unwrap_or(*first);
                 next.is_some()
             }
             RumorDraft::Adverts(_) => {
-                self.write_adverts(cx, writer);
+                self.write_adverts(view, writer);
                 false
             }
-            RumorDraft::Records(_, items) => self.write_records(cx, items, writer),
+            RumorDraft::Records(_, items) => self.write_records(cx, view, items, writer),
             RumorDraft::Want { set, items, padded } => {
                 let is_signed = cx.table.proofs.is_some();
                 let len = if *padded { padded_want(items.len(), is_signed) } else { 0 };
-                let more = write_want(writer, *set, items, scratch);
+                let more = write_want(writer, *set, items, &mut cx.transport.scratch);
                 writer.pad(len);
                 more
             }
@@ -50,11 +52,11 @@ impl Rumors {
     pub(crate) fn write_records<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         items: &mut ShortIds,
         writer: &mut Writer<'_>,
     ) -> bool {
         let peers = cx.table.live().len();
-        let view = cx.view(self.set);
         let rest = items.len().saturating_sub(MAX_RECORDS);
         while let Some(&short) = items[rest..].last() {
             let is_first = writer.is_empty();
@@ -78,4 +80,27 @@ impl Rumors {
         }
         rest > 0
     }
+}
+
+/// Appends a request for as many of `items` as fit, and removes those. Returns whether another
+/// request is needed for the rest.
+pub(crate) fn write_want(
+    writer: &mut Writer<'_>,
+    set: Set,
+    items: &mut ShortIds,
+    scratch: &mut Vec<u8>,
+) -> bool {
+    let fitting = items.len().min(writer.room().saturating_sub(HEADER + 3) / 4);
+    scratch.clear();
+    for short in items.drain(items.len() - fitting..) {
+        scratch.extend_from_slice(&short.0.to_le_bytes());
+    }
+    if fitting > 0 {
+        let want = Want { items: Items(scratch) };
+        match set {
+            Set::Members => writer.put(WANT, &want),
+            Set::Keys => writer.put(KEY_WANT, &want),
+        };
+    }
+    fitting > 0 && !items.is_empty()
 }

@@ -16,7 +16,6 @@
 //! Reconciliation finds what is still missing then.
 
 pub(crate) mod encode;
-mod handle;
 pub(crate) mod message;
 
 use alloc::collections::VecDeque;
@@ -26,11 +25,10 @@ use core::time::Duration;
 use message::write_names;
 use smallvec::SmallVec;
 
-use super::context::{Context, Machine, State};
-use super::view::View;
+use super::context::Context;
 use crate::id::{ShortId, ShortIds};
 use crate::member::Slot;
-use crate::replica::{Advert, Set};
+use crate::replica::{Advert, Set, View};
 use crate::transport::draft::RumorDraft;
 use crate::util::rng::Rng;
 use crate::wire::Writer;
@@ -84,7 +82,7 @@ struct Rumor {
 
 impl Rumor {
     /// Returns whether the set still holds the record.
-    fn is_in<A: Address>(&self, view: View<'_, A>) -> bool {
+    fn is_in(&self, view: View<'_>) -> bool {
         view.short(self.slot) == Some(self.short)
     }
 }
@@ -152,11 +150,12 @@ impl Rumors {
     pub(crate) fn spread<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         slot: u32,
         age: u8,
         from: Option<NodeId>,
     ) {
-        let Some(short) = cx.view(self.set).short(slot) else { return };
+        let Some(short) = view.short(slot) else { return };
         let (stage, pushed_at, unrequested_rounds) = (Stage::Old, None, 0);
         let mut news = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
@@ -201,6 +200,24 @@ impl Rumors {
             Set::Members => MAX_HOT,
             Set::Keys => MAX_HOT_KEYS,
         }
+    }
+
+    /// Returns when there is something to do, once the driver can send.
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
+        let retry = self.requests.front().map(|request| request.retry_at);
+        time::earliest([self.next_push, self.next_round, retry])
+    }
+
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
+        if self.next_push.is_some_and(|at| at <= cx.now) {
+            self.next_push = None;
+            self.push(cx);
+        }
+        if self.next_round.is_some_and(|at| at <= cx.now) {
+            self.next_round = None;
+            self.advertise(cx);
+        }
+        self.retry(cx, view);
     }
 
     /// Pushes the fresh rumours: at each remaining age to a few members.
@@ -303,7 +320,7 @@ impl Rumors {
 
     /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours
     /// will mend differences there.
-    pub(crate) fn hot_digits<A: Address>(&self, view: View<'_, A>) -> u16 {
+    pub(crate) fn hot_digits(&self, view: View<'_>) -> u16 {
         let kept = self.hot.iter().filter(|rumor| rumor.is_in(view));
         kept.fold(0, |digits, rumor| digits | 1 << (rumor.short.0 >> 28))
     }
@@ -313,13 +330,14 @@ impl Rumors {
     pub(crate) fn write_pushes<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         to: NodeId,
         hops: u8,
         first: u8,
         writer: &mut Writer<'_>,
     ) -> Option<u8> {
         let push_ages = push_ages(cx.table.live().len());
-        let (view, subject) = (cx.view(self.set), cx.table.short(&to));
+        let subject = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
             let age = rumor.age.saturating_add(hops);
             // The subject of a record knows it.
@@ -342,10 +360,9 @@ impl Rumors {
     }
 
     /// Appends the adverts of the old rumours.
-    pub(crate) fn write_adverts<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
+    pub(crate) fn write_adverts(&self, view: View<'_>, writer: &mut Writer<'_>) {
         let old = self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
         // If a slot was reused, its present record is advertised just as truly.
-        let view = cx.view(self.set);
         let adverts = old.filter_map(|rumor| view.advert(rumor.slot));
         let names: SmallVec<[_; MAX_HOT]> = adverts.map(Advert::to_bytes).collect();
         write_names(writer, self.set, names.as_flattened());
@@ -356,12 +373,12 @@ impl Rumors {
     pub(crate) fn on_advert<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
+        view: View<'_>,
         from: Option<NodeId>,
         adverts: impl Iterator<Item = Advert>,
     ) -> ShortIds {
         let mut wanted = SmallVec::new();
         let mut requested = SmallVec::<[usize; MAX_REQUESTS]>::new();
-        let view = cx.view(self.set);
         for advert in adverts.filter(|advert| lacks(view, *advert)) {
             let known = |request: &Request| request.advert.short == advert.short;
             if let Some(index) = self.requests.iter().position(known) {
@@ -397,12 +414,12 @@ impl Rumors {
     }
 
     /// Requests missing records from other members.
-    fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
         while self.requests.front().is_some_and(|request| request.retry_at <= cx.now) {
             let Some(Request { advert, mut others, .. }) = self.requests.pop_front() else {
                 return;
             };
-            if !lacks(cx.view(self.set), advert) {
+            if !lacks(view, advert) {
                 continue;
             }
             // Without others, this node requests the record from the next member that advertises it.
@@ -415,7 +432,7 @@ impl Rumors {
 }
 
 /// Returns whether this node lacks an advertised record, or its version, and has room for it.
-fn lacks<A: Address>(view: View<'_, A>, advert: Advert) -> bool {
+fn lacks(view: View<'_>, advert: Advert) -> bool {
     match view.advert_of(advert.short) {
         Some(known) => known != advert,
         None => !view.is_full(),
@@ -429,29 +446,3 @@ fn push_ages(peers: usize) -> u8 {
 
 #[cfg(test)]
 mod tests;
-
-impl<A: Address> Machine<A> for Rumors {
-    fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
-        let retry = self.requests.front().map(|request| request.retry_at);
-        time::earliest([self.next_push, self.next_round, retry]).filter(|_| !state.is_blocked)
-    }
-
-    fn on_timeout(&mut self, state: &mut State<A>) {
-        if state.is_blocked {
-            return;
-        }
-        let cx = &mut state.cx();
-        if self.next_push.is_some_and(|at| at <= cx.now) {
-            self.next_push = None;
-            self.push(cx);
-        }
-        if self.next_round.is_some_and(|at| at <= cx.now) {
-            self.next_round = None;
-            self.advertise(cx);
-        }
-        self.retry(cx);
-    }
-
-    // Nobody is judged by them.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
-}

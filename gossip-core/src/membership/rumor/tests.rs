@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::*;
-use crate::Config;
 use crate::id::ShortId;
 use crate::keys::store::Scope;
 use crate::member::Level;
@@ -14,6 +13,7 @@ use crate::transport::draft::Draft;
 use crate::util::hash::{Key, Stamp};
 use crate::wire::kind::RECORD;
 use crate::wire::{frames, open};
+use crate::{Config, keys};
 
 const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
 
@@ -24,7 +24,7 @@ fn rumors() -> Rumors {
 /// Spreads the record of a member.
 fn spread(world: &mut World, rumors: &mut Rumors, index: u32, age: u8, from: Option<NodeId>) {
     let slot = world.table.find(&id(index)).unwrap();
-    rumors.spread(&mut world.cx(), slot, age, from);
+    world.with_members(|cx, view| rumors.spread(cx, view, slot, age, from));
 }
 
 /// Takes the messages that the rumour mill sends.
@@ -38,8 +38,8 @@ fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
 
 /// Advances to the next timeout and returns the messages.
 fn next(world: &mut World, rumors: &mut Rumors) -> Vec<(NodeId, RumorDraft)> {
-    world.now = rumors.next_timeout(world).unwrap();
-    rumors.on_timeout(world);
+    world.now = rumors.next_timeout().unwrap();
+    world.with_members(|cx, view| rumors.on_timeout(cx, view));
     sent(world)
 }
 
@@ -57,7 +57,8 @@ fn pushed_from(
 ) -> (Vec<(NodeId, u8)>, Option<u8>) {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
-    let next = rumors.write_pushes(&mut world.cx(), id(to), hops, first, &mut writer);
+    let next = world
+        .with_members(|cx, view| rumors.write_pushes(cx, view, id(to), hops, first, &mut writer));
     let (len, _) = writer.finish();
     let record = |(kind, body): (u8, &[u8])| {
         assert_eq!(kind, RECORD);
@@ -79,7 +80,7 @@ fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, hops: u8) -> Vec<(Nod
 fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
-    rumors.write_adverts(&world.cx(), &mut writer);
+    rumors.write_adverts(&world.table, &mut writer);
     let (len, _) = writer.finish();
     let count = |(kind, body): (u8, &[u8])| match message::Message::read(kind, body) {
         Ok(message::Message::Adverts(Set::Members, items)) => items.iter().count(),
@@ -116,7 +117,7 @@ fn rumour_is_pushed_then_advertised_then_dropped() {
     }
     assert_eq!(next(&mut world, &mut rumors), []);
     assert!(rumors.is_idle());
-    assert_eq!(rumors.next_timeout(&world), None);
+    assert_eq!(rumors.next_timeout(), None);
 }
 
 #[test]
@@ -163,16 +164,17 @@ fn pushes_continue_in_next_datagram() {
 
 #[test]
 fn key_that_changes_often_is_pushed_once_per_round() {
-    let mut world = World::new(Config::lan(), 63);
+    let keys::testing::World { base: mut world, mut store } =
+        keys::testing::World::new(Config::lan(), 63);
     let mut rumors = Rumors::new(&[4; 32], Set::Keys);
     let mut pushes = 0;
     for change in 0..100u8 {
         let now = world.now;
-        let written = world.store.set(now, Scope::Own, b"a", &[change], None);
+        let written = store.set(now, Scope::Own, b"a", &[change], None);
         let slot = written.unwrap().unwrap().slot;
-        rumors.spread(&mut world.cx(), slot, 0, None);
+        rumors.spread(&mut world.cx(), &store, slot, 0, None);
         world.wait(5);
-        rumors.on_timeout(&mut world);
+        rumors.on_timeout(&mut world.cx(), &store);
         let is_push = |(_, draft): &(NodeId, RumorDraft)| matches!(draft, RumorDraft::Push { .. });
         pushes += usize::from(sent(&mut world).iter().any(is_push));
     }
@@ -204,22 +206,27 @@ fn requests_prolong_advertising_up_to_a_limit() {
 fn missing_records_are_requested_at_intervals() {
     let mut world = World::new(Config::lan(), 9);
     let mut rumors = rumors();
-    let same = world.table.records.advert_of(world.table.get(&id(1)).unwrap().short).unwrap();
+    let same =
+        (&world.table as View<'_>).advert_of(world.table.get(&id(1)).unwrap().short).unwrap();
     let newer = newer(2);
     let unknown = Advert { short: ShortId(1), version: 1 };
     let adverts = [same, newer, unknown];
-    let wanted = rumors.on_advert(&mut world.cx(), None, adverts.into_iter());
+    let wanted =
+        world.with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()));
     assert_eq!(wanted.as_slice(), [newer.short, unknown.short]);
     assert!(
-        rumors.on_advert(&mut world.cx(), None, adverts.into_iter()).is_empty(),
+        world
+            .with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()))
+            .is_empty(),
         "already requested"
     );
     assert_eq!(next(&mut world, &mut rumors), [], "no other member to ask");
-    let wanted = rumors.on_advert(&mut world.cx(), None, adverts.into_iter());
+    let wanted =
+        world.with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()));
     assert_eq!(wanted.len(), 2, "the requests were lost");
 
     let flood = (0..1_000).map(|short| Advert { short: ShortId(short), version: 0 });
-    rumors.on_advert(&mut world.cx(), Some(id(3)), flood);
+    world.with_members(|cx, view| rumors.on_advert(cx, view, Some(id(3)), flood));
     assert_eq!(rumors.requests.len(), MAX_REQUESTS);
     assert!(world.stats.rumors.wants_dropped > 900);
 }
@@ -228,7 +235,7 @@ fn missing_records_are_requested_at_intervals() {
 fn newer(index: u32) -> Advert {
     let mut other = World::new(Config::lan(), 9);
     other.accuse(index, Level::Suspect, 1);
-    other.table.records.advert_of(other.table.get(&id(index)).unwrap().short).unwrap()
+    (&other.table as View<'_>).advert_of(other.table.get(&id(index)).unwrap().short).unwrap()
 }
 
 #[test]
@@ -237,7 +244,11 @@ fn retries_go_to_other_advertisers() {
     let mut rumors = rumors();
     let (first, second) = (newer(2), newer(3));
     let mut receive = |world: &mut World, from: u32, adverts: &[Advert]| {
-        rumors.on_advert(&mut world.cx(), Some(id(from)), adverts.iter().copied()).to_vec()
+        world
+            .with_members(|cx, view| {
+                rumors.on_advert(cx, view, Some(id(from)), adverts.iter().copied())
+            })
+            .to_vec()
     };
     assert_eq!(receive(&mut world, 4, &[first]), [first.short]);
     assert_eq!(
@@ -256,5 +267,5 @@ fn retries_go_to_other_advertisers() {
     world.accuse(3, Level::Suspect, 1);
     assert_eq!(next(&mut world, &mut rumors), [want(6, first)]);
     assert_eq!(next(&mut world, &mut rumors), []);
-    assert_eq!(rumors.next_timeout(&world), None);
+    assert_eq!(rumors.next_timeout(), None);
 }

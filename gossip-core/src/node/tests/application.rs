@@ -4,8 +4,13 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 
 use super::*;
-use crate::member::Meta;
-use crate::{CommandError, Delivery, MemberEvent, Order, Scope, SealKey, Suite, Topic, TopicEvent};
+use crate::member::{Annotation, Claim, Meta, Phase};
+use crate::membership::command::max_meta;
+use crate::membership::effect::Effect;
+use crate::{
+    CommandError, Config, Delivery, Epoch, Event, Incarnation, Member, MemberEvent, Order, Scope,
+    SealKey, Suite, Topic, TopicEvent,
+};
 
 /// Lets a node hear a claim of a member from this member.
 fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
@@ -14,13 +19,13 @@ fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
     let mut datagram = forge(node, index, |writer| {
         writer.put(RECORD, &record);
     });
-    node.handle_datagram(node.state.now, &index, &mut datagram).unwrap();
+    node.handle_datagram(node.base.state.now, &index, &mut datagram).unwrap();
 }
 
 #[test]
 fn live_members_leave_out_departed_ones() {
     let mut node = taught(2, Config::lan());
-    let left = node.state.now;
+    let left = node.base.state.now;
     hear(&mut node, 1, &Claim { phase: Phase::Left, ..claim(1, 1) });
     let ids = |members: Vec<&Member<u32>>| {
         let mut ids: Vec<_> = members.iter().map(|member| member.id()).collect();
@@ -39,7 +44,7 @@ fn live_members_leave_out_departed_ones() {
         drain(&mut node, due);
     }
     assert!(!ids(node.live_members().collect()).contains(&id(0)));
-    let since = node.state.now.saturating_duration_since(left);
+    let since = node.base.state.now.saturating_duration_since(left);
     assert!(since > Duration::from_millis(1), "{since:?}");
     assert_eq!(node.absence(&id(1)), Some(since));
 }
@@ -142,7 +147,7 @@ fn tags_of_absent_node_add_up() {
     node.set_tag(at(1_020), "one", "1").unwrap();
     node.set_tag(at(1_020), "two", "2").unwrap();
     assert_eq!(node.local().tags().count(), 0, "a new claim would end the absence");
-    assert_eq!(node.claim.meta(&node.state), b"\xfftag\xffone\xff1\xfftwo\xff2");
+    assert_eq!(node.base.meta(), b"\xfftag\xffone\xff1\xfftwo\xff2");
 }
 
 #[test]
@@ -169,7 +174,7 @@ fn leaving_and_departed_members_own_nothing() {
     hear(&mut node, 2, &Claim { phase: Phase::Left, ..claim(2, 1) });
     assert_eq!(owners(&node), [0, 3]);
     let suspicion = Accusation::new(claim(3, 0).incarnation, Level::Suspect, ShortId(1));
-    node.accuse(id(3), &suspicion);
+    node.run(Effect::Accuse { id: id(3), accusation: suspicion.clone() });
     assert_eq!(node.member(&id(3)).unwrap().status(), Status::Suspect);
     assert_eq!(owners(&node), [0, 3], "a suspect keeps its keys");
     node.leave(at(2));
@@ -195,9 +200,8 @@ fn announcement_of_the_first_release_ends_the_silence() {
         let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).key_ring(key);
         let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
         let member = Claim { versions, ..claim(1, 0) };
-        node.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
-        node.on_announcement(&id(1));
-        node.run_effects();
+        node.base.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
+        node.run(Effect::Annotated { id: id(1), annotation: Annotation::Keyring });
         assert_eq!(node.keys().records(), announcements, "beside {versions:?}");
     }
 }

@@ -4,15 +4,18 @@
 use super::cluster::{Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::hidden_difference::colliding_metas;
 use super::*;
-use crate::member::{Claim, Meta};
+use crate::member::{Claim, Meta, Phase};
 use crate::membership::detector::message::{IndirectAck, PingRequest};
 use crate::membership::detector::{RINGS, ring_distance};
 use crate::membership::direct::message::Payload;
 use crate::replica::Want;
 use crate::signed::Proofs;
+use crate::util::hash::Key;
 use crate::wire::Rest;
 use crate::wire::kind::{ADVERTS, INDIRECT_ACK, PAYLOAD, PING_REQUEST, WANT};
-use crate::{Admission, Identity, KeyRing, MemberEvent, NodeId, Scope, SealKey, Suite};
+use crate::{
+    Admission, Epoch, Event, Identity, KeyRing, MemberEvent, NodeId, Scope, SealKey, Suite,
+};
 
 /// A member that left, and one that crashed.
 const LEFT: usize = 5;
@@ -33,7 +36,7 @@ const ON_CLAIMS: [Attack; 12] = [
     }),
     ("a forged death", |cluster| {
         let (liar, signature) = cluster.signature(LIAR, VICTIM);
-        let other = cluster.nodes[2].own_id;
+        let other = cluster.nodes[2].own_id();
         cluster.accuse(VICTIM, Level::Dead, &[]);
         cluster.accuse(VICTIM, Level::Dead, &[(liar, signature), (other, signature)]);
     }),
@@ -51,7 +54,8 @@ const ON_CLAIMS: [Attack; 12] = [
         (0..24).for_each(|number| introduce(cluster, number, 0));
     }),
     ("ids that stand before a victim in all rings", |cluster| {
-        let (table, victim) = (&cluster.nodes[LIAR].state.table, cluster.nodes[VICTIM].own_id);
+        let (table, victim) =
+            (&cluster.nodes[LIAR].base.state.table, cluster.nodes[VICTIM].own_id());
         let shorts: Vec<_> =
             (0..250).map(|number| table.short(&newcomer(cluster, number).0)).collect();
         for ring in 0..RINGS {
@@ -99,13 +103,14 @@ const ON_TRAFFIC: [Attack; 6] = [
         }
     }),
     ("a flood of payloads", |cluster| {
-        let (from, target_tag) = (cluster.id(2), cluster.nodes[VICTIM].state.table.local_tag());
+        let (from, target_tag) =
+            (cluster.id(2), cluster.nodes[VICTIM].base.state.table.local_tag());
         let payload = Payload { from, target_tag, bytes: &[7; 1_000], number: 0 };
         (0..100).for_each(|_| cluster.lie(VICTIM, PAYLOAD, &payload));
     }),
     ("a flood of requests for records", |cluster| {
         let all: Vec<_> =
-            cluster.nodes.iter().flat_map(|node| node.own_id.0.to_le_bytes()).collect();
+            cluster.nodes.iter().flat_map(|node| node.own_id().0.to_le_bytes()).collect();
         (0..100).for_each(|_| cluster.lie(VICTIM, WANT, &Want { items: Items(&all) }));
     }),
     ("false reports of relays", |cluster| {
@@ -129,7 +134,7 @@ fn elsewhere(cluster: &Cluster, of: usize) -> Claim<u32, Meta> {
 
 /// Returns the id of a process that the liar makes up, with the identity that it needs in a signed cluster.
 fn newcomer(cluster: &Cluster, number: u32) -> (NodeId, Option<Identity>) {
-    if cluster.nodes[LIAR].state.table.proofs.is_none() {
+    if cluster.nodes[LIAR].base.state.table.proofs.is_none() {
         return (id(1_000 + number), None);
     }
     let identity = Identity::new([100 + (number % 100) as u8; 32]);

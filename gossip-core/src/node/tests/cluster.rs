@@ -4,7 +4,7 @@ use super::*;
 use crate::member::{Claim, Meta};
 use crate::signed::Statement;
 use crate::wire::{Carrier, Rest};
-use crate::{Identity, NodeId};
+use crate::{Config, Epoch, Event, Identity, NodeId};
 
 /// The honest nodes of the tests, and the liar.
 pub(crate) const VICTIM: usize = 0;
@@ -150,12 +150,12 @@ impl Cluster {
 
     /// Sends a datagram of the liar to a node, which takes it from a member alone.
     pub(crate) fn lie(&mut self, to: usize, kind: u8, body: &impl serde::Serialize) {
-        let (name, receiver) = (self.nodes[LIAR].own_id, self.id(to));
+        let (name, receiver) = (self.nodes[LIAR].own_id(), self.id(to));
         let tellers = match &mut self.outsiders[..] {
             [] => &mut self.nodes[LIAR..=LIAR],
             outsiders => outsiders,
         };
-        let is_member = tellers[0].own_id == name;
+        let is_member = tellers[0].own_id() == name;
         let datagrams: Vec<_> =
             tellers.iter_mut().map(|teller| compose(teller, name, receiver, kind, body)).collect();
         for mut datagram in datagrams {
@@ -167,7 +167,9 @@ impl Cluster {
     /// Returns the proofs that the liar can put behind a claim of another member: no proof, that of the true
     /// claim, and its own signature with either key. An open cluster has no proofs.
     pub(crate) fn proofs(&self, of: usize, claim: &Claim<u32, Meta>) -> Vec<Vec<u8>> {
-        let Some(proofs) = &self.nodes[LIAR].state.table.proofs else { return vec![Vec::new()] };
+        let Some(proofs) = &self.nodes[LIAR].base.state.table.proofs else {
+            return vec![Vec::new()];
+        };
         let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
         let [truth, own] = [of, LIAR].map(|of| proofs.behind(&self.id(of), &[]));
         let signed = |key: &[u8]| [&signature, &key[64..]].concat();
@@ -187,10 +189,10 @@ impl Cluster {
     /// Returns the short id of a node, and its signature under the accusation of a member's present claim.
     pub(crate) fn signature(&self, by: usize, accused: usize) -> Accuser {
         let fields = (self.id(accused), self.claim(accused).incarnation);
-        let proofs = self.nodes[by].state.table.proofs.as_ref();
+        let proofs = self.nodes[by].base.state.table.proofs.as_ref();
         let sign =
             |proofs: &crate::signed::Proofs| proofs.sign(Statement::Accusation, &fields, &[]);
-        (self.nodes[by].own_id, proofs.map_or([0; 64], sign))
+        (self.nodes[by].own_id(), proofs.map_or([0; 64], sign))
     }
 
     /// Accuses a member, with these accusers and signatures.
@@ -199,7 +201,7 @@ impl Cluster {
         let mut accusation = Accusation::nobodys(claim.incarnation, level);
         let mut accusers = accusers.to_vec();
         accusers.sort_unstable();
-        let proofs = self.nodes[LIAR].state.table.proofs.as_ref();
+        let proofs = self.nodes[LIAR].base.state.table.proofs.as_ref();
         let mut proof = proofs.map_or(Vec::new(), |proofs| proofs.behind(&self.id(accused), &[]));
         for (short, signature) in accusers {
             accusation.merge(&Accusation::new(claim.incarnation, level, short));

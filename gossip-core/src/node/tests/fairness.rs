@@ -7,13 +7,14 @@ use serde::Serialize;
 use super::*;
 use crate::journal::message::{Ask, OriginName, Receipt};
 use crate::member::message::Message as MemberMessage;
-use crate::membership::view::write_want;
-use crate::node::message::{Message, messages};
+use crate::membership::rumor::encode::write_want;
+use crate::membership::testing::in_order;
+use crate::node::decode::{Message, messages};
 use crate::replica::{Entry, Set};
 use crate::wire::Bytes;
 use crate::wire::keys::PieceWant;
 use crate::wire::kind::{ASK, PIECE_WANT, RECEIVED};
-use crate::{Order, Scope, Topic, wire};
+use crate::{Config, Order, Scope, Topic, wire};
 
 /// The number of members besides the node.
 const COUNT: u32 = 3_000;
@@ -21,7 +22,7 @@ const COUNT: u32 = 3_000;
 /// Sends one request for a hundred records.
 fn want(node: &mut Node<u32>, from: u32, now: Instant) {
     let mut items =
-        node.state.table.records.range(ShortId(0)).map(|slot| slot.short).take(100).collect();
+        in_order(&node.base.state.table.records).map(|slot| slot.short).take(100).collect();
     let mut datagram = forge(node, from, |writer| {
         assert!(!write_want(writer, Set::Members, &mut items, &mut Vec::new()));
     });
@@ -47,10 +48,10 @@ fn deliver(node: &mut Node<u32>, joiner: u32, known: &mut BTreeMap<ShortId, u32>
         if to != joiner {
             continue;
         }
-        let (_, bytes) = wire::open(&buf[..len], node.stamp).unwrap();
+        let (_, bytes) = wire::open(&buf[..len], node.base.state.transport.stamp).unwrap();
         for (_, _, message) in messages(bytes, 0) {
             if let Message::<u32>::Member(MemberMessage::Record(record)) = message {
-                let slot = node.state.table.get(&record.id).unwrap();
+                let slot = node.base.state.table.get(&record.id).unwrap();
                 known.insert(slot.short, slot.version());
             }
         }
@@ -62,7 +63,7 @@ fn millis_to_join(is_flooded: bool) -> u64 {
     let config = datagrams_only().with(|config| config.repair.bytes_per_second = 1 << 18);
     let mut node = taught(COUNT, config);
     for index in [1, 2] {
-        assert!(node.state.table.verify(at(1), &id(index), &index));
+        assert!(node.base.state.table.verify(at(1), &id(index), &index));
     }
     let mut known = BTreeMap::new();
     for millis in 0..60_000 {
@@ -101,16 +102,16 @@ fn answers_to(node: &mut Node<u32>, kind: u8, body: &impl Serialize) -> usize {
 #[test]
 fn datagram_full_of_questions_gets_few_answers() {
     let mut node = taught(30, Config::lan());
-    assert!(node.state.table.verify(at(1), &id(1), &1));
+    assert!(node.base.state.table.verify(at(1), &id(1), &1));
     node.set_key(at(2), Scope::Shared, b"large", &[7; 50_000], None).unwrap();
     drain(&mut node, at(2));
     assert_eq!(answers_to(&mut node, JOIN, &Join { nonce: 1 }), 1);
-    let target_tag = node.state.table.local_tag();
+    let target_tag = node.base.state.table.local_tag();
     let ping = Ping { nonce: 1, target_tag, digest: 0, ring: Ping::NO_RING, keys: 0 };
     assert_eq!(answers_to(&mut node, PING, &ping), 4);
     let of_another_life = Ping { target_tag: target_tag + 1, ..ping };
     assert_eq!(answers_to(&mut node, PING, &of_another_life), 1);
-    let of = node.state.store.records.range(ShortId(0)).next().unwrap().short();
+    let of = in_order(&node.store().records).next().unwrap().short();
     let pieces = answers_to(&mut node, PIECE_WANT, &PieceWant { of, first: 0 });
     assert_eq!(pieces, 4 * 16);
     assert!(node.stats().traffic.replies_limited > 10_000);
@@ -119,12 +120,12 @@ fn datagram_full_of_questions_gets_few_answers() {
 #[test]
 fn datagram_full_of_requests_gets_64_kb() {
     let mut node = taught(1, datagrams_only());
-    assert!(node.state.table.verify(at(1), &id(1), &1));
-    let origin = OriginName { short: node.own_id, life: node.state.table.local_tag() };
+    assert!(node.base.state.table.verify(at(1), &id(1), &1));
+    let origin = OriginName { short: node.own_id(), life: node.base.state.table.local_tag() };
     for sequence in 1..=300 {
         node.publish(at(2), Topic::new("news"), &[7; 488], Order::Fifo).unwrap();
         drain(&mut node, at(2));
-        let receipt = Receipt { origin: node.own_id, sequence }.to_bytes();
+        let receipt = Receipt { origin: node.own_id(), sequence }.to_bytes();
         let mut datagram =
             forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&receipt))));
         node.handle_datagram(at(2), &1, &mut datagram).unwrap();
@@ -136,7 +137,7 @@ fn datagram_full_of_requests_gets_64_kb() {
     drain(&mut node, at(3));
     assert!(node.stats().sent.broadcast.copy - before < 32, "more than the initial window");
     for sequence in 1..=300 {
-        let receipt = Receipt { origin: node.own_id, sequence }.to_bytes();
+        let receipt = Receipt { origin: node.own_id(), sequence }.to_bytes();
         let mut datagram =
             forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&receipt))));
         node.handle_datagram(at(3), &1, &mut datagram).unwrap();
@@ -149,7 +150,7 @@ fn datagram_full_of_requests_gets_64_kb() {
 #[test]
 fn join_gets_three_times_its_bytes_at_a_verified_address() {
     let mut node = taught(30, datagrams_only());
-    assert!(node.state.table.verify(at(1), &id(1), &1));
+    assert!(node.base.state.table.verify(at(1), &id(1), &1));
     let mut datagram = forge(&node, 1, |writer| assert!(writer.put(JOIN, &Join { nonce: 1 })));
     node.handle_datagram(at(2), &1, &mut datagram).unwrap();
     assert!(bytes_to(&drain(&mut node, at(2)), 1) <= 3 * datagram.len());

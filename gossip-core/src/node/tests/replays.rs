@@ -6,7 +6,7 @@ use super::cluster::Cluster;
 use super::*;
 use crate::replica::Prefix;
 use crate::wire::{Carrier, ENVELOPE, Envelope};
-use crate::{Delivery, Identity, Reject, Scope, SealKey, Suite};
+use crate::{Config, Delivery, Epoch, Identity, Reject, Scope, SealKey, Suite};
 
 const SENDER: usize = 0;
 const RECEIVER: usize = 1;
@@ -32,7 +32,7 @@ fn join(cluster: &mut Cluster, to: Option<usize>) -> Vec<u8> {
     let (to, mut buf) = (to.map(|to| cluster.id(to)), [0; 1_200]);
     let node = &mut cluster.nodes[RECEIVER];
     let envelope = node.envelope(to, None, Carrier::Datagram);
-    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, node.own_id);
+    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, node.own_id());
     assert!(writer.put(JOIN, &Join { nonce: 1 }));
     let (len, _) = writer.finish();
     node.close(&mut buf[..len], Carrier::Datagram);
@@ -95,7 +95,7 @@ fn do_lists_pass_barrier(to: Option<usize>) -> bool {
     assert!(!receiver.keys().has_passed(barrier));
 
     let envelope = sender.envelope(to, None, Carrier::Datagram);
-    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id);
+    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id());
     for prefix in Prefix::ROOT.children(u16::MAX) {
         let (first, last) = prefix.range();
         assert!(writer.put(Set::Keys.kind(SYNC), &Sync { first, last, items: Items(&[]) }));

@@ -2,13 +2,16 @@
 
 use super::cluster::{Accuser, Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::*;
-use crate::member::{Claim, Meta};
+use crate::member::{Claim, Meta, Phase};
 use crate::membership::claim::message::Standing;
 use crate::membership::detector::ACCUSERS_NEEDED;
 use crate::signed::Statement;
 use crate::wire::Rest;
 use crate::wire::kind::STANDING;
-use crate::{Admission, Identity, LocalEvent, MemberEvent, NodeId};
+use crate::{
+    Admission, Config, ConfigError, Epoch, Event, Identity, Incarnation, LocalEvent, MemberEvent,
+    NodeId,
+};
 
 mod certificates;
 mod contents;
@@ -51,7 +54,7 @@ fn claims_for_another_member_are_refused() {
 fn one_member_cannot_forge_a_death() {
     let mut cluster = Cluster::new();
     let (liar, _) = cluster.signature(LIAR, VICTIM);
-    let honest = cluster.nodes[2].own_id;
+    let honest = cluster.nodes[2].own_id();
     let (_, of_another) = cluster.signature(2, 3);
     let truth = cluster.signature(LIAR, VICTIM);
     let lies: [(&[Accuser], Status); 6] = [
@@ -82,7 +85,7 @@ fn death_takes_signatures_of_known_members() {
     let accusers = [2, 3].map(|by| cluster.signature(by, VICTIM));
     assert_eq!(accusers.len(), ACCUSERS_NEEDED);
     let mut newcomer = cluster.nodes[WITNESS].clone();
-    newcomer.state.table.proofs.as_mut().unwrap().remove(&cluster.id(3));
+    newcomer.base.state.table.proofs.as_mut().unwrap().remove(&cluster.id(3));
     core::mem::swap(&mut cluster.nodes[WITNESS], &mut newcomer);
     cluster.accuse(VICTIM, Level::Dead, &accusers);
     assert_ne!(cluster.status(VICTIM), Status::Dead, "one accuser has no known key");
@@ -178,7 +181,8 @@ fn wrong_signature_ends_the_checks_of_a_datagram() {
     let proof = cluster.proofs(VICTIM, &lie)[1].clone();
     let record = (0u8, 0u32, cluster.id(VICTIM), lie, None::<Accusation>, Rest(&proof));
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
-    let mut writer = Writer::datagram(&mut buf, 1_200, liar.stamp, liar.own_id);
+    let mut writer =
+        Writer::datagram(&mut buf, 1_200, liar.base.state.transport.stamp, liar.own_id());
     while writer.put(RECORD, &record) {}
     let (len, _) = writer.finish();
     cluster.nodes[WITNESS].handle_datagram(cluster.now, &4, &mut buf[..len]).unwrap();
@@ -188,7 +192,7 @@ fn wrong_signature_ends_the_checks_of_a_datagram() {
 #[test]
 fn wrong_accuser_ends_the_checks_of_a_record() {
     let mut cluster = Cluster::of(6, |index, local| local.signed(Identity::new([index; 32])));
-    let accusers = [1, 2, 3, 5].map(|by| (cluster.nodes[by].own_id, [9; 64]));
+    let accusers = [1, 2, 3, 5].map(|by| (cluster.nodes[by].own_id(), [9; 64]));
     cluster.accuse(VICTIM, Level::Dead, &accusers);
     assert_eq!(cluster.nodes[WITNESS].stats().proofs.forged, 1);
 }
@@ -200,7 +204,7 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
     let stranger = Node::new(Instant::ORIGIN, local, datagrams_only(), [index; 32]).unwrap();
     let (id, claim) = (stranger.local().id, &stranger.local().claim);
     let claim = Claim { phase, ..claim.clone() };
-    let proofs = stranger.state.table.proofs.as_ref().unwrap();
+    let proofs = stranger.base.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
     let proof = [&signature, &proofs.behind(&id, &[])[64..]].concat();
     assert!(writer.put(RECORD, &(0u8, age, id, claim, None::<Accusation>, Rest(&proof))));
@@ -212,7 +216,8 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
 fn refused_records_cost_one_check() {
     let mut cluster = Cluster::new();
     let (liar, mut buf) = (&cluster.nodes[LIAR], vec![0; 65_000]);
-    let mut writer = Writer::datagram(&mut buf, 65_000, liar.stamp, liar.own_id);
+    let mut writer =
+        Writer::datagram(&mut buf, 65_000, liar.base.state.transport.stamp, liar.own_id());
     for index in 100..200 {
         put_stranger(&mut writer, index, Phase::Left, u32::MAX);
     }
@@ -233,7 +238,8 @@ fn full_table_takes_a_live_member_behind_a_departed_one() {
     cluster.run_for(30_000);
     assert_eq!(cluster.status(3), Status::Dead);
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 2_000]);
-    let mut writer = Writer::datagram(&mut buf, 2_000, liar.stamp, liar.own_id);
+    let mut writer =
+        Writer::datagram(&mut buf, 2_000, liar.base.state.transport.stamp, liar.own_id());
     put_stranger(&mut writer, 100, Phase::Left, 0);
     let live = [101, 102, 103].map(|index| put_stranger(&mut writer, index, Phase::Up, 0));
     let (len, _) = writer.finish();
@@ -264,10 +270,11 @@ fn conflict_takes_a_second_holder_of_the_key() {
     let mut cluster = Cluster::new();
     let mut copy = cluster.nodes[VICTIM].clone();
     copy.set_address(cluster.now, ELSEWHERE).unwrap();
-    let slot = copy.state.table.local();
+    let slot = copy.base.state.table.local();
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
-    let mut writer = Writer::datagram(&mut buf, 1_200, liar.stamp, liar.own_id);
-    let table = &copy.state.table;
+    let mut writer =
+        Writer::datagram(&mut buf, 1_200, liar.base.state.transport.stamp, liar.own_id());
+    let table = &copy.base.state.table;
     assert!(crate::member::message::write_record(&mut writer, table, slot, 0, cluster.now));
     let (len, _) = writer.finish();
     cluster.nodes[VICTIM].handle_datagram(cluster.now, &4, &mut buf[..len]).unwrap();

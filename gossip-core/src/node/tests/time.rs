@@ -1,7 +1,7 @@
 //! The ends that the application waits for, and the ends of time.
 
 use super::*;
-use crate::{Delivery, QueryEvent, Targets, Topic};
+use crate::{Config, Delivery, Event, QueryEvent, Targets, Topic};
 
 /// Lets the driver come each second, however early the node asks for it. Returns when each event came.
 fn throttled(node: &mut Node<u32>, begin: Instant) -> Vec<(u64, Event<u32>)> {

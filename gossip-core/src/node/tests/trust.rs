@@ -1,12 +1,14 @@
 //! Lies of peers in open mode, each with its bound.
 
-use super::super::message::Message;
 use super::*;
+use crate::member::Phase;
 use crate::member::message::write_record;
 use crate::membership::detector::message::{IndirectAck, Message as DetectorMessage};
-use crate::wire;
+use crate::node::decode::Message;
+use crate::util::hash::Key;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::kind::INDIRECT_ACK;
+use crate::{Config, Epoch, wire};
 
 /// Forges the claim of a member to have left, at the end of the numbers of an epoch.
 fn last_words(node: &Node<u32>, member: u32, epoch: u64) -> Vec<u8> {
@@ -47,7 +49,7 @@ fn lies_at_last_epoch_are_surpassed_everywhere() {
     }
     // Nodes that heard none of the lies believe the node, whether they knew it or not.
     for other in &mut others {
-        let (table, slot) = (&node.state.table, node.state.table.local());
+        let (table, slot) = (&node.base.state.table, node.base.state.table.local());
         let mut datagram =
             forge(&node, 0, |writer| assert!(write_record(writer, table, slot, NOT_A_RUMOR, now)));
         other.handle_datagram(now, &0, &mut datagram).unwrap();
@@ -169,7 +171,7 @@ fn death_without_known_accusers_is_a_suspicion() {
 #[test]
 fn only_relays_that_were_asked_can_vouch() {
     let mut node = taught(9, datagrams_only());
-    (1..=9).for_each(|index| assert!(node.state.table.verify(at(1), &id(index), &index)));
+    (1..=9).for_each(|index| assert!(node.base.state.table.verify(at(1), &id(index), &index)));
     let mut buf = [0; 65_000];
     let (mut direct, mut asked) = (Vec::new(), Vec::new());
     let mut now = at(1);
@@ -177,8 +179,9 @@ fn only_relays_that_were_asked_can_vouch() {
         now = node.poll_timeout().unwrap();
         node.handle_timeout(now);
         while let Some(transmit) = node.poll_transmit(now, &mut buf) {
-            let (to, (_, body)) = (transmit.to, wire::open(transmit.bytes, node.stamp).unwrap());
-            for (_, _, message) in super::super::message::messages::<u32>(body, 0) {
+            let (to, (_, body)) =
+                (transmit.to, wire::open(transmit.bytes, node.base.state.transport.stamp).unwrap());
+            for (_, _, message) in crate::node::decode::messages::<u32>(body, 0) {
                 match message {
                     Message::Detector(DetectorMessage::Ping(ping)) => direct.push((to, ping.nonce)),
                     Message::Detector(DetectorMessage::PingRequest(request)) => {
@@ -209,7 +212,7 @@ fn only_relays_that_were_asked_can_vouch() {
     for node in [&mut silent, &mut node] {
         while node.poll_timeout().is_some_and(|at| at <= later) {
             node.handle_timeout(node.poll_timeout().unwrap());
-            drain(node, node.state.now);
+            drain(node, node.base.state.now);
         }
     }
     assert_eq!(failed(&silent), failed(&node) + 1);

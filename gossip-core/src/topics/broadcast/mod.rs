@@ -18,6 +18,7 @@ mod publish;
 mod receipts;
 mod repair;
 mod ring;
+pub(crate) mod signatures;
 mod stability;
 mod timeout;
 
@@ -39,7 +40,8 @@ use crate::journal::origin::Whole;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
 use crate::member::Table;
-use crate::membership::context::{Context, Machine, State};
+use crate::membership::context::Context;
+use crate::membership::dormant::Timer;
 use crate::stats::broadcast::BroadcastStats;
 use crate::util::hash::Key;
 use crate::wire::kind::{ASK, HEADS};
@@ -196,6 +198,38 @@ impl Broadcast {
         self.journal.meet(cx, name, author);
         Some(id)
     }
+
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.send_receipts(cx);
+        self.sender.sweep(cx.now, cx.config.broadcast.window);
+        self.retransmit(cx);
+        self.send_fragments(cx);
+        self.go_on_with_calls(cx);
+        self.send_requests(cx);
+        self.drop_own(cx);
+        self.journal.expire(cx);
+        self.report_room(cx);
+    }
+
+    pub(crate) fn postpone(&mut self, pause: Duration) {
+        self.sender.postpone(pause);
+        self.journal.postpone(pause);
+        self.calls.postpone(pause, |call| call.postpone(pause));
+    }
+}
+
+impl Timer for Broadcast {
+    fn next_timeout(&self) -> Option<Instant> {
+        time::earliest([
+            self.sender.next_timeout(),
+            self.publisher.next_timeout(),
+            self.own_timeout(),
+            self.calls.next(),
+            self.receipts.next_timeout(),
+            self.journal.wants.next(),
+            self.journal.window.next_timeout(),
+        ])
+    }
 }
 
 impl<A: Address> Host for Context<'_, A> {
@@ -262,36 +296,3 @@ pub(crate) fn name_of<A: Address>(table: &Table<A>, author: Byline<'_>) -> Optio
 
 #[cfg(test)]
 mod tests;
-
-impl<A: Address> Machine<A> for Broadcast {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        time::earliest([
-            self.sender.next_timeout(),
-            self.publisher.next_timeout(),
-            self.own_timeout(),
-            self.calls.next(),
-            self.receipts.next_timeout(),
-            self.journal.wants.next(),
-            self.journal.window.next_timeout(),
-        ])
-    }
-
-    fn on_timeout(&mut self, state: &mut State<A>) {
-        let cx = &mut state.cx();
-        self.send_receipts(cx);
-        self.sender.sweep(cx.now, cx.config.broadcast.window);
-        self.retransmit(cx);
-        self.send_fragments(cx);
-        self.go_on_with_calls(cx);
-        self.send_requests(cx);
-        self.drop_own(cx);
-        self.journal.expire(cx);
-        self.report_room(cx);
-    }
-
-    fn postpone(&mut self, _: &State<A>, pause: Duration) {
-        self.sender.postpone(pause);
-        self.journal.postpone(pause);
-        self.calls.postpone(pause, |call| call.postpone(pause));
-    }
-}

@@ -177,13 +177,10 @@ impl Bench {
     /// Lets time pass. All timeouts are on time.
     fn pass(&mut self, time: Duration) {
         let end = self.world.now + time;
-        while let Some(at) = self.broadcast.next_timeout(&self.world).filter(|at| *at <= end) {
+        while let Some(at) = self.broadcast.next_timeout().filter(|at| *at <= end) {
             self.world.now = at;
-            self.broadcast.on_timeout(&mut self.world);
-            assert!(
-                self.broadcast.next_timeout(&self.world).is_none_or(|next| next > at),
-                "again at {at:?}"
-            );
+            self.broadcast.on_timeout(&mut self.world.cx());
+            assert!(self.broadcast.next_timeout().is_none_or(|next| next > at), "again at {at:?}");
         }
         self.world.now = end;
     }

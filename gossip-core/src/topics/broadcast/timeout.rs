@@ -24,7 +24,7 @@ pub(super) fn of<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
     if zones[0] == zones[1] && near.is_some() {
         return bounded(cx, near);
     }
-    let Some(rtt) = round_trips::between(cx.table, cx.store, zones) else { return usual(cx) };
+    let Some(rtt) = round_trips::between(cx.table, zones) else { return usual(cx) };
     let timeout = cx.config.detector.probe_timeout;
     // The queues of busy members show nearby.
     bounded(cx, near.or(Some(Duration::ZERO))) + cx.paths.backed_off(rtt * 3 / 2).min(2 * timeout)

@@ -22,9 +22,11 @@ use open::{Open, Plan};
 
 use crate::events::query::{QueryEvent, QueryId, QuestionId};
 use crate::journal::topic::Topic;
-use crate::membership::context::{Context, Machine, State};
+use crate::membership::context::Context;
+use crate::membership::dormant::Timer;
 use crate::membership::effect::Effect;
-use crate::transport::draft::{QueryDraft, RequestKind};
+use crate::transport::draft::QueryDraft;
+use crate::transport::requests::RequestKind;
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
@@ -310,16 +312,8 @@ impl Queries {
             cx.emit(Event::Query(self.open.remove(place).finish()));
         }
     }
-}
 
-impl<A: Address> Machine<A> for Queries {
-    fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
-        let open = self.open.iter().map(Open::next_timeout).min();
-        time::earliest([open, self.asked.next_timeout()])
-    }
-
-    fn on_timeout(&mut self, state: &mut State<A>) {
-        let cx = &mut state.cx();
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some(question) = self.asked.pop_due(cx.now) {
             self.send_answer(cx, question);
         }
@@ -327,9 +321,13 @@ impl<A: Address> Machine<A> for Queries {
         self.open.iter_mut().for_each(|open| open.repeat(cx));
         self.finish(cx);
     }
+}
 
-    // The application waits for the end of a query.
-    fn postpone(&mut self, _: &State<A>, _: Duration) {}
+impl Timer for Queries {
+    fn next_timeout(&self) -> Option<Instant> {
+        let open = self.open.iter().map(Open::next_timeout).min();
+        time::earliest([open, self.asked.next_timeout()])
+    }
 }
 
 /// Returns the largest answer: 64 KiB, or without requests as much as fits into a datagram.

@@ -50,14 +50,14 @@ fn silent_members_are_asked_again_while_they_remember_the_question() {
     let times = (limit, Duration::from_millis(10));
     queries.ask(&mut world.cx(), topic(), b"?", &targets, times).unwrap();
     let mut asked = [Vec::new(), Vec::new()];
-    while queries.next_timeout(&world).is_some() {
+    while queries.next_timeout().is_some() {
         for effect in world.effects() {
             let Effect::Send { to, .. } = effect else { panic!("{effect:?}") };
             let since = world.now.saturating_duration_since(now);
             asked[usize::from(to == id(3))].push(since);
         }
-        world.now = queries.next_timeout(&world).unwrap();
-        queries.on_timeout(&mut world);
+        world.now = queries.next_timeout().unwrap();
+        queries.on_timeout(&mut world.cx());
     }
     let [new, old] = asked;
     assert!(new.len() < 100, "{}", new.len());
@@ -92,7 +92,7 @@ fn question_that_its_end_overtook_asks_nobody() {
     let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
     queries.on_question(&mut world.cx(), id(1), Question::over(7));
     world.wait(30_000);
-    queries.on_timeout(&mut world);
+    queries.on_timeout(&mut world.cx());
     let question = ask(&mut world, &mut queries, 1, 7);
     assert_eq!(heard(&mut world), 0);
     let answered = queries.answer(&mut world.cx(), question, Some(b"!"));

@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use crate::NodeId;
-use crate::replica::PerSet;
 
 /// A message of the failure detector, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +25,8 @@ pub(crate) enum DetectorDraft {
         whole: bool,
         /// Nonce and target tag of a ping to the receiver, until its address is verified.
         ping_back: Option<(u32, u32)>,
-        /// Whether to add the roots of this node's sets.
-        differs: PerSet<bool>,
+        /// Whether to add the roots of this node's members, and of its keys.
+        differs: [bool; 2],
         /// Milliseconds until a watcher should come again.
         appointment: Option<u16>,
     },

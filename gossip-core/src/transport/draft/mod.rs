@@ -1,11 +1,9 @@
-//! Drafts of all modules, and the datagrams and requests that wait to be sent.
+//! Drafts: the messages that wait to be sent, as plain data. Each protocol writes its own, in `encode.rs`.
 
 mod keys;
 mod membership;
 mod replica;
 mod topics;
-
-use alloc::vec::Vec;
 
 pub(crate) use keys::KeysDraft;
 pub(crate) use membership::{ClaimDraft, DetectorDraft, DirectDraft, JoinDraft};
@@ -13,11 +11,10 @@ pub(crate) use replica::{Content, RepairDraft, RumorDraft, padded_want};
 use smallvec::SmallVec;
 pub(crate) use topics::{BroadcastDraft, QueryDraft};
 
-use crate::id::{ShortId, ShortIds};
+use crate::id::ShortId;
 use crate::replica::Set;
 use crate::signed::CLAIM_PROOF;
-use crate::wire::{CHECK, ENVELOPE, Form, SealTag};
-use crate::{Instant, NodeId, QuestionId, SendId};
+use crate::wire::{CHECK, ENVELOPE};
 
 /// A message of any module, not yet written. It is encoded when its datagram or frame leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,73 +157,5 @@ impl From<QueryDraft> for Draft {
 impl From<KeysDraft> for Draft {
     fn from(draft: KeysDraft) -> Self {
         Self::Keys(draft)
-    }
-}
-
-/// A datagram that waits to be sent.
-#[derive(Clone, Debug)]
-pub(crate) struct Outgoing<A> {
-    pub(crate) to: A,
-    /// The member at that address, as far as this node knows.
-    pub(crate) member: Option<NodeId>,
-    /// Bytes that it may take, all its continuations together.
-    pub(crate) max_len: usize,
-    /// The form of the datagram that this answers.
-    pub(crate) answered: Option<Form>,
-    pub(crate) draft: Draft,
-}
-
-impl<A: PartialEq> Outgoing<A> {
-    /// Takes over a later datagram if both can leave together. Returns whether it did.
-    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
-        let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
-        else {
-            return false;
-        };
-        let is_absorbed = (self.member, &self.to, self.answered)
-            == (later.member, &later.to, later.answered)
-            && draft.absorb(more);
-        if is_absorbed {
-            self.max_len = self.max_len.saturating_add(later.max_len);
-        }
-        is_absorbed
-    }
-}
-
-/// The purpose of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum RequestKind {
-    /// A ping.
-    Ping { nonce: u32 },
-    /// A comparison of the page of versions from `first` on, followed by the one from `next` on.
-    Sync { set: Set, first: ShortId, next: Option<ShortId>, retries_left: u8 },
-    /// Delivery of these records.
-    Records(Set, ShortIds),
-    /// The delivery of a key by its receiver, because its value is too large for a datagram.
-    Fetch(ShortId),
-    /// Delivery of an answer that is too large for a datagram.
-    Answer(QuestionId),
-    /// Delivery of a payload.
-    Payload { id: SendId, target_tag: u32, bytes: Vec<u8> },
-}
-
-/// A request that waits for its reply.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct InFlight {
-    pub(crate) to: NodeId,
-    pub(super) kind: RequestKind,
-    pub(super) deadline: Instant,
-    /// The tag of its seal, to which that of the reply is bound.
-    pub(super) tag: SealTag,
-}
-
-impl InFlight {
-    pub(crate) fn is_push(&self) -> bool {
-        matches!(self.kind, RequestKind::Records(..))
-    }
-
-    /// Returns whether an ack with this nonce acknowledges the payload of this request.
-    pub(crate) fn is_taken_by(&self, nonce: u32) -> bool {
-        matches!(self.kind, RequestKind::Payload { target_tag, .. } if target_tag == nonce)
     }
 }

@@ -1,6 +1,7 @@
 //! Lies of a member about the certificates of others.
 
 use super::*;
+use crate::Epoch;
 
 pub(super) fn certified(authority: &Identity, index: u8) -> Identity {
     let identity = Identity::new([index; 32]);
@@ -18,7 +19,8 @@ fn newcomer_learns_members_with_changed_certificates() {
     for victim in (0..COUNT).filter(|victim| ![WITNESS, LIAR].contains(victim)) {
         cluster.nodes[victim].set_meta(cluster.now, b"new").unwrap();
         let (id, claim) = (cluster.id(victim), cluster.claim(victim));
-        let proof = cluster.nodes[victim].state.table.proofs.as_ref().unwrap().behind(&id, &[]);
+        let proof =
+            cluster.nodes[victim].base.state.table.proofs.as_ref().unwrap().behind(&id, &[]);
         let wrong = [&proof[..97], &[7; 64]].concat();
         let missing = [&proof[..64], &[0], &proof[65..97]].concat();
         let lie = if victim % 2 == 0 { wrong } else { missing };

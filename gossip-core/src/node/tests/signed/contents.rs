@@ -6,7 +6,7 @@ use crate::journal::message::{Copy, OriginName};
 use crate::keys::message::{KeyRecord, More, Value as KeyValue};
 use crate::keys::store::sequence::KeyWriter;
 use crate::wire::kind::{COPY, HEADS, KEY};
-use crate::{Order, Scope, Topic, TopicEvent, wire};
+use crate::{Event, Order, Scope, Topic, TopicEvent, wire};
 
 #[test]
 fn keys_of_another_member_are_refused() {
@@ -15,8 +15,8 @@ fn keys_of_another_member_are_refused() {
     cluster.nodes[VICTIM].set_key(now, Scope::Own, b"role", b"primary", None).unwrap();
     cluster.run_for(2_000);
     let victim = cluster.id(VICTIM);
-    let life = cluster.nodes[VICTIM].state.table.local_tag();
-    let short = cluster.nodes[VICTIM].own_id;
+    let life = cluster.nodes[VICTIM].base.state.table.local_tag();
+    let short = cluster.nodes[VICTIM].own_id();
     let record = KeyRecord {
         round: 0,
         age: 0,
@@ -28,7 +28,7 @@ fn keys_of_another_member_are_refused() {
         key: b"role",
         value: KeyValue::Whole(b"standby"),
     };
-    let proofs = cluster.nodes[LIAR].state.table.proofs.as_ref().unwrap();
+    let proofs = cluster.nodes[LIAR].base.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Key, &record.signed(), b"standby");
     let absent = KeyRecord { value: KeyValue::Absent(7), ..record };
     for to in [VICTIM, WITNESS] {
@@ -60,10 +60,11 @@ fn messages_of_another_member_are_refused() {
     let now = cluster.now;
     cluster.nodes[LIAR].publish(now, topic, b"false", Order::Fifo).unwrap();
     let (victim, liar, mut buf) = (&cluster.nodes[VICTIM], &cluster.nodes[LIAR], [0; 1_200]);
-    let origin = OriginName { short: victim.own_id, life: victim.state.table.local_tag() };
-    let proofs = liar.state.table.proofs.clone().unwrap();
+    let origin = OriginName { short: victim.own_id(), life: victim.base.state.table.local_tag() };
+    let proofs = liar.base.state.table.proofs.clone().unwrap();
     let sent = cluster.nodes[LIAR].poll_transmit(now, &mut buf).unwrap();
-    let (_, messages) = wire::open(sent.bytes, cluster.nodes[LIAR].stamp).unwrap();
+    let (_, messages) =
+        wire::open(sent.bytes, cluster.nodes[LIAR].base.state.transport.stamp).unwrap();
     let (_, body) = wire::frames(messages).next().unwrap().unwrap();
     let copy = Copy { origin, sequence: 100, ..Copy::read(body).unwrap() };
     let signature = proofs.sign(Statement::Copy, &copy.signed(), copy.payload);
@@ -92,7 +93,19 @@ fn head_takes_the_signature_of_its_origin() {
         cluster.nodes[index].publish(cluster.now, topic, b"first", Order::Fifo).unwrap();
     }
     cluster.run_for(1_000);
-    let own = |index: usize| cluster.nodes[index].broadcast.journal.window.own().unwrap().clone();
+    let own = |index: usize| {
+        cluster.nodes[index]
+            .attached
+            .topics
+            .get()
+            .unwrap()
+            .broadcast
+            .journal
+            .window
+            .own()
+            .unwrap()
+            .clone()
+    };
     let (victim, mut forged) = (own(VICTIM), own(LIAR).get(1).unwrap().clone());
     forged.sequence = 100;
     let last = Aged { sequence: 100, surplus: 0, age: 0 };

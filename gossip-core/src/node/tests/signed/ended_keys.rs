@@ -11,7 +11,7 @@ use crate::wire::kind::KEY;
 fn recorded(cluster: &mut Cluster, ttl: Option<Duration>) -> Vec<u8> {
     cluster.nodes[VICTIM].set_key(cluster.now, Scope::Own, b"lease", b"mine", ttl).unwrap();
     cluster.run_for(500);
-    let store = &cluster.nodes[LIAR].state.store;
+    let store = cluster.nodes[LIAR].store();
     let slot = store.find(Holder::Owner(cluster.id(VICTIM)), b"lease").unwrap();
     let record = KeyRecord { age: 0, ..store.record(slot, NOT_A_RUMOR, cluster.now).unwrap() };
     let signature = Rest(store.records.slot(slot).signature());

@@ -1,7 +1,9 @@
 //! Random lies of a liar about all others.
 
 use super::*;
+use crate::member::Phase;
 use crate::util::rng::Rng;
+use crate::{Epoch, Event, Incarnation};
 
 /// Returns the present claim of a member, or one that differs and is mostly greater.
 fn altered(cluster: &Cluster, of: usize, rng: &mut Rng) -> Claim<u32, Meta> {
@@ -39,9 +41,9 @@ fn accusation(
     let level = [Level::Suspect, Level::Dead, Level::Forgotten][rng.below(3)];
     let mut accusation = Accusation::nobodys(accused, level);
     for node in cluster.nodes.iter().filter(|_| rng.below(2) == 0) {
-        accusation.merge(&Accusation::new(accused, level, node.own_id));
+        accusation.merge(&Accusation::new(accused, level, node.own_id()));
     }
-    let proofs = cluster.nodes[LIAR].state.table.proofs.as_ref().unwrap();
+    let proofs = cluster.nodes[LIAR].base.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Accusation, &(id, accused), &[]);
     let count = accusation.accusers.as_slice().len();
     (accusation, signature.repeat(count))

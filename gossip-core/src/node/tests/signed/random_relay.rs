@@ -11,7 +11,7 @@ use crate::util::hash::Stamp;
 use crate::util::rng::Rng;
 use crate::wire::Reader;
 use crate::wire::kind::{COPY, HEADS};
-use crate::{Order, Topic, TopicEvent, wire};
+use crate::{Epoch, Event, Order, Topic, TopicEvent, wire};
 
 /// The environment variable with the seeds, as in `0..10000`. Without it there are few runs.
 const SEEDS: &str = "GOSSIP_RELAY_SEEDS";
@@ -105,7 +105,7 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&seed.to_le_bytes());
     let [mut load, mut lies] = ["load", "lies"].map(|name| Rng::new(&entropy, name));
-    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].stamp);
+    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].base.state.transport.stamp);
     let loss = [0, 0, 1, 5][load.below(4)];
     let mut way = |from: usize, _to: usize, bytes: &mut Vec<u8>| {
         if lies.below(100) < loss {

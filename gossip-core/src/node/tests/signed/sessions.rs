@@ -8,7 +8,7 @@ use crate::{SealKey, Suite};
 /// its answers to the liar's queries in the name of `receiver`.
 fn sessions_heard(cluster: &mut Cluster, sender: usize, receiver: usize) -> Vec<Vec<u8>> {
     let session = |sealed: &[u8]| sealed[ENVELOPE + 8..ENVELOPE + 22].to_vec();
-    let (liar, witness) = (cluster.id(LIAR), cluster.nodes[receiver].own_id);
+    let (liar, witness) = (cluster.id(LIAR), cluster.nodes[receiver].own_id());
     let mut buf = [0; 1_200];
     let envelope = cluster.nodes[sender].envelope(Some(liar), None, Carrier::Datagram);
     let (len, _) = Writer::datagram(&mut buf, 1_200, envelope, witness).finish();
@@ -49,7 +49,7 @@ fn use_up_numbers(cluster: &mut Cluster, sender: usize, receiver: usize) {
             marks[8..22].copy_from_slice(&session);
             marks[22..].copy_from_slice(&last[..6]);
             let mut buf = [0; 100];
-            let (len, _) = Writer::datagram(&mut buf, 100, envelope, liar.own_id).finish();
+            let (len, _) = Writer::datagram(&mut buf, 100, envelope, liar.own_id()).finish();
             liar.close(&mut buf[..len], Carrier::Datagram);
             let node = &mut cluster.nodes[to];
             node.handle_datagram(cluster.now, &(LIAR as u32), &mut buf[..len]).unwrap();

@@ -5,6 +5,7 @@ use crate::Scope;
 use crate::keys::message::{KeyRecord, More, Value};
 use crate::keys::store::Holder;
 use crate::keys::store::history::Extent;
+use crate::membership::effect::Effect;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Place;
 use crate::wire::kind::KEY;
@@ -26,7 +27,7 @@ fn leased() -> Cluster {
 
 /// Sends the witness a changed record of the lease, with the true signature.
 fn tamper(cluster: &mut Cluster, change: impl Fn(KeyRecord<'_>) -> KeyRecord<'_>) {
-    let store = &cluster.nodes[VICTIM].state.store;
+    let store = cluster.nodes[VICTIM].store();
     let slot = store.find(Holder::Owner(cluster.id(VICTIM)), LEASE).unwrap();
     let record = change(store.record(slot, NOT_A_RUMOR, cluster.now).unwrap());
     let signature = Rest(store.records.slot(slot).signature());
@@ -99,7 +100,7 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     set(&mut cluster, b"next", b"1", None);
     crash_unheard_by_witness(&mut cluster);
     let mut extracts = Vec::new();
-    cluster.nodes[LIAR].state.store.history.write(
+    cluster.nodes[LIAR].store().history.write(
         Place::FIRST,
         |_, _, _| Extent::All,
         1_000,
@@ -107,10 +108,11 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     );
     let victim = cluster.id(VICTIM);
     let dead = Accusation::nobodys(cluster.claim(VICTIM).incarnation, Level::Dead);
-    cluster.nodes[WITNESS].accuse(victim, &dead);
+    cluster.nodes[WITNESS].run(Effect::Accuse { id: victim, accusation: dead.clone() });
     cluster.nodes[WITNESS].run_effects();
     assert_eq!(cluster.status(VICTIM), Status::Dead);
-    cluster.nodes[WITNESS].learn_history(&extracts);
+    let Node { base, attached, .. } = &mut cluster.nodes[WITNESS];
+    attached.keys.get_mut().unwrap().learn_history(base, &extracts);
     cluster.run_for(5_000);
     assert!(shown(&cluster, b"next").is_some());
 }

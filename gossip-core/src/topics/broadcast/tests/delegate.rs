@@ -35,9 +35,9 @@ fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
 /// Advances to the next copies, which no member expects: the silence of the last ones is over.
 fn next(bench: &mut Bench) -> Vec<Sent> {
     loop {
-        let Some(at) = bench.broadcast.next_timeout(&bench.world) else { return Vec::new() };
+        let Some(at) = bench.broadcast.next_timeout() else { return Vec::new() };
         bench.world.now = at;
-        bench.broadcast.on_timeout(&mut bench.world);
+        bench.broadcast.on_timeout(&mut bench.world.cx());
         let sent = copies(bench.sent());
         if !sent.is_empty() || bench.broadcast.journal.window.is_empty() {
             return sent;

@@ -312,7 +312,7 @@ fn pause_of_this_node_gives_nothing_up() {
     assert_eq!(bench.reports([one, three]), [told(1)]);
     let pause = Duration::from_secs(10);
     bench.world.now = bench.world.now + pause;
-    bench.broadcast.postpone(&bench.world, pause);
+    bench.broadcast.postpone(pause);
     bench.pass(Duration::from_secs(1));
     assert_eq!(bench.take_reports(), []);
     let two = bench.copy(2);

@@ -85,7 +85,7 @@ fn old_messages_leave_nothing_behind() {
     bench.pass(Duration::from_millis(1));
     assert!(bench.broadcast.journal.window.is_empty());
     bench.pass(Duration::from_secs(1));
-    assert_eq!(bench.broadcast.next_timeout(&bench.world), None);
+    assert_eq!(bench.broadcast.next_timeout(), None);
 }
 
 #[test]

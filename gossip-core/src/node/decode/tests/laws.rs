@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::wire::kind::RECORD;
 
 fn any_kind() -> impl Strategy<Value = u8> {
     (0..12u8, 0..13u8).prop_map(|(room, message)| room << 4 | message)

@@ -33,7 +33,7 @@ use crate::membership::direct::message::{Message as DirectMessage, Payload};
 use crate::membership::join::message::{Join, Message as JoinMessage, Welcome};
 use crate::membership::repair::message::{Digests, Message as RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{Message as RumorMessage, write_names};
-use crate::replica::{Advert, Entry, Set, Want};
+use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::{KeyShare, Message as SealMessage};
 use crate::topics::query::message::{Answer, Message as QueryMessage, Question};
 use crate::util::hash::{Key, Stamp};
@@ -41,7 +41,8 @@ use crate::wire::keys::{PieceWant, Place, Reading};
 use crate::wire::kind::{
     ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, INDIRECT_ACK, JOIN, KEY,
     KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING, PING_REQUEST, QUESTION, RECEIVED,
-    ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING, SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
+    RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING, SYNC, SYNC_END, WANT, WELCOME,
+    WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECK, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
@@ -540,8 +541,8 @@ fn vector_hashes() {
         &key().short(&ALICE).0.to_le_bytes(),
         &key().short(&BOB).0.to_le_bytes(),
         &key().target_tag(&BOB, incarnation(300)).to_le_bytes(),
-        &table.records.advert_of(alice.short).unwrap().to_bytes(),
-        &table.records.advert_of(bob.short).unwrap().to_bytes(),
+        &(&table as View<'_>).advert_of(alice.short).unwrap().to_bytes(),
+        &(&table as View<'_>).advert_of(bob.short).unwrap().to_bytes(),
         &alice.version().to_le_bytes(),
         &bob.version().to_le_bytes(),
         &alone.to_le_bytes(),

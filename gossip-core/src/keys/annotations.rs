@@ -1,0 +1,46 @@
+//! The reserved keys that carry annotations of members.
+
+use super::ReplicatedKeys;
+use super::store::Holder;
+use super::store::reserved::{ANNOUNCED, ROUND_TRIPS};
+use crate::member::Annotation;
+use crate::membership::Membership;
+use crate::membership::effect::Effect;
+use crate::{Address, Scope};
+
+fn key_of(annotation: Annotation) -> &'static [u8] {
+    match annotation {
+        Annotation::Keyring => ANNOUNCED,
+        Annotation::ZoneRtts => ROUND_TRIPS,
+    }
+}
+
+impl ReplicatedKeys {
+    /// Publishes an annotation of this node. Its protocol tries again if it finds that the store had no room.
+    pub(crate) fn annotate<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        annotation: Annotation,
+        value: &[u8],
+    ) {
+        match self.store.set(base.state.now, Scope::Own, key_of(annotation), value, None) {
+            Ok(Some(change)) => self.on_key_change(base, change, Some(0), None),
+            Ok(None) => {}
+            Err(_) => {
+                base.state.stats.seal.unannounced += u64::from(annotation == Annotation::Keyring)
+            }
+        }
+    }
+
+    /// Enters the annotations that may have changed into the member table.
+    pub(crate) fn share_annotations<A: Address>(&mut self, base: &mut Membership<A>) {
+        while let Some(id) = self.store.reserved_changes.pop() {
+            for annotation in [Annotation::Keyring, Annotation::ZoneRtts] {
+                let value = self.store.hidden(Holder::Owner(id), key_of(annotation));
+                if base.state.table.annotate(&id, annotation, value) && value.is_some() {
+                    base.cx().push(Effect::Annotated { id, annotation });
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! The context of the machines that read the store.
+
+use core::ops::{Deref, DerefMut};
+
+use super::store::Store;
+use crate::Address;
+use crate::membership::Membership;
+use crate::membership::context::Context;
+
+/// A [`Context`] with the keys.
+pub(crate) struct StoreContext<'a, A> {
+    pub(crate) base: Context<'a, A>,
+    pub(crate) store: &'a Store,
+}
+
+impl<'a, A: Address> StoreContext<'a, A> {
+    pub(crate) fn new(base: &'a mut Membership<A>, store: &'a Store) -> Self {
+        Self { base: base.cx(), store }
+    }
+}
+
+impl<'a, A> Deref for StoreContext<'a, A> {
+    type Target = Context<'a, A>;
+
+    fn deref(&self) -> &Context<'a, A> {
+        &self.base
+    }
+}
+
+impl<A> DerefMut for StoreContext<'_, A> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.base
+    }
+}

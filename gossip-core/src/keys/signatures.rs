@@ -1,0 +1,57 @@
+//! Signatures of owned keys, in a signed cluster.
+
+use super::ReplicatedKeys;
+use super::message::{KeyRecord, Value};
+use super::store::Holder;
+use super::store::sequence::KeyWriter;
+use crate::membership::Membership;
+use crate::signed::{Signature, Statement, digest};
+use crate::wire::NOT_A_RUMOR;
+use crate::{Address, Scope};
+
+impl ReplicatedKeys {
+    /// Returns whether the record of a key is known, or signed by its owner. Others need no signature: shared
+    /// keys, keys of unknown owners, and records without a value, which the node requests.
+    pub(crate) fn is_proven_key<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        record: &KeyRecord<'_>,
+        signature: impl FnOnce() -> Option<Signature>,
+    ) -> bool {
+        let KeyWriter::Owner { short, life } = record.writer else { return true };
+        let Some(owner) = self.owner(base, short, life) else { return true };
+        let Value::Whole(value) = record.value else { return owner != base.local_id() };
+        if self.store.knows(Holder::Owner(owner), record) {
+            return true;
+        }
+        let key = base.key_of(&owner);
+        base.verify(key, Statement::Key, &record.signed(), signature().zip(Some(digest(value))))
+    }
+
+    /// Signs a key that this node owns, or keeps the signature of another owner.
+    pub(crate) fn keep_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
+        let Some(proofs) = &base.state.table.proofs else { return };
+        let store = &mut self.store;
+        let own = store.holder(Scope::Own);
+        let Some(owner) = store.owner(store.records.slot(slot)) else { return };
+        let signature = if own == Holder::Owner(owner) {
+            let Some(record) = store.record(slot, NOT_A_RUMOR, base.state.now) else { return };
+            let value = store.records.slot(slot).value();
+            proofs.sign(Statement::Key, &record.signed(), value)
+        } else {
+            *proofs.checked()
+        };
+        store.records.slot_mut(slot).sign(&signature);
+    }
+
+    /// Signs all keys of this node anew, since they belong to a new life.
+    pub(crate) fn sign_keys<A: Address>(&mut self, base: &mut Membership<A>) {
+        let own = Some(base.local_id());
+        for slot in 0..self.store.records.slots() as u32 {
+            let store = &self.store;
+            if store.records.get(slot).is_some_and(|held| store.owner(held) == own) {
+                self.keep_signature(base, slot);
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! The store as a set of records that rumours spread and anti-entropy repairs.
+
+use smallvec::SmallVec;
+
+use super::Store;
+use crate::Instant;
+use crate::id::ShortId;
+use crate::keys::message::{KeyRecord, Value};
+use crate::replica::{Advert, Entry, Prefix, Replica, Set, Trie};
+use crate::wire::kind::KEY;
+use crate::wire::{Rest, Writer};
+
+impl Replica for Store {
+    fn set(&self) -> Set {
+        Set::Keys
+    }
+
+    fn order(&self) -> &Trie {
+        self.records.order()
+    }
+
+    fn is_full(&self) -> bool {
+        self.usage.keys >= self.limits_of_others.store.keys
+    }
+
+    fn is_overflowing(&self) -> bool {
+        self.records.is_overflowing()
+    }
+
+    fn digests(&self, prefix: Prefix) -> [u32; 16] {
+        self.records.digests(prefix)
+    }
+
+    fn short(&self, slot: u32) -> Option<ShortId> {
+        self.records.get(slot).map(Entry::short)
+    }
+
+    fn version(&self, slot: u32) -> Option<(ShortId, u32)> {
+        self.records.version(slot)
+    }
+
+    fn advert(&self, slot: u32) -> Option<Advert> {
+        self.records.advert(slot)
+    }
+
+    fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
+        self.records.sorted_slots(short, Entry::share)
+    }
+
+    fn write(&self, writer: &mut Writer<'_>, slot: u32, round: u8, now: Instant) -> bool {
+        let record = self.record(slot, round, now);
+        let signature = Rest(self.records.slot(slot).signature());
+        record.is_none_or(|record| writer.put(KEY, &(record, signature, record.more)))
+    }
+
+    fn write_without_value(
+        &self,
+        writer: &mut Writer<'_>,
+        slot: u32,
+        round: u8,
+        now: Instant,
+    ) -> bool {
+        let Some(record) = self.record(slot, round, now) else { return true };
+        let value = Value::Absent(u32::try_from(record.value.len()).unwrap_or(u32::MAX));
+        !record.deleted && writer.put(KEY, &(KeyRecord { value, ..record }, record.more))
+    }
+
+    fn clock_reading(&self, now: Instant) -> Option<u64> {
+        (self.records.len() + self.history.len() > 0).then(|| self.clock.reading(now))
+    }
+}

@@ -1,0 +1,27 @@
+//! A world for one machine of the keys.
+
+use super::context::StoreContext;
+use super::store::{OwnWriter, Store};
+use crate::Config;
+use crate::id::ShortId;
+use crate::membership::testing;
+
+/// A table of peers, and a store.
+pub(crate) struct World {
+    pub(crate) base: testing::World,
+    pub(crate) store: Store,
+}
+
+impl World {
+    /// We are node 0, know nodes 1 to `peers`, and have no key.
+    pub(crate) fn new(config: Config, peers: u32) -> Self {
+        let base = testing::World::new(config, peers);
+        let (table, own) = (&base.table, base.table.local());
+        let writer = OwnWriter { id: own.member.id, short: own.short, life: 1, name: ShortId(1) };
+        Self { store: Store::new(&base.config, writer, table.cluster, table.secret), base }
+    }
+
+    pub(crate) fn cx(&mut self) -> StoreContext<'_, u32> {
+        StoreContext { base: self.base.cx(), store: &self.store }
+    }
+}

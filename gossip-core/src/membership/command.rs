@@ -1,0 +1,118 @@
+//! Commands of the application for the membership. [`Node`](crate::Node) documents them.
+
+use alloc::vec::Vec;
+
+use super::Membership;
+use super::protocol::{Notice, Protocols};
+use crate::id::fits;
+use crate::member::{Accusation, Level, Phase};
+use crate::signed::RECORD_PROOF;
+use crate::transport::draft::Draft;
+use crate::{Address, CommandError, Config, JoinId, MAX_ADDRESS, MAX_META, NodeId, Tags};
+
+impl<A: Address> Membership<A> {
+    pub(crate) fn join(&mut self, seeds: Vec<A>) -> JoinId {
+        let id = self.seeds.join(&mut self.state.cx(), seeds);
+        if self.state.is_stopped {
+            self.seeds.stop(&mut self.state.cx());
+        }
+        id
+    }
+
+    pub(crate) fn set_seeds(&mut self, seeds: Vec<A>) {
+        self.seeds.set(&mut self.state.cx(), seeds);
+    }
+
+    pub(crate) fn leave(&mut self, protocols: &mut Protocols<'_, A>) {
+        if self.state.is_stopped {
+            return;
+        }
+        for seed in self.seeds.unanswered() {
+            // The seed may have admitted this node. The record is written when it leaves.
+            let own = Draft::record(self.state.table.local().short);
+            self.cx().enqueue(seed, None, own);
+        }
+        protocols.notify(self, Notice::Leave);
+        self.claim.leave(&mut self.state, protocols.have_undelivered_data());
+    }
+
+    /// Returns whether this node has begun to leave.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.claim.is_waiting().is_some()
+    }
+
+    /// Begins a new generation, which voids all that others know of the present one. Returns whether that is possible
+    /// now.
+    pub(crate) fn begin_generation(&mut self) -> bool {
+        let situation = self.situation();
+        self.claim.begin_life(&mut self.state, situation)
+    }
+
+    /// Returns this node's metadata: what it will claim, if a change waits.
+    pub(crate) fn meta(&self) -> &[u8] {
+        self.claim.meta(&self.state)
+    }
+
+    pub(crate) fn set_meta(&mut self, meta: &[u8]) -> Result<(), CommandError> {
+        let limit = max_meta(&self.state.config, self.state.table.proofs.is_some());
+        if meta.len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        self.ensure_running()?;
+        let situation = self.situation();
+        self.claim.set_meta(&mut self.state, meta, situation);
+        Ok(())
+    }
+
+    pub(crate) fn change_tags(
+        &mut self,
+        change: impl FnOnce(&mut Tags),
+    ) -> Result<(), CommandError> {
+        let mut tags = Tags::from_meta(self.meta()).ok_or(CommandError::NotTags)?;
+        change(&mut tags);
+        self.set_meta(&tags.to_meta())
+    }
+
+    pub(crate) fn set_address(&mut self, address: A) -> Result<(), CommandError> {
+        if !fits(&address) {
+            return Err(CommandError::TooLarge { limit: MAX_ADDRESS });
+        }
+        if !address.is_assignable() {
+            return Err(CommandError::NotAssignable);
+        }
+        self.ensure_running()?;
+        self.claim.set_address(&mut self.state, address);
+        Ok(())
+    }
+
+    pub(crate) fn forget(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+    ) -> Result<(), CommandError> {
+        let member = self.state.table.member(&id).ok_or(CommandError::UnknownMember)?;
+        if member.status().is_live() || id == self.local_id() {
+            return Err(CommandError::Live);
+        }
+        let accusation = Accusation::nobodys(member.incarnation(), Level::Forgotten);
+        self.accuse(protocols, id, &accusation);
+        Ok(())
+    }
+
+    pub(crate) fn ensure_running(&self) -> Result<(), CommandError> {
+        if self.state.is_stopped || self.state.table.local().member.claim.phase == Phase::Left {
+            Err(CommandError::Stopped)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Returns the number of bytes of metadata that fit into a datagram with the rest of a record.
+pub(crate) fn max_meta(config: &Config, is_signed: bool) -> usize {
+    use crate::wire::{ENVELOPE, HEADER, SEAL};
+    // The largest record without address and metadata.
+    const REST: usize = 78;
+    let proof = if is_signed { RECORD_PROOF } else { 0 };
+    MAX_META.min(config.datagram_budget - SEAL - ENVELOPE - HEADER - REST - MAX_ADDRESS - proof)
+}

@@ -1,0 +1,67 @@
+//! Payloads that the application sends.
+
+use alloc::vec::Vec;
+
+use crate::membership::Membership;
+use crate::transport::draft::{DirectDraft, Draft};
+use crate::transport::requests::RequestKind;
+use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::{Address, CommandError, NodeId, SendId};
+
+/// Bytes of a payload message besides header and payload: the sender's id, the target tag and a
+/// length, in a datagram with a number.
+const PAYLOAD_OVERHEAD: usize = 16 + 4 + 5;
+
+/// The way in which a payload travels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Delivery {
+    /// In one datagram, which may be lost without notice. It is reported once, also if the network doubles it.
+    Datagram,
+    /// As a request, followed by [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
+    /// [`MessageEvent::Failed`](crate::MessageEvent::Failed).
+    Request,
+}
+
+impl<A: Address> Membership<A> {
+    pub(crate) fn send(
+        &mut self,
+        to: NodeId,
+        payload: &[u8],
+        delivery: Delivery,
+    ) -> Result<SendId, CommandError> {
+        self.ensure_running()?;
+        let config = &self.state.config;
+        let whole = match delivery {
+            Delivery::Datagram => config.datagram_budget,
+            Delivery::Request if config.requests.enabled => config.requests.max_frame,
+            Delivery::Request => return Err(CommandError::RequestsDisabled),
+        };
+        let limit = whole - SEAL - ENVELOPE - HEADER - PAYLOAD_OVERHEAD;
+        if payload.len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        if to == self.local_id() {
+            return Err(CommandError::Ourselves);
+        }
+        let member = self.state.table.member(&to).ok_or(CommandError::UnknownMember)?;
+        if !member.status().is_live() {
+            return Err(CommandError::NotLive);
+        }
+        let address = member.address().clone();
+        let target_tag = self.state.table.target_tag(&to, member.incarnation());
+        let id = self.state.transport.requests.next_send();
+        let bytes = Vec::from(payload);
+        let accepted = match delivery {
+            Delivery::Datagram => {
+                let number = (id.0 % u64::from(u16::MAX)) as u16 + 1;
+                let draft = DirectDraft::Payload { target_tag, bytes, number };
+                self.cx().enqueue(address, Some(to), Draft::Direct(draft))
+            }
+            Delivery::Request => {
+                self.cx().request(to, RequestKind::Payload { id, target_tag, bytes })
+            }
+        };
+        if accepted { Ok(id) } else { Err(CommandError::Busy) }
+    }
+}

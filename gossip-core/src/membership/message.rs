@@ -1,0 +1,192 @@
+//! The messages of membership: which part reads, handles and writes each.
+
+use smallvec::SmallVec;
+
+use super::protocol::Protocols;
+use super::{Membership, claim, detector, direct, join, repair, rumor};
+use crate::member::Phase;
+use crate::replica::{Set, View};
+use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft, RumorDraft};
+use crate::transport::source::{Reply, Source};
+use crate::wire::kind::{
+    CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, MEMBER_KINDS, REPAIR_KINDS, RUMOR_KINDS,
+    group,
+};
+use crate::wire::{Unread, Writer};
+use crate::{Address, NodeId, Status, member};
+
+/// A message of membership.
+enum Message<'a, A> {
+    Detector(detector::message::Message),
+    Member(member::message::Message<'a, A>),
+    Rumor(rumor::message::Message<'a>),
+    Repair(repair::message::Message<'a>),
+    Join(join::message::Message),
+    Direct(direct::message::Message<'a>),
+    Claim(claim::message::Message),
+}
+
+impl<'a, A: Address> Message<'a, A> {
+    /// Reads one body. Bytes behind the known fields belong to a later version.
+    fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+        match group(kind) {
+            DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
+            MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
+            RUMOR_KINDS => rumor::message::Message::read(kind, body).map(Self::Rumor),
+            REPAIR_KINDS => {
+                repair::message::Message::read(kind, body).map(|(_, message)| Self::Repair(message))
+            }
+            JOIN_KINDS => join::message::Message::read(kind, body).map(Self::Join),
+            DIRECT_KINDS => direct::message::Message::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => claim::message::Message::read(kind, body).map(Self::Claim),
+            _ => Err(Unread::Unknown),
+        }
+    }
+}
+
+impl<A: Address> Membership<A> {
+    /// Checks that a message of membership can be read.
+    pub(crate) fn check(kind: u8, body: &[u8]) -> Result<(), Unread> {
+        Message::<A>::read(kind, body).map(drop)
+    }
+
+    /// Passes a message to its handler. Inlined, each datagram would pay for the setup of all handlers.
+    #[inline(never)]
+    pub(crate) fn on_message(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        kind: u8,
+        body: &[u8],
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let Ok(message) = Message::read(kind, body) else { return };
+        match message {
+            Message::Detector(message) => {
+                self.on_detector_message(protocols, message, source, reply)
+            }
+            Message::Member(message) => self.on_member_message(protocols, message, source, reply),
+            Message::Rumor(rumor::message::Message::Adverts(_, items)) => {
+                let cx = &mut self.state.cx();
+                self.replication.on_adverts(cx, cx.table, items, source, reply);
+            }
+            Message::Repair(message) => {
+                let cx = &mut self.state.cx();
+                if let Some(answer) =
+                    self.replication.on_message(cx, cx.table, message, source, reply)
+                {
+                    cx.respond(source, reply, answer.into());
+                }
+            }
+            Message::Join(message) => self.on_join_message(message, source, reply),
+            Message::Direct(direct::message::Message::Payload(payload)) => {
+                self.on_payload(payload, source, reply)
+            }
+            Message::Claim(claim::message::Message::Standing(standing)) => {
+                let believed = if self.is_signed() {
+                    self.believed_standing(standing, reply)
+                } else {
+                    Some(standing)
+                };
+                if let Some(standing) = believed {
+                    let situation = self.situation();
+                    reply.own_record |=
+                        self.claim.on_standing(&mut self.state, standing, situation);
+                }
+            }
+        }
+    }
+
+    /// Tells a sender that showed up with less than this node knows of it. The record comes before
+    /// all other answers, since little may fit.
+    pub(crate) fn tell_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
+        let Some((id, incarnation, phase)) = reply.shown.take() else { return };
+        let Some(slot) = self.state.table.get(&id) else { return };
+        let known = (slot.member.incarnation(), slot.member.claim.phase);
+        let is_gone = match slot.member.status() {
+            Status::Dead => true,
+            Status::Left => phase != Phase::Left,
+            _ => false,
+        };
+        if slot.member.status() == Status::Dead && known == (incarnation, phase) {
+            self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Death { of: id }));
+        } else if is_gone || known > (incarnation, phase) {
+            self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Record { of: id }));
+        }
+    }
+
+    /// Sends the answers that come at the end of a datagram or frame.
+    pub(crate) fn finish_reply(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let cx = &mut self.state.cx();
+        self.replication.finish_reply(cx, cx.table, source, reply);
+        if reply.involves_protocols {
+            protocols
+                .iter_mut()
+                .rev()
+                .for_each(|protocol| protocol.finish_reply(self, source, reply));
+        }
+        if !reply.owners.is_empty() {
+            let items = SmallVec::from_slice(&core::mem::take(&mut reply.owners));
+            let want = RumorDraft::Want { set: Set::Members, items, padded: false };
+            self.cx().respond(source, reply, want.into());
+        }
+        if reply.own_record {
+            // After all else, since an ack to an unverified address comes first. Other members hear by rumour. To tell
+            // all accusers at once changed nothing, even at 50 % loss.
+            let own = Draft::record(self.state.table.local().short);
+            self.cx().respond(source, reply, own);
+        }
+    }
+
+    /// Writes as much of a draft of membership as fits. Returns whether the draft holds a rest.
+    pub(crate) fn encode(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        to: Option<NodeId>,
+        draft: &mut Draft,
+        writer: &mut Writer<'_>,
+    ) -> bool {
+        let (cx, second) = (&mut self.state.cx(), protocols.replica().map(|(view, _)| view));
+        match draft {
+            Draft::Detector(draft) => {
+                draft.write(cx, second, writer);
+                let is_ping = matches!(draft, DetectorDraft::Ping { .. });
+                if is_ping || matches!(draft, DetectorDraft::Ack { .. }) {
+                    self.piggyback(protocols, to, is_ping, writer);
+                }
+            }
+            Draft::Join(draft) => draft.write(cx, second, &mut self.seeds.rng, to, writer),
+            Draft::Direct(draft) => draft.write(cx, second, writer),
+            Draft::Claim(draft) => draft.write(cx, writer),
+            _ => return self.replication.encode(cx, cx.table, to, draft, writer),
+        }
+        false
+    }
+
+    /// Adds to a ping or ack what the protocols have for the receiver and, if its address is verified, the names of old
+    /// rumours.
+    fn piggyback(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        to: Option<NodeId>,
+        is_ping: bool,
+        writer: &mut Writer<'_>,
+    ) {
+        protocols.iter_mut().for_each(|protocol| protocol.piggyback(self, to, is_ping, writer));
+        let table = &self.state.table;
+        for (view, rumors) in
+            [Some((table as View<'_>, &self.replication.rumors)), protocols.replica()]
+                .into_iter()
+                .flatten()
+        {
+            if !rumors.is_idle() && to.is_some_and(|to| table.is_verified(&to)) {
+                rumors.write_adverts(view, writer);
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Replication of one set of records: rumours spread its changes, and anti-entropy repairs what they miss.
+//!
+//! The members have one instance of this, and so has a protocol with records of its own.
+
+use smallvec::SmallVec;
+
+use super::context::Context;
+use super::repair::message::{Message as RepairMessage, Sync, SyncEnd};
+use super::repair::{Difference, Reconciler, differing_digits};
+use super::rumor::Rumors;
+use super::rumor::encode::{MAX_RECORDS, write_want};
+use crate::id::ShortId;
+use crate::replica::{Advert, Set, View, Want};
+use crate::transport::draft::{Content, Draft, RepairDraft, RumorDraft, padded_want};
+use crate::transport::requests::{InFlight, MAX_RETRIES, RequestKind};
+use crate::transport::source::{Reply, Source, Via};
+use crate::wire::kind::SYNC_END;
+use crate::wire::{Items, Writer};
+use crate::{Address, Instant, NodeId, time};
+
+/// Bytes of the end of a reply.
+const END: usize = 8;
+
+/// The machines that keep one set of records equal on all nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct Replication {
+    pub(crate) rumors: Rumors,
+    pub(crate) reconciler: Reconciler,
+    /// The differences that the present datagram or frame has shown, to be answered last.
+    pub(super) difference: Difference,
+}
+
+impl Replication {
+    pub(crate) fn new(entropy: &[u8; 32], set: Set) -> Self {
+        let (rumors, reconciler) = (Rumors::new(entropy, set), Reconciler::new(entropy, set));
+        Self { rumors, reconciler, difference: Difference::default() }
+    }
+
+    /// Returns whether the last few peers had the same records, and no rumour is in progress.
+    pub(crate) fn is_settled(&self, peers: usize) -> bool {
+        self.rumors.is_idle() && self.reconciler.is_settled(peers)
+    }
+
+    pub(crate) fn next_timeout(&self, is_blocked: bool) -> Option<Instant> {
+        time::earliest([
+            self.rumors.next_timeout().filter(|_| !is_blocked),
+            self.reconciler.next_timeout(),
+        ])
+    }
+
+    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
+        if !cx.is_blocked {
+            self.rumors.on_timeout(cx, view);
+        }
+        self.reconciler.on_timeout(cx, view);
+    }
+
+    /// Notes the digest of a member's records.
+    pub(crate) fn on_digest<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        from: NodeId,
+        digest: u32,
+    ) {
+        self.reconciler.on_contact(cx, view, from, digest, !self.rumors.is_idle());
+    }
+
+    /// Requests the advertised records that this node lacks: at once, or later if another member does not answer. Sets
+    /// aside the bytes that the later request may take.
+    pub(crate) fn on_adverts<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        items: Items<'_, { Advert::SIZE }>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let reserve = padded_want(1, cx.table.proofs.is_some());
+        let from = source.member.filter(|_| reply.bytes.is_none_or(|left| left >= reserve));
+        let items = self.rumors.on_advert(cx, view, from, items.iter().map(Advert::from_bytes));
+        if items.is_empty() {
+            reply.take_bytes(Some(reserve));
+        } else {
+            cx.respond(
+                source,
+                reply,
+                RumorDraft::Want { set: view.set(), items, padded: true }.into(),
+            );
+        }
+    }
+
+    /// Handles a message of anti-entropy. If it is a page that came by request, returns the answer for the caller to
+    /// send.
+    pub(crate) fn on_message<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        message: RepairMessage<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) -> Option<RepairDraft> {
+        match message {
+            RepairMessage::Sync(sync) => return self.on_sync(view, sync, source.via, reply),
+            RepairMessage::Roots(roots) => {
+                let from = source.member.filter(|_| source.has_answered)?;
+                let (differing, hot) =
+                    (differing_digits(view, &roots), self.rumors.hot_digits(view));
+                self.reconciler.on_roots(cx, view, from, differing, hot);
+            }
+            RepairMessage::Digests(digests) => {
+                let (found, left_out) = self.difference.on_digests(view, &digests, reply.items);
+                reply.take_items(found);
+                cx.stats.repair.deferred += left_out as u64;
+            }
+            // The end of a reply is handled with its request.
+            RepairMessage::SyncEnd(_) => {}
+        }
+        None
+    }
+
+    fn on_sync(
+        &mut self,
+        view: View<'_>,
+        sync: Sync<'_>,
+        via: Via,
+        reply: &mut Reply,
+    ) -> Option<RepairDraft> {
+        let is_request = via == Via::Request;
+        let max = if is_request { reply.items.min(MAX_RECORDS) } else { reply.items };
+        let found = self.difference.on_sync(view, sync, max);
+        reply.take_items(found);
+        is_request.then(|| {
+            let records = core::mem::take(&mut self.difference.records);
+            let wants = core::mem::take(&mut self.difference.wants);
+            let content = Content::Answer { records, wants, more: found > 0 && found == max };
+            RepairDraft { set: view.set(), content }
+        })
+    }
+
+    /// Answers the differences that a datagram or frame has shown.
+    pub(crate) fn finish_reply<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        if self.difference.is_empty() {
+            return;
+        }
+        let set = view.set();
+        let Difference { prefixes, mut records, mut wants, mut unexplained } =
+            core::mem::take(&mut self.difference);
+        let is_verified = source.is_verified || source.has_answered;
+        if let Some(with) = source.member.filter(|_| is_verified && source.via == Via::Datagram)
+            && !unexplained.is_empty()
+            && self.reconciler.begin_exchange(cx, view, with)
+        {
+            unexplained.truncate(reply.take_items(unexplained.len()));
+            records.extend_from_slice(&unexplained);
+            wants.append(&mut unexplained);
+        }
+        if !prefixes.is_empty() {
+            cx.respond(
+                source,
+                reply,
+                RepairDraft { set, content: Content::Descend(prefixes) }.into(),
+            );
+        }
+        if !wants.is_empty() {
+            // A sender that came this far has usually verified this node. If it has not, the next comparison repairs the
+            // difference.
+            cx.respond(source, reply, RumorDraft::Want { set, items: wants, padded: false }.into());
+        }
+        if !records.is_empty() {
+            cx.respond(source, reply, RumorDraft::Records(set, records).into());
+        }
+    }
+
+    /// Handles the reply to a page. Returns where the comparison goes on, and the retries left there.
+    pub(crate) fn on_page_reply<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        request: &InFlight,
+        end: Option<SyncEnd>,
+    ) -> Option<(ShortId, u8)> {
+        let RequestKind::Sync { first, next, retries_left, .. } = request.kind else { return None };
+        if let Some(end) = end {
+            self.on_digest(cx, view, request.to, end.digest);
+        }
+        if end.is_some_and(|end| end.more) && retries_left > 0 {
+            Some((first, retries_left - 1))
+        } else {
+            next.map(|first| (first, MAX_RETRIES))
+        }
+    }
+
+    /// Writes as much of a draft about these records as fits. Returns whether the draft holds a rest.
+    pub(crate) fn encode<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        to: Option<NodeId>,
+        draft: &mut Draft,
+        writer: &mut Writer<'_>,
+    ) -> bool {
+        match draft {
+            Draft::Rumor(draft) => self.rumors.write(cx, view, to, draft, writer),
+            Draft::Repair(RepairDraft {
+                set,
+                content: Content::Answer { records, wants, more },
+            }) => {
+                write_want(writer, *set, wants, &mut cx.transport.scratch);
+                let whole = writer.len() + writer.room();
+                writer.limit(whole.saturating_sub(END));
+                let more = self.rumors.write_records(cx, view, records, writer)
+                    || !wants.is_empty()
+                    || *more;
+                writer.limit(whole);
+                writer.put(set.kind(SYNC_END), &SyncEnd { digest: view.digest(), more });
+                false
+            }
+            Draft::Repair(draft) => draft.write(view, writer, &mut cx.transport.scratch),
+            _ => false,
+        }
+    }
+}
+
+/// Answers a request for records.
+pub(crate) fn on_want<A: Address>(
+    cx: &mut Context<'_, A>,
+    set: Set,
+    want: Want<'_>,
+    source: &Source<'_, A>,
+    reply: &mut Reply,
+) {
+    let items: SmallVec<_> = want.iter().take(reply.items).collect();
+    reply.take_items(items.len());
+    cx.respond(source, reply, RumorDraft::Records(set, items).into());
+}
+
+/// Begins to exchange all records that differ with a member. It calls `request` if the caller prefers that or the
+/// versions do not fit into one page, unless another exchange is in flight: a slow request means a slow connection, and
+/// datagrams may be sooner.
+pub(crate) fn begin_exchange<A: Address>(
+    cx: &mut Context<'_, A>,
+    (set, len): (Set, usize),
+    with: NodeId,
+    prefer_request: bool,
+    request: impl FnOnce(&mut Context<'_, A>) -> bool,
+) {
+    let is_small = 8 * len < cx.config.datagram_budget / 2;
+    let by_request = (prefer_request || !is_small) && !cx.transport.requests.is_syncing(set);
+    let is_begun = by_request && request(cx) || exchange_by_datagram(cx, set, with, ShortId(0));
+    cx.stats.repair.syncs += u64::from(is_begun);
+}
+
+/// Begins an exchange by datagrams. Returns whether it begins.
+pub(crate) fn exchange_by_datagram<A: Address>(
+    cx: &mut Context<'_, A>,
+    set: Set,
+    with: NodeId,
+    first: ShortId,
+) -> bool {
+    // The reply to a page can have a hundred times its bytes, so the receiver must have verified this node.
+    cx.table.is_verified(&with)
+        // One at a time: a page that waits for the rate limit should include what came in between.
+        && !cx.transport.outbox.background.iter().any(|out| out.draft.is_sync())
+        && cx.enqueue_to(with, RepairDraft { set, content: Content::Sync { first } }.into())
+}

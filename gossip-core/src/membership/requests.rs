@@ -1,0 +1,58 @@
+//! The ends of requests: replies and failures.
+
+use super::Membership;
+use super::protocol::{Notice, Protocols};
+use super::repair::message::SyncEnd;
+use super::replication::exchange_by_datagram;
+use crate::replica::Set;
+use crate::transport::requests::{Delivered, InFlight, RequestKind};
+use crate::{Address, Event, MessageEvent};
+
+impl<A: Address> Membership<A> {
+    /// Handles the end of a reply: whether it has acknowledged a payload, and the end of a page.
+    pub(crate) fn on_replied(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        request: InFlight,
+        is_acked: bool,
+        end: Option<SyncEnd>,
+        delivered: Delivered,
+    ) {
+        let cx = &mut self.state.cx();
+        match request.kind {
+            RequestKind::Payload { id, .. } if is_acked => {
+                _ = cx.emit(Event::Message(MessageEvent::Delivered { id }))
+            }
+            RequestKind::Payload { id, .. } => {
+                _ = cx.emit(Event::Message(MessageEvent::Failed { id }))
+            }
+            RequestKind::Records(set, rest) if !rest.is_empty() => {
+                _ = cx.request(request.to, RequestKind::Records(set, rest))
+            }
+            RequestKind::Sync { set: Set::Members, .. } => {
+                let rest = self.replication.on_page_reply(cx, cx.table, &request, end);
+                if let Some((first, retries_left)) = end.and(rest) {
+                    cx.request(request.to, RequestKind::sync(Set::Members, first, retries_left));
+                }
+            }
+            _ => protocols.notify(self, Notice::Replied { request: &request, end, delivered }),
+        }
+    }
+
+    pub(crate) fn on_request_failed(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        request: &InFlight,
+    ) {
+        self.state.stats.traffic.requests_failed += 1;
+        match request.kind {
+            RequestKind::Payload { id, .. } => {
+                _ = self.emit(Event::Message(MessageEvent::Failed { id }))
+            }
+            RequestKind::Sync { set: Set::Members, first, .. } => {
+                _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first)
+            }
+            _ => protocols.notify(self, Notice::RequestFailed { request }),
+        }
+    }
+}

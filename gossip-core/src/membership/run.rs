@@ -1,0 +1,105 @@
+//! Runs effects, at the end of each input and in their order.
+
+use super::Membership;
+use super::effect::Effect;
+use super::protocol::{Notice, Protocols};
+use super::replication::begin_exchange;
+use crate::id::ShortId;
+use crate::replica::Set;
+use crate::transport::draft::{DetectorDraft, Draft};
+use crate::transport::requests::{MAX_RETRIES, RequestKind};
+use crate::util::queue;
+use crate::{Address, Event, LocalEvent, NodeId};
+
+impl<A: Address> Membership<A> {
+    /// Runs the queued effects. Every input and command ends with it.
+    pub(crate) fn run_effects(&mut self, protocols: &mut Protocols<'_, A>) {
+        if !self.state.is_stopped && self.claim.has_next_meta() {
+            let situation = self.situation();
+            self.claim.claim_meta(&mut self.state, situation);
+        }
+        let generation = self.state.table.local_tag();
+        if core::mem::replace(&mut self.generation, generation) != generation {
+            protocols.notify(self, Notice::NewGeneration);
+        }
+        if !self.state.is_stopped {
+            protocols.iter_mut().for_each(|protocol| protocol.flush(self));
+        }
+        self.drain_effects(protocols);
+        if let Some(was_waiting) = self.claim.is_waiting()
+            && was_waiting != protocols.have_undelivered_data()
+        {
+            self.claim.set_waiting(&mut self.state, !was_waiting);
+            self.drain_effects(protocols);
+        }
+    }
+
+    fn drain_effects(&mut self, protocols: &mut Protocols<'_, A>) {
+        while let Some(effect) = queue::pop(&mut self.state.effects) {
+            self.run(protocols, effect);
+        }
+    }
+
+    fn run(&mut self, protocols: &mut Protocols<'_, A>, effect: Effect<A>) {
+        match effect {
+            Effect::Send { to, draft } => {
+                self.cx().enqueue_to(to, draft);
+            }
+            Effect::SendTo { address, draft } => {
+                self.cx().enqueue(address, None, draft);
+            }
+            Effect::Ping { to, nonce, attach, ring } => self.ping(to, nonce, attach, ring),
+            Effect::Request { to, kind } => {
+                self.cx().request(to, kind);
+            }
+            Effect::RequestFailed(request) => self.on_request_failed(protocols, &request),
+            Effect::Exchange { set: Set::Members, with, prefer_request } => {
+                let records = (Set::Members, self.state.table.records.len());
+                let sync = RequestKind::sync(Set::Members, ShortId(0), MAX_RETRIES);
+                begin_exchange(&mut self.cx(), records, with, prefer_request, |cx| {
+                    cx.request(with, sync)
+                });
+            }
+            Effect::Exchange { with, prefer_request, .. } => {
+                protocols.notify(self, Notice::Exchange { with, prefer_request })
+            }
+            Effect::CatchUp { seed, stamp } => {
+                self.replication.reconciler.catch_up(&self.state.cx());
+                protocols.notify(self, Notice::Joined { seed, stamp });
+            }
+            Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
+            Effect::Spread { id } => self.spread(id, 0, None),
+            Effect::SpreadOwn => {
+                self.replication.reconciler.on_change();
+                self.spread(self.local_id(), 0, None);
+            }
+            Effect::Accused => self.detector.on_accused(&self.state.cx()),
+            Effect::Report(event) => {
+                self.emit(Event::Detector(event));
+            }
+            Effect::Annotate { annotation, value } => {
+                protocols.notify(self, Notice::Annotate { annotation, value: &value })
+            }
+            Effect::Annotated { id, annotation } => {
+                protocols.notify(self, Notice::Annotated { id, annotation })
+            }
+            Effect::Stop => self.stop(protocols, false),
+            Effect::Leave => {
+                self.drain_effects(protocols);
+                protocols.notify(self, Notice::Left);
+                self.emit(Event::Local(LocalEvent::Left));
+                self.stop(protocols, true);
+            }
+        }
+    }
+
+    fn ping(&mut self, to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8>) {
+        self.state.table.focus_on(&to);
+        if let Some(slot) = self.state.table.get(&to) {
+            let target_tag = self.state.table.target_tag(&to, slot.member.incarnation());
+            let address = slot.member.claim.address.clone();
+            let ping = DetectorDraft::Ping { nonce, target_tag, attach, ring };
+            self.cx().enqueue(address, Some(to), Draft::Detector(ping));
+        }
+    }
+}

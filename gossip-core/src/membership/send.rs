@@ -1,0 +1,63 @@
+//! How handlers send: at once, and not as an effect, because they need the outcome or answer a source.
+
+use super::context::Context;
+use super::detector::message::Ping;
+use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
+use crate::transport::outbox::Outgoing;
+use crate::transport::requests::RequestKind;
+use crate::transport::source::{Reply, Source, Via};
+use crate::{Address, NodeId};
+
+impl<A: Address> Context<'_, A> {
+    /// Queues a datagram to a member. Returns `false` if it is not sent.
+    pub(crate) fn enqueue_to(&mut self, to: NodeId, draft: Draft) -> bool {
+        let address = self.table.get(&to).map(|slot| slot.member.claim.address.clone());
+        address.is_some_and(|address| self.enqueue(address, Some(to), draft))
+    }
+
+    /// Queues a datagram to an address. Returns `false` if it is not sent.
+    pub(crate) fn enqueue(&mut self, to: A, member: Option<NodeId>, draft: Draft) -> bool {
+        let out = Outgoing { to, member, max_len: usize::MAX, answered: None, draft };
+        self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out)
+    }
+
+    /// Starts a request. Returns `false` if requests are disabled or too many are in flight.
+    pub(crate) fn request(&mut self, to: NodeId, kind: RequestKind) -> bool {
+        self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)
+    }
+
+    /// Sends a message back on the way by which the question came.
+    pub(crate) fn respond(&mut self, source: &Source<'_, A>, reply: &mut Reply, draft: Draft) {
+        match source.via {
+            Via::Datagram => {
+                let reserve = draft.reserve(self.table.proofs.is_some());
+                let max_len =
+                    reply.take_bytes(reserve.map(|bytes| bytes + self.transport.overhead));
+                let (to, member) = (source.address.clone(), source.member);
+                let out = Outgoing { to, member, max_len, answered: Some(source.form), draft };
+                self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out);
+            }
+            Via::Request => reply.push(draft),
+            // A reply can only be followed by another request.
+            Via::Reply => {
+                if let (Draft::Rumor(RumorDraft::Records(set, items)), Some(to)) =
+                    (draft, source.member)
+                {
+                    self.request(to, RequestKind::Records(set, items));
+                }
+            }
+        }
+    }
+
+    /// Pings a source, so that it is verified or validated when it sends more.
+    pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
+        let table = self.table;
+        let Some(slot) = table.get(id) else { return };
+        let target_tag = table.target_tag(id, slot.member.incarnation());
+        let is_claimed = slot.member.claim.address == *source.address;
+        let nonce =
+            if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };
+        let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
+        self.respond(source, reply, Draft::Detector(ping));
+    }
+}

@@ -1,0 +1,111 @@
+//! The protocols that are attached to a node.
+
+use alloc::boxed::Box;
+
+use crate::Address;
+use crate::keys::ReplicatedKeys;
+use crate::membership::protocol::{Protocol, Protocols};
+use crate::seal::Seal;
+use crate::seal::envelope::{Envelopes, Plain};
+use crate::topics::Topics;
+
+/// A protocol that a node may have.
+///
+/// The node calls a protocol as a `dyn Protocol`, and only [`new`](Self::new) creates the conversion. So without a call
+/// of it nothing refers to the protocol's code. A `Box<dyn Protocol>` would do as much, but each firmware would link
+/// `Clone` and `Debug` with it, and commands could not reach the protocol itself.
+#[derive(Clone, Debug)]
+pub(super) struct Attached<P, A>(Option<(Box<P>, AsDyn<P, A>, AsDynMut<P, A>)>);
+
+type AsDyn<P, A> = for<'p> fn(&'p P) -> &'p dyn Protocol<A>;
+type AsDynMut<P, A> = for<'p> fn(&'p mut P) -> &'p mut dyn Protocol<A>;
+type AsEnvelopes<A> = for<'p> fn(&'p mut Seal) -> &'p mut dyn Envelopes<A>;
+
+impl<P, A> Attached<P, A> {
+    pub(super) fn new(protocol: P) -> Self
+    where
+        P: Protocol<A>,
+    {
+        Self(Some((Box::new(protocol), |it| it, |it| it)))
+    }
+
+    pub(super) fn get(&self) -> Option<&P> {
+        self.0.as_ref().map(|(protocol, ..)| &**protocol)
+    }
+
+    pub(super) fn get_mut(&mut self) -> Option<&mut P> {
+        self.0.as_mut().map(|(protocol, ..)| &mut **protocol)
+    }
+
+    fn as_dyn(&self) -> Option<&dyn Protocol<A>> {
+        self.0.as_ref().map(|(protocol, as_dyn, _)| as_dyn(protocol))
+    }
+
+    fn as_dyn_mut(&mut self) -> Option<&mut dyn Protocol<A>> {
+        self.0.as_mut().map(|(protocol, _, as_dyn)| as_dyn(protocol))
+    }
+}
+
+/// One of the protocols that a node may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ProtocolId {
+    Keys,
+    Topics,
+    Seal,
+}
+
+/// All protocols that a node may have.
+#[derive(Clone, Debug)]
+pub(super) struct Attachments<A> {
+    pub(super) keys: Attached<ReplicatedKeys, A>,
+    pub(super) topics: Attached<Topics, A>,
+    pub(super) seal: Attached<Seal, A>,
+    as_envelopes: Option<AsEnvelopes<A>>,
+    plain: Plain,
+}
+
+impl<A: Address> Attachments<A> {
+    pub(super) const NONE: Self = Self {
+        keys: Attached(None),
+        topics: Attached(None),
+        seal: Attached(None),
+        as_envelopes: None,
+        plain: Plain,
+    };
+
+    pub(super) fn attach_seal(&mut self, seal: Seal) {
+        self.seal = Attached::new(seal);
+        self.as_envelopes = Some(|seal| seal);
+    }
+
+    pub(super) fn get(&self, id: ProtocolId) -> Option<&dyn Protocol<A>> {
+        match id {
+            ProtocolId::Keys => self.keys.as_dyn(),
+            ProtocolId::Topics => self.topics.as_dyn(),
+            ProtocolId::Seal => self.seal.as_dyn(),
+        }
+    }
+
+    pub(super) fn get_mut(&mut self, id: ProtocolId) -> Option<&mut dyn Protocol<A>> {
+        match id {
+            ProtocolId::Keys => self.keys.as_dyn_mut(),
+            ProtocolId::Topics => self.topics.as_dyn_mut(),
+            ProtocolId::Seal => self.seal.as_dyn_mut(),
+        }
+    }
+
+    /// Returns the protocols for a call of the membership. Encryption without a key has nothing to do.
+    pub(super) fn all(&mut self) -> Protocols<'_, A> {
+        let has_key = self.seal.get().is_some_and(|seal| !seal.is_off());
+        let seal = if has_key { self.seal.as_dyn_mut() } else { None };
+        Protocols([self.keys.as_dyn_mut(), seal, self.topics.as_dyn_mut()])
+    }
+
+    /// Returns what opens and closes datagrams and frames.
+    pub(super) fn envelopes(&mut self) -> &mut dyn Envelopes<A> {
+        match (self.seal.get_mut().filter(|seal| !seal.is_off()), self.as_envelopes) {
+            (Some(seal), Some(as_envelopes)) => as_envelopes(seal),
+            _ => &mut self.plain,
+        }
+    }
+}

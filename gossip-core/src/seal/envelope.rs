@@ -1,0 +1,133 @@
+//! The envelopes of a node's datagrams and frames: encrypted, or with a checksum.
+
+use super::{Announcement, HEAD, Receiver, Seal};
+use crate::member::{Slot, Table};
+use crate::membership::context::State;
+use crate::wire::{Carrier, Envelope, Form, SEAL_TAG, SEALED, SealTag, Unsealed};
+use crate::{Address, Member, NodeId, Reject, wire};
+
+/// What opens and closes the datagrams and frames of a node.
+pub(crate) trait Envelopes<A> {
+    /// Checks a datagram or frame, and decrypts it in place if it is encrypted.
+    fn open<'b>(
+        &mut self,
+        state: &mut State<A>,
+        bytes: &'b mut [u8],
+        carrier: Carrier,
+    ) -> Result<Unsealed<'b>, Reject>;
+
+    /// Chooses the envelope of the next datagram or frame, for a member at an address. An answer goes to the source of
+    /// its question, and there another node than the member may read it.
+    fn begin(
+        &mut self,
+        state: &State<A>,
+        to: (&A, Option<NodeId>),
+        answered: Option<Form>,
+        carrier: Carrier,
+    ) -> Envelope;
+
+    /// Encrypts a finished datagram or frame, if its envelope says so. Returns its tag.
+    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], carrier: Carrier) -> SealTag;
+}
+
+/// The envelopes of a node without an encryption key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Plain;
+
+impl<A> Envelopes<A> for Plain {
+    fn open<'b>(
+        &mut self,
+        state: &mut State<A>,
+        bytes: &'b mut [u8],
+        _: Carrier,
+    ) -> Result<Unsealed<'b>, Reject> {
+        let stamp = state.transport.stamp;
+        match bytes {
+            [SEALED, ..] if bytes.len() < HEAD + SEAL_TAG => Err(Reject::TooShort),
+            [SEALED, ..] => Err(Seal::refusal_without_keys(bytes, stamp.tag)),
+            _ => {
+                wire::open(bytes, stamp).map(|(sender, messages)| Unsealed::plain(sender, messages))
+            }
+        }
+    }
+
+    fn begin(
+        &mut self,
+        state: &State<A>,
+        _: (&A, Option<NodeId>),
+        _: Option<Form>,
+        _: Carrier,
+    ) -> Envelope {
+        Envelope::Check(state.transport.stamp)
+    }
+
+    fn finish(&mut self, _: &mut State<A>, _: &mut [u8], _: Carrier) -> SealTag {
+        SealTag::default()
+    }
+}
+
+impl<A: Address> Envelopes<A> for Seal {
+    fn open<'b>(
+        &mut self,
+        state: &mut State<A>,
+        bytes: &'b mut [u8],
+        carrier: Carrier,
+    ) -> Result<Unsealed<'b>, Reject> {
+        if bytes.first() == Some(&SEALED) {
+            let (cluster, life) = (state.transport.stamp.tag, state.table.local_tag());
+            let opened = self.open(state.now, bytes, cluster, carrier, life)?;
+            state.stats.seal.opened += 1;
+            return Ok(opened);
+        }
+        let plain = Plain.open(state, bytes, carrier)?;
+        if self.refuses_plain(plain.sender) { Err(Reject::Unsealed) } else { Ok(plain) }
+    }
+
+    fn begin(
+        &mut self,
+        state: &State<A>,
+        (address, to): (&A, Option<NodeId>),
+        answered: Option<Form>,
+        carrier: Carrier,
+    ) -> Envelope {
+        let (table, stamp) = (&state.table, state.transport.stamp);
+        let slot = to.and_then(|id| table.get(&id));
+        let life = |slot: &Slot<A>| {
+            (slot.short, table.target_tag(&slot.member.id, slot.member.incarnation()))
+        };
+        let receiver = Receiver {
+            member: slot.map(life),
+            place: slot.map_or(0, |slot| place(table, &slot.member, address)),
+            announced: to.filter(|_| self.has_choice()).and_then(|id| Announcement::of(table, &id)),
+            answered,
+        };
+        match self.marks(receiver, carrier) {
+            Some(marks) => Envelope::Seal { cluster: stamp.tag, marks },
+            None => Envelope::Check(stamp),
+        }
+    }
+
+    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], carrier: Carrier) -> SealTag {
+        if bytes.first() != Some(&SEALED) {
+            return SealTag::default();
+        }
+        state.stats.seal.sealed += 1;
+        self.close(bytes, carrier)
+    }
+}
+
+/// Returns what selects the session for a member at an address.
+///
+/// A member has two. The private one is for the address that it claims, and for the one from which it has answered
+/// behind a NAT. All other addresses share the second: anybody can replay or redirect a query from there, and a session
+/// for each would flush the member's replay windows.
+fn place<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
+    let (hash, claimed) = (table.address_hash(address), &member.claim.address);
+    if address == claimed {
+        hash
+    } else if table.proofs.as_ref().is_some_and(|proofs| proofs.answers_from(&member.id, hash)) {
+        table.address_hash(claimed)
+    } else {
+        0
+    }
+}

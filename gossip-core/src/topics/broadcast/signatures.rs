@@ -1,0 +1,77 @@
+//! Signatures of messages and heads, in a signed cluster.
+
+use super::name_of;
+use crate::Address;
+use crate::journal::message::heads::{Head, Message as JournalMessage};
+use crate::journal::message::{Copy, Message};
+use crate::membership::Membership;
+use crate::signed::{Statement, digest};
+use crate::topics::Topics;
+use crate::transport::source::Source;
+use crate::wire::Reader;
+
+impl Topics {
+    /// Returns whether a signed node believes a message. It checks no signature after a wrong one.
+    pub(super) fn is_proven<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        message: &Message<'_>,
+        body: &[u8],
+        source: &Source<'_, A>,
+    ) -> bool {
+        match message {
+            Message::Copy(copy) => !source.has_lied && self.is_proven_copy(base, copy, body),
+            Message::Heads(JournalMessage::Head(head)) => {
+                !source.has_lied && self.is_proven_head(base, head)
+            }
+            _ => true,
+        }
+    }
+
+    /// Returns whether a message is known, or signed by its origin.
+    fn is_proven_copy<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        copy: &Copy<'_>,
+        body: &[u8],
+    ) -> bool {
+        let key = match self.broadcast.journal.window.get(&copy.origin) {
+            Some(origin) if origin.seen.contains(copy.sequence) => return true,
+            Some(origin) => origin.author.byline().key(),
+            None => match base.state.table.of_life(copy.origin.short, copy.origin.life) {
+                Some(member) => base.key_of(&member.id),
+                None => return true,
+            },
+        };
+        let mut rest = Reader(body);
+        let signature = Copy::take(&mut rest).and_then(|_| rest.array());
+        base.verify(key, Statement::Copy, &copy.signed(), signature.zip(Some(digest(copy.payload))))
+    }
+
+    /// Returns whether a head is known, or its origin is admitted and has signed a message with that number.
+    fn is_proven_head<A: Address>(&mut self, base: &mut Membership<A>, head: &Head<'_>) -> bool {
+        let table = &base.state.table;
+        let Some(name) = name_of(table, head.author) else { return false };
+        if !self.broadcast.journal.is_news(name, head) {
+            return true;
+        }
+        let key = match self.broadcast.journal.window.get(&name) {
+            Some(origin) => origin.author.byline().key(),
+            None => match table.of_life(name.short, name.life) {
+                Some(member) => base.key_of(&member.id),
+                None => match head.author.admit(table.proofs.as_ref()) {
+                    Ok(()) => head.author.key(),
+                    Err(refusal) => {
+                        base.count_refusal(refusal);
+                        return false;
+                    }
+                },
+            },
+        };
+        let Some((copy, digest, signature)) = head.signed(name) else {
+            base.state.stats.proofs.missing += 1;
+            return false;
+        };
+        base.verify(key, Statement::Copy, &copy.signed(), Some((signature, *digest)))
+    }
+}

@@ -1,0 +1,198 @@
+//! The datagrams that wait to be sent. They are drafts, and become bytes when the driver takes them.
+
+use alloc::collections::VecDeque;
+use core::time::Duration;
+
+use super::draft::{DetectorDraft, Draft};
+use super::unverified::{Allowance, Unverified};
+use crate::congestion::Background;
+use crate::id::ShortId;
+use crate::member::{Slot, Table};
+use crate::util::queue;
+use crate::wire::Form;
+use crate::{Address, Config, Instant, NodeId, RepairStats, TrafficStats};
+
+/// Initial capacity of the queue, sufficient for steady state.
+const CAPACITY: usize = 16;
+
+/// Number of queued datagrams among which a copy or receipt looks for one that it can join: those for a few
+/// messages.
+const LOOKBACK: usize = 16;
+
+/// A datagram that waits to be sent.
+#[derive(Clone, Debug)]
+pub(crate) struct Outgoing<A> {
+    pub(crate) to: A,
+    /// The member at that address, as far as this node knows.
+    pub(crate) member: Option<NodeId>,
+    /// Bytes that it may take, all its continuations together.
+    pub(crate) max_len: usize,
+    /// The form of the datagram that this answers.
+    pub(crate) answered: Option<Form>,
+    pub(crate) draft: Draft,
+}
+
+impl<A: PartialEq> Outgoing<A> {
+    /// Takes over a later datagram if both can leave together. Returns whether it did.
+    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
+        let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
+        else {
+            return false;
+        };
+        let is_absorbed = (self.member, &self.to, self.answered)
+            == (later.member, &later.to, later.answered)
+            && draft.absorb(more);
+        if is_absorbed {
+            self.max_len = self.max_len.saturating_add(later.max_len);
+        }
+        is_absorbed
+    }
+}
+
+/// The queues of datagrams, by priority.
+#[derive(Clone, Debug)]
+pub(crate) struct Outbox<A> {
+    /// All that is in none of the other queues, and overtakes them.
+    pub(crate) control: VecDeque<Outgoing<A>>,
+    /// Messages to all members, questions and answers.
+    pub(crate) broadcasts: VecDeque<Outgoing<A>>,
+    /// Bulk that waits for its rate limit.
+    pub(crate) background: Background<A, Outgoing<A>>,
+    /// The addresses that have never answered.
+    pub(crate) unverified: Unverified,
+    /// When the driver last drained the outbox, or a datagram entered the empty one.
+    pub(crate) last_drained: Instant,
+    own: ShortId,
+    /// The length of each queue at most: zero once the node has stopped.
+    max_len: usize,
+}
+
+impl<A: Address> Outbox<A> {
+    pub(crate) fn new(now: Instant, config: &Config, own: ShortId) -> Self {
+        let max_len = config.queues.max_transmits;
+        Self {
+            control: VecDeque::with_capacity(CAPACITY),
+            broadcasts: VecDeque::new(),
+            background: Background::new(
+                config.repair.bytes_per_second,
+                config.datagram_budget,
+                max_len,
+            ),
+            unverified: Unverified::new(config.members.max),
+            last_drained: now,
+            own,
+            max_len,
+        }
+    }
+
+    /// Returns for how long the driver has left datagrams waiting, if there are any.
+    pub(crate) fn waited(&self, now: Instant) -> Option<Duration> {
+        (!self.is_empty()).then(|| now.saturating_duration_since(self.last_drained))
+    }
+
+    fn is_empty(&self) -> bool {
+        self.control.is_empty() && self.broadcasts.is_empty()
+    }
+
+    /// Queues one or several datagrams. Returns `false` if the queue is full, or the address may get none now.
+    pub(crate) fn push(
+        &mut self,
+        now: Instant,
+        table: &Table<A>,
+        stats: &mut TrafficStats,
+        mut out: Outgoing<A>,
+    ) -> bool {
+        // Answers have a bound of their own, and joins and payloads are orders of this application.
+        let is_free = out.answered.is_some() || out.draft.is_ordered();
+        if !is_free && !self.take_allowance(now, table, &mut out) {
+            stats.withheld += 1;
+            return false;
+        }
+        let (max_len, was_empty) = (self.max_len, self.is_empty());
+        let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
+        let lane = self.lane(&out.draft);
+        if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
+            return true;
+        }
+        if lane.len() >= max_len {
+            stats.transmits_dropped += 1;
+            return false;
+        }
+        lane.push_back(out);
+        if was_empty {
+            self.last_drained = now;
+        }
+        true
+    }
+
+    /// Returns whether a datagram may be sent. A ping takes its place if the address has not answered some datagrams.
+    fn take_allowance(&mut self, now: Instant, table: &Table<A>, out: &mut Outgoing<A>) -> bool {
+        let slot = out.member.and_then(|id| table.get(&id));
+        if slot.is_some_and(|slot| slot.is_verified()) {
+            return true;
+        }
+        match self.unverified.take(now, table.address_hash(&out.to), out.draft.is_copy()) {
+            Allowance::Anything => true,
+            Allowance::Ping if out.draft.is_answered() => true,
+            Allowance::Ping => {
+                let Some(Slot { member, .. }) = slot else { return false };
+                out.draft = Draft::Detector(DetectorDraft::Ping {
+                    nonce: table.cookie(&member.id, 0),
+                    target_tag: table.target_tag(&member.id, member.incarnation()),
+                    attach: None,
+                    ring: None,
+                });
+                true
+            }
+            Allowance::Nothing => false,
+        }
+    }
+
+    /// Takes the next datagram to encode. Bulk beyond its rate limit waits, and all else overtakes it.
+    pub(crate) fn pop(&mut self, now: Instant, stats: &mut RepairStats) -> Option<Outgoing<A>> {
+        while let Some(out) =
+            queue::pop(&mut self.control).or_else(|| queue::pop(&mut self.broadcasts))
+        {
+            if !out.draft.is_bulk(self.own) || self.background.is_free(now) {
+                return Some(out);
+            }
+            self.defer(stats, out);
+        }
+        self.background.pop(now)
+    }
+
+    /// Queues the rest of a draft that did not fit into one datagram, before all others.
+    pub(crate) fn push_rest(&mut self, out: Outgoing<A>) {
+        self.lane(&out.draft).push_front(out);
+    }
+
+    /// Queues as much of some bulk as finds room. The last items are sent first, and the receiver may request the first
+    /// ones meanwhile.
+    fn defer(&mut self, stats: &mut RepairStats, mut out: Outgoing<A>) {
+        let excess = out.draft.weight().saturating_sub(self.background.room(&out.to));
+        stats.deferred += excess as u64;
+        if excess == 0 || out.draft.drop_first(excess) {
+            let weight = out.draft.weight();
+            self.background.push(out.to.clone(), out, weight);
+        }
+    }
+
+    /// Returns the queue of a message.
+    fn lane(&mut self, draft: &Draft) -> &mut VecDeque<Outgoing<A>> {
+        match draft {
+            Draft::Broadcast(draft) if draft.is_ack() => &mut self.control,
+            Draft::Broadcast(_) | Draft::Query(_) => &mut self.broadcasts,
+            _ => &mut self.control,
+        }
+    }
+
+    /// Refuses further datagrams and drops the bulk. The other datagrams still leave if the outbox is to `flush`.
+    pub(crate) fn close(&mut self, flush: bool) {
+        self.max_len = 0;
+        self.background.clear();
+        if !flush {
+            self.control.clear();
+            self.broadcasts.clear();
+        }
+    }
+}
