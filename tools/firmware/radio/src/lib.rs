@@ -97,17 +97,33 @@ fn id(station: u16) -> NodeId {
     NodeId::from_u128(station.into())
 }
 
+/// Returns the node of a station, with the protocols that the features of this crate name.
+fn node(station: u16) -> Node<u16> {
+    let epoch = Epoch::new(1).expect("small");
+    let mut local = Local::new(id(station), epoch, station).cluster("radio");
+    if cfg!(feature = "seal") {
+        // In production, 32 random bytes that all stations share.
+        local = local.key_ring(SealKey::new(Suite::default(), [7; 32]));
+    }
+    let mut builder = Node::builder(local, config());
+    if cfg!(feature = "seal") {
+        builder = builder.seal();
+    }
+    if cfg!(feature = "keys") {
+        builder = builder.keys();
+    }
+    if cfg!(feature = "topics") {
+        builder = builder.topics();
+    }
+    builder.build(Instant::ORIGIN, [station as u8; 32]).expect("in bounds")
+}
+
 impl Radio {
     fn new(stations: u16, switch: Switch) -> Self {
         let mut nodes = Vec::with_capacity(stations.into());
         for station in 0..stations {
-            let epoch = Epoch::new(1).expect("small");
             switch(Some(station));
-            let local = Local::new(id(station), epoch, station).cluster("radio");
-            // In production, 32 random bytes that all stations share.
-            let local = local.key_ring(SealKey::new(Suite::default(), [7; 32]));
-            let seed = [station as u8; 32];
-            nodes.push(Node::new(Instant::ORIGIN, local, config(), seed).expect("in bounds"));
+            nodes.push(node(station));
             nodes[usize::from(station)].join(Instant::ORIGIN, [0]);
             switch(None);
         }
@@ -217,8 +233,8 @@ impl Radio {
     }
 }
 
-/// Runs the life of a cluster of 2 to [`MEMBERS`] stations. They meet; each tells its reading; the last one is silenced and
-/// declared dead; it is heard again and returns. Calls `say` with each stage and its milliseconds.
+/// Runs the life of a cluster of 2 to [`MEMBERS`] stations. They meet; with keys, each tells its reading; the last one
+/// is silenced and declared dead; it is heard again and returns. Calls `say` with each stage and its milliseconds.
 ///
 /// # Panics
 ///
@@ -234,11 +250,13 @@ pub fn life(
     radio.run_until(Radio::all_agree);
     say(millis(&radio), format_args!("{stations} stations have met"));
 
-    radio.measure();
-    radio.run_until(Radio::all_know_readings);
-    let pairs = u32::from(stations).pow(2);
-    assert!(radio.changes >= pairs - u32::from(stations), "the stations watch their events");
-    say(millis(&radio), format_args!("{stations} stations know all readings"));
+    if cfg!(feature = "keys") {
+        radio.measure();
+        radio.run_until(Radio::all_know_readings);
+        let pairs = u32::from(stations).pow(2);
+        assert!(radio.changes >= pairs - u32::from(stations), "the stations watch their events");
+        say(millis(&radio), format_args!("{stations} stations know all readings"));
+    }
 
     let last = stations - 1;
     radio.silenced = Some(last);
@@ -252,7 +270,10 @@ pub fn life(
     radio.run_until(Radio::all_agree);
     say(millis(&radio), format_args!("station {last} is found"));
 
-    assert!(radio.all_know_readings(), "a silent station keeps its keys");
+    assert!(
+        !cfg!(feature = "keys") || radio.all_know_readings(),
+        "a silent station keeps its keys"
+    );
     for key in 0..KEYS {
         let owner = radio.nodes[0].owner_of([key]).expect("all stations are there");
         radio.trace.write(&owner.address().to_le_bytes());
