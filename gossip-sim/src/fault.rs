@@ -4,7 +4,7 @@ use std::slice;
 use std::time::Duration;
 
 use crate::Sim;
-use crate::clock::Clock;
+use crate::host::clock::Clock;
 use crate::network::{Access, Cut, Parcel};
 use crate::sim::Entry;
 

@@ -1,10 +1,13 @@
 //! The network between the nodes: loss, duplication, delay, cuts and limited bandwidth.
 
 mod access;
+pub(crate) mod connection;
 mod link;
+pub(crate) mod packets;
 mod queue;
 mod send_buffer;
 mod tcp_flow;
+pub(crate) mod traffic;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use gossip_core::swarm::{Config, Event, Local};
 use super::{Machine, Nat, SEEDS, SwarmSim, member_at};
 use crate::network::Parcel;
 use crate::random::Random;
-use crate::random_deliveries::{Change, Gap, Members, Plan, Report, run};
+use crate::scenarios::deliveries::{Change, Gap, Members, Plan, Report, run};
 use crate::{DeliveryCounts, Network};
 
 /// The random stream of the networks, which no member uses.

@@ -27,7 +27,7 @@ impl Traffic {
     }
 
     pub(crate) const fn frame(len: usize) -> Self {
-        let frame_bytes = (len + crate::connection::LENGTH_PREFIX) as u64;
+        let frame_bytes = (len + crate::network::connection::LENGTH_PREFIX) as u64;
         Self { datagrams: 0, datagram_bytes: 0, frames: 1, frame_bytes }
     }
 }

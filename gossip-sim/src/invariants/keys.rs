@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use gossip_core::{Event, KeyEvent, Node, NodeId, Status};
 use twox_hash::XxHash3_64;
 
-use crate::checks::Violation;
+use crate::invariants::Violation;
 
 /// The owner of a key, if it has one, and the key.
 type Name = (Option<NodeId>, Box<[u8]>);

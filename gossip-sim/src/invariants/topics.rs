@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use gossip_core::{Event, Node, NodeId, Topic, TopicEvent};
 
 use crate::Sim;
-use crate::checks::Violation;
+use crate::invariants::Violation;
 
 /// The numbers of one origin that an observer reported on a topic, as messages or as gaps.
 ///

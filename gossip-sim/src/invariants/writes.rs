@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::{Instant, Scope};
 
 use crate::Sim;
-use crate::notes::seconds;
+use crate::report::notes::seconds;
 
 /// Time before and after the expiry of a key in which a node may or may not show it.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);

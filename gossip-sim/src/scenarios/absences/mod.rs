@@ -1,10 +1,12 @@
 //! Random absences from a small cluster whose members set and remove shared keys.
 
+mod ledger;
+
 use std::time::Duration;
 
 use gossip_core::{Config, Instant, Scope};
+use ledger::{Act, Fate, Known, Ledger};
 
-use crate::ledger::{Act, Fate, Known, Ledger};
 use crate::random::Random;
 use crate::{Fault, KeysFile, Network, Sim, SimConfig, local};
 

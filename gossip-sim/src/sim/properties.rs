@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, MemberEvent};
 
-use crate::notes::seconds;
+use crate::report::notes::seconds;
 use crate::{Fault, Sim};
 
 /// A condition on the whole simulation. An error says what is wrong.

@@ -8,9 +8,9 @@ use gossip_core::{
     Scope, SendId, Targets, Topic,
 };
 
-use crate::notes::Notes;
+use crate::invariants::writes::{Write, Writes};
 use crate::raw::Random;
-use crate::writes::{Write, Writes};
+use crate::report::notes::Notes;
 use crate::{Sim, SimConfig, local};
 
 /// A state machine that runs on a simulated node, in the process of the node: it is dropped when

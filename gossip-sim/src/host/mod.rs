@@ -1,16 +1,21 @@
 //! A host in the network, with or without a running node.
 
+pub(crate) mod app;
+pub(crate) mod clock;
+pub(crate) mod keys_file;
+pub(crate) mod wall_clock;
+
 use std::collections::VecDeque;
 
 use gossip_core::{Config, Instant, Local, Node};
 
-use crate::app::Hosted;
-use crate::clock::Clock;
-use crate::connection::ConnectionId;
-use crate::keys_file::KeysFile;
-use crate::packets::Slot;
-use crate::traffic::Traffic;
-use crate::wall_clock::WallClock;
+use crate::host::app::Hosted;
+use crate::host::clock::Clock;
+use crate::host::keys_file::KeysFile;
+use crate::host::wall_clock::WallClock;
+use crate::network::connection::ConnectionId;
+use crate::network::packets::Slot;
+use crate::network::traffic::Traffic;
 
 /// The state of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use gossip_core::{Event, Instant, Member, MemberEvent};
 use twox_hash::XxHash3_64;
 
-use crate::traffic::Traffic;
+use crate::network::traffic::Traffic;
 
 /// An event of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

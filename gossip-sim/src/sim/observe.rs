@@ -2,9 +2,9 @@
 
 use gossip_core::{Member, NodeId};
 
-use crate::key_checks::is_sound;
-use crate::log::{LoggedEvent, PacketTap};
-use crate::traffic::Traffic;
+use crate::invariants::keys::is_sound;
+use crate::network::traffic::Traffic;
+use crate::report::log::{LoggedEvent, PacketTap};
 use crate::{Sim, SimConfig};
 
 impl Sim {

@@ -10,7 +10,7 @@ use twox_hash::XxHash3_64;
 
 use crate::Sim;
 use crate::network::Parcel;
-use crate::notes::seconds;
+use crate::report::notes::seconds;
 
 /// A message, and the members that have not reported it.
 struct Message {

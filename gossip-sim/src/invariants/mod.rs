@@ -1,10 +1,15 @@
 //! The laws of the protocol, checked at every event.
 
+pub(crate) mod deliveries;
+pub(crate) mod keys;
+pub(crate) mod topics;
+pub(crate) mod writes;
+
 use gossip_core::{Event, Incarnation, Member, MemberEvent, Node, Status};
 use twox_hash::XxHash3_64;
 
-use crate::key_checks::KeyChecks;
-use crate::topic_checks::TopicChecks;
+use crate::invariants::keys::KeyChecks;
+use crate::invariants::topics::TopicChecks;
 
 /// The state of a subject according to an observer's events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use gossip_core::{Event, Instant, LocalEvent, Member, MemberEvent, Status};
 
 use crate::Sim;
 use crate::host::{Input, NEVER, State};
-use crate::key_checks::within_limits;
-use crate::log::Place;
-use crate::packets::Slot;
+use crate::invariants::keys::within_limits;
+use crate::network::packets::Slot;
+use crate::network::traffic::Traffic;
+use crate::report::log::Place;
 use crate::sim::{Bearers, Entry};
-use crate::traffic::Traffic;
 
 impl Sim {
     /// Runs the next entry, unless it is later than `limit`.

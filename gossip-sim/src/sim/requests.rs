@@ -3,10 +3,10 @@
 use gossip_core::Request;
 
 use crate::Sim;
-use crate::connection::{ConnectionId, Leg, Sent, Stage};
 use crate::host::Input;
+use crate::network::connection::{ConnectionId, Leg, Sent, Stage};
+use crate::network::traffic::Traffic;
 use crate::sim::Entry;
-use crate::traffic::Traffic;
 
 impl Sim {
     /// Opens a connection for the request in `self.frame`.

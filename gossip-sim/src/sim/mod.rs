@@ -1,26 +1,35 @@
 //! The simulation: nodes and time.
 
+mod cluster;
+mod inject;
+mod observe;
+mod properties;
+mod requests;
+mod run;
+
 use std::collections::HashMap;
 use std::time::Duration;
 
 use gossip_core::{Config, Instant, JoinId, Local, Node, NodeId};
 
-use crate::app::Maker;
-use crate::checks::Checks;
-use crate::connection::{ConnectionId, Connections};
-use crate::deliveries::Deliveries;
+pub use cluster::{DetectionTimes, local};
+
 use crate::fault::Fault;
+use crate::host::app::Maker;
 use crate::host::{Host, Input, NEVER, State};
-use crate::knowledge::Knowledge;
-use crate::log::Log;
+use crate::invariants::Checks;
+use crate::invariants::deliveries::Deliveries;
+use crate::invariants::writes::Writes;
+use crate::network::connection::{ConnectionId, Connections};
+use crate::network::packets::{Packets, Slot};
+use crate::network::traffic::Traffic;
 use crate::network::{Links, Network};
-use crate::notes::Notes;
-use crate::packets::{Packets, Slot};
-use crate::properties::Property;
 use crate::random::Random;
+use crate::report::knowledge::Knowledge;
+use crate::report::log::Log;
+use crate::report::notes::Notes;
+use crate::sim::properties::Property;
 use crate::timeline::Timeline;
-use crate::traffic::Traffic;
-use crate::writes::Writes;
 
 /// Configuration of a simulation. Two simulations with equal configurations and equal calls are
 /// equal in every byte.

@@ -1,0 +1,13 @@
+//! Randomized tests of the protocol. Each draws a whole run from a seed, and panics if an invariant breaks.
+
+mod absences;
+mod churn;
+pub(crate) mod deliveries;
+mod faults;
+mod messages;
+
+pub use absences::random_absences;
+pub use churn::random_churn;
+pub use deliveries::{DeliveryCounts, random_deliveries};
+pub use faults::random_faults;
+pub use messages::random_messages;
