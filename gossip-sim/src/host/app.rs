@@ -34,13 +34,13 @@ pub trait App: Any + Send {
 
 /// The surroundings of an application while it acts: its node, its clock, and its randomness.
 pub struct Cx<'a> {
-    now: Instant,
-    index: usize,
-    node: &'a mut Node<u32>,
-    random: &'a mut Random,
-    notes: &'a mut Notes,
-    writes: &'a mut Writes,
-    time: Instant,
+    pub(crate) now: Instant,
+    pub(crate) index: usize,
+    pub(crate) node: &'a mut Node<u32>,
+    pub(crate) random: &'a mut Random,
+    pub(crate) notes: &'a mut Notes,
+    pub(crate) writes: &'a mut Writes,
+    pub(crate) time: Instant,
 }
 
 impl Cx<'_> {
@@ -199,8 +199,8 @@ pub(crate) type Maker = Box<dyn FnMut(&mut Cx<'_>) -> Box<dyn App> + Send>;
 
 /// An application with its randomness.
 pub(crate) struct Hosted {
-    app: Box<dyn App>,
-    random: Random,
+    pub(crate) app: Box<dyn App>,
+    pub(crate) random: Random,
 }
 
 impl Hosted {

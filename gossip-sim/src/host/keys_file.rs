@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use gossip_core::Instant;
+use gossip_core::{CommandError, Instant};
 
+use super::Host;
 use crate::Sim;
 
 /// Time between two checks whether a file is out of date.
@@ -50,36 +51,42 @@ impl Sim {
         self.hosts[index].keys_file = file;
     }
 
-    /// Gives a new life of a node the keys of its host's file. They are no news to anybody.
+    /// Gives a new life of a node the keys of its host's file.
     pub(crate) fn restore_keys(&mut self, index: usize) {
-        let host = &mut self.hosts[index];
-        let now = host.clock.shows(self.now);
-        host.keys_due = self.keeps_keys_files.then_some(now);
-        let (Some(file), Some(node)) = (&host.keys_file, &mut host.node) else { return };
-        let away = host.wall_clock.shows(self.now).saturating_sub(file.written_at);
-        let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(away));
-        while node.poll_event().is_some() {}
+        self.hosts[index].keys_due = self.keeps_keys_files.then(|| self.clock(index));
+        let Some(restored) = self.hosts[index].restore_keys(self.now) else { return };
         self.check(index, restored.is_ok(), || format!("it refuses its keys file: {restored:?}"));
     }
+}
 
-    /// Writes the keys file of a host if its time has come and it is out of date.
-    pub(crate) fn save_keys(&mut self, index: usize) {
-        let host = &mut self.hosts[index];
-        let now = host.clock.shows(self.now);
-        let Some(node) = &host.node else { return };
-        if host.keys_due.is_none_or(|due| due > now) {
+impl Host {
+    /// Gives the node the keys of the file, and drops the events that this causes. Returns `None` without a file.
+    pub(crate) fn restore_keys(&mut self, time: Instant) -> Option<Result<usize, CommandError>> {
+        let (file, node) = (self.keys_file.as_ref()?, self.node.as_mut()?);
+        let now = self.clock.shows(time);
+        let away = self.wall_clock.shows(time).saturating_sub(file.written_at);
+        let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(away));
+        while node.poll_event().is_some() {}
+        Some(restored)
+    }
+
+    /// Writes the keys file if its time has come and it is out of date.
+    pub(crate) fn save_keys(&mut self, time: Instant) {
+        let now = self.clock.shows(time);
+        let Some(node) = &self.node else { return };
+        if self.keys_due.is_none_or(|due| due > now) {
             return;
         }
         // A node that has stopped changes no more.
-        host.keys_due = (!node.is_stopped()).then_some(now + PERIOD);
+        self.keys_due = (!node.is_stopped()).then_some(now + PERIOD);
         let fingerprint = node.keys().shared_fingerprint();
         let fresh = node.config().keys.grace / FRESH;
         let is_fresh = |file: &KeysFile| file.fingerprint == fingerprint && now < file.at + fresh;
-        if !host.keys_file.as_ref().is_some_and(is_fresh) {
+        if !self.keys_file.as_ref().is_some_and(is_fresh) {
             let mut bytes = Vec::new();
             node.export_shared_keys(now, &mut bytes);
-            let written_at = host.wall_clock.shows(self.now);
-            host.keys_file = Some(KeysFile { at: now, written_at, fingerprint, bytes });
+            let written_at = self.wall_clock.shows(time);
+            self.keys_file = Some(KeysFile { at: now, written_at, fingerprint, bytes });
         }
     }
 }

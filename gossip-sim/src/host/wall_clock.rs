@@ -1,8 +1,9 @@
 //! The wall clocks of hosts, and what drivers do about them.
 
-use gossip_core::Instant;
+use gossip_core::{Instant, Node};
 
 use crate::Sim;
+use crate::random::Random;
 
 /// The wall clock at the origin of virtual time, in milliseconds since 1970: in January 2027.
 const ORIGIN: u64 = 1_800_000_000_000;
@@ -32,6 +33,29 @@ impl WallClock {
     pub(crate) fn restart(&mut self) {
         self.told = None;
     }
+
+    /// Gives a node the wall clock, unless the node has it. `now` is the node's own clock at the virtual `time`.
+    /// After a jump the machine may have slept, or have gone back to an earlier image, so the node also gets new
+    /// entropy.
+    pub(crate) fn sync(
+        &mut self,
+        node: &mut Node<u32>,
+        now: Instant,
+        time: Instant,
+        entropy: &mut Random,
+    ) {
+        let wall = self.shows(time);
+        let origin = wall.saturating_sub(now.as_micros() / 1_000);
+        let told = self.told;
+        if told.is_some_and(|told| told.abs_diff(origin) <= STEP) {
+            return;
+        }
+        self.told = Some(origin);
+        node.set_wall_clock(now, wall);
+        if told.is_some_and(|told| told.abs_diff(origin) > JUMP) {
+            node.reseed(&entropy.bytes());
+        }
+    }
 }
 
 impl Sim {
@@ -50,22 +74,10 @@ impl Sim {
         }
     }
 
-    /// Does what a driver does when it starts or wakes up, before anything else: it tells the node the
-    /// wall clock, unless the node knows it. After a jump the machine may have slept, or have gone back
-    /// to an earlier image, so the node also gets new entropy.
+    /// Gives a node its wall clock, as a driver does before anything else when it starts or wakes up.
     pub(crate) fn tell_wall_clock(&mut self, index: usize) {
         let host = &mut self.hosts[index];
         let Some(node) = host.node.as_mut().filter(|_| self.tells_wall_clocks) else { return };
-        let (now, wall) = (host.clock.shows(self.now), host.wall_clock.shows(self.now));
-        let origin = wall.saturating_sub(now.as_micros() / 1_000);
-        let told = host.wall_clock.told;
-        if told.is_some_and(|told| told.abs_diff(origin) <= STEP) {
-            return;
-        }
-        host.wall_clock.told = Some(origin);
-        node.set_wall_clock(now, wall);
-        if told.is_some_and(|told| told.abs_diff(origin) > JUMP) {
-            node.reseed(&self.entropy.bytes());
-        }
+        host.wall_clock.sync(node, host.clock.shows(self.now), self.now, &mut self.entropy);
     }
 }

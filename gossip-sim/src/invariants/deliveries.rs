@@ -13,7 +13,7 @@ use crate::network::Parcel;
 use crate::report::notes::seconds;
 
 /// A message, and the members that have not reported it.
-struct Message {
+pub(crate) struct Message {
     topic: Topic,
     /// A hash of the payload, which tells it from a late message of an earlier generation with its number.
     digest: u64,
@@ -21,6 +21,18 @@ struct Message {
     /// The members to which it has to be delivered, and whether each has reported a gap with its number. That gap
     /// may be of an earlier generation, so it settles nothing.
     owed: BTreeMap<usize, bool>,
+}
+
+impl Message {
+    pub(crate) fn new(
+        topic: Topic,
+        payload: &[u8],
+        at: Instant,
+        owed: impl Iterator<Item = usize>,
+    ) -> Self {
+        let owed = owed.map(|member| (member, false)).collect();
+        Self { topic, digest: XxHash3_64::oneshot(payload), at, owed }
+    }
 }
 
 /// All deliveries.
@@ -34,8 +46,41 @@ pub(crate) struct Deliveries {
 }
 
 impl Deliveries {
+    pub(crate) fn subscribe(&mut self, node: usize, topic: Topic) {
+        self.subscribers.insert((topic, node));
+    }
+
+    pub(crate) fn subscribers(&self, topic: Topic) -> impl Iterator<Item = usize> {
+        self.subscribers.range((topic, 0)..=(topic, usize::MAX)).map(|&(_, member)| member)
+    }
+
+    pub(crate) fn add(&mut self, origin: usize, sequence: u64, message: Message) {
+        self.messages.insert((origin, sequence), message);
+    }
+
+    /// Returns whether no message is tracked.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.messages.is_empty()
+    }
+
+    /// Returns the number of deliveries made, or describes the first one that a present member lacks.
+    pub(crate) fn check(&self, is_present: impl Fn(usize) -> bool) -> Result<usize, String> {
+        let missing = self.messages.iter().filter_map(|(&(origin, sequence), message)| {
+            let mut owed = message.owed.iter().filter(|&(&member, _)| is_present(member));
+            owed.next().map(|(&member, &is_told)| (message.at, origin, sequence, member, is_told))
+        });
+        let Some((at, origin, sequence, member, is_told)) = missing.min() else {
+            return Ok(self.made);
+        };
+        let gap = if is_told { "which reported a gap" } else { "which reported no gap" };
+        let at = seconds(at);
+        Err(format!(
+            "message {sequence} of node {origin}, of {at} s, is missing at node {member}, {gap}"
+        ))
+    }
+
     /// Cancels the deliveries for which this holds, by origin and member.
-    fn cancel(&mut self, is_void: impl Fn(usize, usize) -> bool) {
+    pub(crate) fn cancel(&mut self, is_void: impl Fn(usize, usize) -> bool) {
         for (&(origin, _), message) in &mut self.messages {
             message.owed.retain(|&member, _| !is_void(origin, member));
         }
@@ -55,7 +100,14 @@ impl Deliveries {
         }
     }
 
-    fn report(&mut self, node: usize, topic: Topic, origin: usize, sequence: u64, payload: &[u8]) {
+    pub(crate) fn report(
+        &mut self,
+        node: usize,
+        topic: Topic,
+        origin: usize,
+        sequence: u64,
+        payload: &[u8],
+    ) {
         if let Some(message) = self.messages.get_mut(&(origin, sequence))
             && (message.topic, message.digest) == (topic, XxHash3_64::oneshot(payload))
         {
@@ -63,7 +115,14 @@ impl Deliveries {
         }
     }
 
-    fn report_gap(&mut self, node: usize, topic: Topic, origin: usize, first: u64, last: u64) {
+    pub(crate) fn report_gap(
+        &mut self,
+        node: usize,
+        topic: Topic,
+        origin: usize,
+        first: u64,
+        last: u64,
+    ) {
         for (_, message) in self.messages.range_mut((origin, first)..=(origin, last)) {
             if message.topic == topic
                 && let Some(is_told) = message.owed.get_mut(&node)
@@ -79,7 +138,7 @@ impl Sim {
     /// then expects from it.
     pub fn subscribe(&mut self, index: usize, topic: Topic) {
         self.command(index, |node, _| node.subscribe(topic));
-        self.deliveries.subscribers.insert((topic, index));
+        self.deliveries.subscribe(index, topic);
     }
 
     /// Publishes a message to all members, and notes the members that have to report it, for
@@ -96,12 +155,10 @@ impl Sim {
         order: Order,
     ) -> Result<u64, CommandError> {
         let sequence = self.command(index, |node, now| node.publish(now, topic, payload, order))?;
-        let subscribers = self.deliveries.subscribers.range((topic, 0)..=(topic, usize::MAX));
-        let members = subscribers.map(|&(_, member)| member);
-        let owed = members.filter(|&member| self.can_hear(index, member));
-        let owed: BTreeMap<_, _> = owed.map(|member| (member, false)).collect();
-        let message = Message { topic, digest: XxHash3_64::oneshot(payload), at: self.now, owed };
-        self.deliveries.messages.insert((index, sequence), message);
+        let subscribers = self.deliveries.subscribers(topic);
+        let owed = subscribers.filter(|&member| self.can_hear(index, member));
+        let message = Message::new(topic, payload, self.now, owed);
+        self.deliveries.add(index, sequence, message);
         Ok(sequence)
     }
 
@@ -117,19 +174,7 @@ impl Sim {
     ///
     /// The first message that is missing, where, and whether a gap was reported.
     pub fn check_deliveries(&self) -> Result<usize, String> {
-        let Deliveries { messages, made, .. } = &self.deliveries;
-        let missing = messages.iter().filter_map(|(&(origin, sequence), message)| {
-            let mut owed = message.owed.iter().filter(|&(&member, _)| self.is_present(member));
-            owed.next().map(|(&member, &is_told)| (message.at, origin, sequence, member, is_told))
-        });
-        let Some((at, origin, sequence, member, is_told)) = missing.min() else {
-            return Ok(*made);
-        };
-        let gap = if is_told { "which reported a gap" } else { "which reported no gap" };
-        let at = seconds(at);
-        Err(format!(
-            "message {sequence} of node {origin}, of {at} s, is missing at node {member}, {gap}"
-        ))
+        self.deliveries.check(|member| self.is_present(member))
     }
 
     /// Returns whether a member runs, and it and the origin can reach and know each other.
@@ -153,7 +198,7 @@ impl Sim {
 
     /// Notes the deliveries that a node reports.
     pub(crate) fn note_delivery(&mut self, index: usize, event: &Event<u32>) {
-        if self.deliveries.messages.is_empty() {
+        if self.deliveries.is_empty() {
             return;
         }
         let number = |id| self.bearers.get(id).map(|bearers| bearers.last);

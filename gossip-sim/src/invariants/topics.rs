@@ -60,6 +60,10 @@ impl TopicChecks {
         self.forgetful.remove(&observer);
     }
 
+    pub(crate) fn require_order(&mut self, topic: Topic) {
+        self.ordered.insert(topic);
+    }
+
     /// Notes that a process has started with an id.
     pub(crate) fn on_start(&mut self, id: NodeId) {
         *self.generations.entry(id).or_default() += 1;
@@ -116,7 +120,7 @@ impl Sim {
     /// it has no effect. That a message is reported once, and each hole too, is a law of all topics.
     pub fn check_order(&mut self, topic: Topic) {
         if let Some(checks) = &mut self.checks {
-            checks.topics.ordered.insert(topic);
+            checks.topics.require_order(topic);
         }
     }
 }

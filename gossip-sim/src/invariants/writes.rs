@@ -30,7 +30,7 @@ impl Write {
     }
 
     /// Returns whether a node may show this for the key now.
-    fn allows(&self, now: Instant, shown: Option<&[u8]>) -> bool {
+    pub(crate) fn allows(&self, now: Instant, shown: Option<&[u8]>) -> bool {
         let age = now.saturating_duration_since(self.at);
         let ttl = self.ttl.unwrap_or(Duration::MAX);
         match shown {
@@ -48,6 +48,11 @@ impl Writes {
     pub(crate) fn note(&mut self, scope: Scope, key: &[u8], write: Write) {
         let owner = (scope == Scope::Own).then_some(write.writer);
         self.0.insert((owner, key.into()), write);
+    }
+
+    /// Iterates over the keys, each with its owner and its last write.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<usize>, &[u8], &Write)> {
+        self.0.iter().map(|((owner, key), write)| (*owner, &**key, write))
     }
 
     /// Forgets the own keys of a node whose process has ended.
@@ -74,14 +79,14 @@ impl Sim {
     /// The first key that differs, its last write, and what which node shows instead.
     pub fn check_writes(&self) -> Result<usize, String> {
         let mut checked = 0;
-        for ((owner, key), write) in &self.writes.0 {
+        for (owner, key, write) in self.writes.iter() {
             if owner.is_some_and(|owner| !self.is_present(owner)) {
                 continue;
             }
             checked += 1;
             for index in self.present() {
                 let keys = self.node(index).keys();
-                let shown = match *owner {
+                let shown = match owner {
                     Some(owner) => keys.get(&self.id(owner), key),
                     None => keys.get_shared(key),
                 };
@@ -95,7 +100,8 @@ impl Sim {
     }
 }
 
-fn difference(key: &[u8], write: &Write, node: usize, shown: Option<&[u8]>) -> String {
+/// Describes a key that a node does not show as its last write left it.
+pub(crate) fn difference(key: &[u8], write: &Write, node: usize, shown: Option<&[u8]>) -> String {
     let quote = |bytes: &[u8]| format!("\"{}\"", bytes.escape_ascii());
     let (writer, at, key) = (write.writer, seconds(write.at), quote(key));
     let ttl = write.ttl.map(|ttl| format!(" for {ttl:?}")).unwrap_or_default();

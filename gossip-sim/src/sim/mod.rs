@@ -209,7 +209,7 @@ impl Sim {
         host.wall_clock.restart();
         self.tell_wall_clock(index);
         self.restore_keys(index);
-        self.save_keys(index);
+        self.hosts[index].save_keys(self.now);
         if let Some(node) = &mut self.hosts[index].node {
             node.set_seeds(now, seeds);
         }

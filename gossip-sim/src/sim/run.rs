@@ -62,7 +62,7 @@ impl Sim {
                 self.fail(index, "after its deadline its application wants to be woken again");
             }
         }
-        self.save_keys(index);
+        self.hosts[index].save_keys(self.now);
         self.read(index);
         self.arm(index);
     }
