@@ -3,10 +3,7 @@
 use std::slice;
 use std::time::Duration;
 
-use crate::Sim;
-use crate::host::clock::Clock;
-use crate::network::{Access, Cut, Parcel};
-use crate::sim::Entry;
+use crate::network::Access;
 
 /// A fault of a node or of the network, as plain data: a test can draw it, print it, and leave out
 /// those that do not matter. Nodes are named by their numbers.
@@ -16,21 +13,21 @@ use crate::sim::Entry;
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Fault {
-    /// The host of a node goes down: [`Sim::crash`].
+    /// The host of a node goes down: [`Sim::crash`](crate::Sim::crash).
     Crash(usize),
-    /// The process of a node dies: [`Sim::exit`].
+    /// The process of a node dies: [`Sim::exit`](crate::Sim::exit).
     Exit(usize),
-    /// A node restarts: [`Sim::restart`]. It returns through the seeds of [`Sim::set_seeds`].
+    /// A node restarts: [`Sim::restart`](crate::Sim::restart). It returns through the seeds of [`Sim::set_seeds`](crate::Sim::set_seeds).
     Restart(usize),
-    /// A node leaves: [`Sim::leave`].
+    /// A node leaves: [`Sim::leave`](crate::Sim::leave).
     Leave(usize),
-    /// The process of a node is suspended: [`Sim::pause`].
+    /// The process of a node is suspended: [`Sim::pause`](crate::Sim::pause).
     Pause(usize),
-    /// The input and output of a node hang: [`Sim::stall`].
+    /// The input and output of a node hang: [`Sim::stall`](crate::Sim::stall).
     Stall(usize),
-    /// The machine of a node sleeps: [`Sim::sleep`].
+    /// The machine of a node sleeps: [`Sim::sleep`](crate::Sim::sleep).
     Sleep(usize),
-    /// A pause, a stall or a sleep ends: [`Sim::resume`].
+    /// A pause, a stall or a sleep ends: [`Sim::resume`](crate::Sim::resume).
     Resume(usize),
     /// A running node gets another address, and is told. Not if the address is in use.
     Move {
@@ -85,7 +82,7 @@ pub enum Fault {
     /// Datagrams of more bytes than this are lost on all links, as in a path with a smaller MTU
     /// that does not say so.
     CutLarger(usize),
-    /// All cuts end: [`Sim::heal`]. Loss and slow links stay.
+    /// All cuts end: [`Sim::heal`](crate::Sim::heal). Loss and slow links stay.
     Heal,
     /// The network loses packets with this probability, from 0 to 1.
     Loss(f64),
@@ -98,7 +95,7 @@ pub enum Fault {
         /// The delay, besides the network's latency. Zero ends it.
         by: Duration,
     },
-    /// The links, the path MTU or the send buffer of a host change: [`Sim::set_access`].
+    /// The links, the path MTU or the send buffer of a host change: [`Sim::set_access`](crate::Sim::set_access).
     Access {
         /// The node.
         node: usize,
@@ -109,7 +106,7 @@ pub enum Fault {
 
 impl Fault {
     /// Iterates over the nodes that the fault names.
-    fn nodes(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = usize> {
         let (one, others): (&[usize], &[usize]) = match self {
             Self::Crash(node)
             | Self::Exit(node)
@@ -132,99 +129,4 @@ impl Fault {
         };
         one.iter().chain(others).copied()
     }
-}
-
-impl Sim {
-    /// Brings about a fault now. Cuts add up until they heal.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the fault names a node that was not added, or a value out of its bounds.
-    pub fn apply(&mut self, fault: &Fault) {
-        if let Some(node) = fault.nodes().find(|&node| node >= self.len()) {
-            panic!("node {node} was not added: the simulation has {} nodes", self.len());
-        }
-        self.note_fault(fault);
-        match *fault {
-            Fault::Crash(node) => self.crash(node),
-            Fault::Exit(node) => self.exit(node),
-            Fault::Restart(node) => self.restart(node),
-            Fault::Leave(node) if self.is_running(node) => self.leave(node),
-            Fault::Pause(node) if self.is_running(node) => self.pause(node),
-            Fault::Stall(node) if self.is_running(node) => self.stall(node),
-            Fault::Sleep(node) if self.is_running(node) => self.sleep(node),
-            Fault::Resume(node) if self.has_process(node) => self.resume(node),
-            Fault::Leave(_)
-            | Fault::Pause(_)
-            | Fault::Stall(_)
-            | Fault::Sleep(_)
-            | Fault::Resume(_) => {}
-            Fault::Move { node, address }
-                if self.is_running(node) && self.resolve(address).is_none() =>
-            {
-                self.relocate(node, address);
-                // A node that has left refuses it.
-                _ = self.command(node, |node, now| node.set_address(now, address));
-            }
-            Fault::Translate { node, source } if self.resolve(source).is_none() => {
-                self.translate(node, source);
-            }
-            Fault::Move { .. } | Fault::Translate { .. } => {}
-            Fault::ClockRate { node, rate } => self.set_clock_rate(node, rate),
-            Fault::ClockJump { node, by } => self.jump_clock(node, by),
-            Fault::WallClock { node, ahead } => self.set_wall_clock(node, ahead),
-            Fault::Loss(loss) => self.set_network(self.network().loss(loss)),
-            Fault::Slow { from, to, by } => self.links.set_slow(from, to, by),
-            Fault::Access { node, access } => self.set_access(node, access),
-            Fault::Heal => self.heal(),
-            Fault::Partition(_)
-            | Fault::OneWay { .. }
-            | Fault::CutRequests(_)
-            | Fault::CutLarger(_) => {
-                self.links.add_cut(cut(fault.clone()));
-                self.excuse_the_cut_off();
-            }
-        }
-    }
-
-    /// Ends all faults. The network is that of [`SimConfig`](crate::SimConfig) again, without
-    /// exceptions or [limits](Self::set_access), clocks run at the right rate, and wall clocks are
-    /// right. Paused nodes resume. Nodes that crashed or left restart. Nodes that moved stay where
-    /// they are.
-    pub fn end_faults(&mut self) {
-        self.links.reset(self.config.network);
-        self.links.accesses.reset(self.now.as_micros());
-        for index in 0..self.len() {
-            self.set_clock_rate(index, Clock::RIGHT);
-            self.hosts[index].wall_clock.ahead = 0;
-            self.end_translation(index);
-            if self.is_present(index) {
-                self.resume(index);
-            } else {
-                self.restart(index);
-            }
-        }
-    }
-
-    /// Brings about a fault after this time.
-    pub fn schedule(&mut self, after: Duration, fault: Fault) {
-        let at = (self.now + after).as_micros();
-        self.timeline.push(at, Entry::Fault(self.scheduled.len() as u32));
-        self.scheduled.push(fault);
-    }
-}
-
-/// Returns the cut that a fault describes.
-fn cut(fault: Fault) -> Cut {
-    Box::new(move |from, to, parcel| match &fault {
-        Fault::Partition(side) => side.contains(&from) != side.contains(&to),
-        Fault::OneWay { from: senders, to: receivers } => {
-            senders.contains(&from) && receivers.contains(&to)
-        }
-        Fault::CutRequests(nodes) => {
-            matches!(parcel, Parcel::Segment) && (nodes.contains(&from) || nodes.contains(&to))
-        }
-        Fault::CutLarger(bytes) => matches!(parcel, Parcel::Datagram(len) if len > *bytes),
-        _ => false,
-    })
 }

@@ -4,20 +4,19 @@ use std::any::Any;
 use std::time::Duration;
 
 use gossip_core::{
-    CommandError, Config, Delivery, Event, Instant, Node, NodeId, Order, QueryId, QuestionId,
-    Scope, SendId, Targets, Topic,
+    CommandError, Delivery, Event, Instant, Node, NodeId, Order, QueryId, QuestionId, Scope,
+    SendId, Targets, Topic,
 };
 
 use crate::invariants::writes::{Write, Writes};
-use crate::raw::Random;
+use crate::random::Random;
 use crate::report::notes::Notes;
-use crate::{Sim, SimConfig, local};
 
 /// A state machine that runs on a simulated node, in the process of the node: it is dropped when
 /// the process ends, and made anew when it starts.
 ///
 /// The machine acts when the node has an event for it, when its deadline passes, and when a test
-/// calls it with [`Sim::call`]. Its actions go through [`Cx`].
+/// calls it with [`Sim::call`](crate::Sim::call). Its actions go through [`Cx`].
 pub trait App: Any + Send {
     /// Handles an event of the node. The node's table already contains the change.
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>);
@@ -44,7 +43,7 @@ pub struct Cx<'a> {
 }
 
 impl Cx<'_> {
-    /// Returns the time by the clock of the node. It differs from [`Sim::now`] only after a fault of
+    /// Returns the time by the clock of the node. It differs from [`Sim::now`](crate::Sim::now) only after a fault of
     /// the clock.
     #[must_use]
     pub const fn now(&self) -> Instant {
@@ -142,7 +141,7 @@ impl Cx<'_> {
         self.node.answer(self.now, question, answer)
     }
 
-    /// Sets a key, optionally with a TTL: [`Node::set_key`]. [`Sim::check_writes`] then expects the
+    /// Sets a key, optionally with a TTL: [`Node::set_key`]. [`Sim::check_writes`](crate::Sim::check_writes) then expects the
     /// value on all nodes.
     ///
     /// # Errors
@@ -161,7 +160,7 @@ impl Cx<'_> {
     }
 
     /// Removes a key, and returns whether the node had it: [`Node::remove_key`]. If so,
-    /// [`Sim::check_writes`] expects it on no node.
+    /// [`Sim::check_writes`](crate::Sim::check_writes) expects it on no node.
     ///
     /// # Errors
     ///
@@ -188,7 +187,7 @@ impl Cx<'_> {
         self.node.leave(self.now);
     }
 
-    /// Writes a line into the report of a broken property; see [`Sim::always`].
+    /// Writes a line into the report of a broken property; see [`Sim::always`](crate::Sim::always).
     pub fn note(&mut self, text: impl Into<String>) {
         self.notes.add_text(self.time, self.index, text.into());
     }
@@ -210,91 +209,5 @@ impl Hosted {
 
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         self.app.due().is_some_and(|due| due <= now)
-    }
-}
-
-impl Sim {
-    /// Creates a cluster like [`Sim::cluster`] in which each node runs an application. `make` makes
-    /// it whenever a node starts, also one that is added or restarted later.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the configuration is invalid.
-    #[must_use]
-    pub fn with_apps<A: App>(
-        nodes: usize,
-        sim: SimConfig,
-        config: &Config,
-        mut make: impl FnMut(&mut Cx<'_>) -> A + Send + 'static,
-    ) -> Self {
-        let mut sim = Self::new(sim);
-        sim.maker = Some(Box::new(move |cx| Box::new(make(cx))));
-        for index in 0..nodes {
-            sim.add(local(index), config.clone());
-        }
-        sim
-    }
-
-    /// Returns the application of a node. Returns `None` if the process is gone, or runs another
-    /// application.
-    #[must_use]
-    pub fn app<A: App>(&self, index: usize) -> Option<&A> {
-        let hosted = self.hosts[index].app.as_ref()?;
-        let app: &dyn Any = &*hosted.app;
-        app.downcast_ref()
-    }
-
-    /// Iterates over the applications of all processes, with the numbers of their nodes. Those of
-    /// paused and of stopped nodes are among them.
-    pub fn apps<A: App>(&self) -> impl Iterator<Item = (usize, &A)> {
-        (0..self.len()).filter_map(|index| Some((index, self.app(index)?)))
-    }
-
-    /// Calls the application of a node, as its user would.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the node is paused, or does not run this application.
-    pub fn call<A: App, R>(
-        &mut self,
-        index: usize,
-        call: impl FnOnce(&mut A, &mut Cx<'_>) -> R,
-    ) -> R {
-        assert!(!self.hosts[index].is_suspended(), "node {index} is paused");
-        let result = self.act(index, |app, cx| {
-            let app: &mut dyn Any = app;
-            app.downcast_mut().map(|app| call(app, cx))
-        });
-        let result = result.flatten();
-        let result = result.unwrap_or_else(|| panic!("node {index} does not run this application"));
-        self.drain(index);
-        result
-    }
-
-    /// Makes the application of a node whose process has just started.
-    pub(crate) fn start_app(&mut self, index: usize) {
-        let Some(make) = &mut self.maker else { return };
-        let host = &mut self.hosts[index];
-        let Some(node) = &mut host.node else { return };
-        // The nodes use the streams without this bit.
-        let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.life);
-        let mut random = Random::new(self.config.seed, stream);
-        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
-        let writes = &mut self.writes;
-        let app = make(&mut Cx { now, index, node, random: &mut random, notes, writes, time });
-        host.app = Some(Hosted { app, random });
-    }
-
-    /// Lets the application of a node act. Returns `None` if the node has no application.
-    pub(crate) fn act<R>(
-        &mut self,
-        index: usize,
-        act: impl FnOnce(&mut dyn App, &mut Cx<'_>) -> R,
-    ) -> Option<R> {
-        let host = &mut self.hosts[index];
-        let (node, Hosted { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
-        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
-        let writes = &mut self.writes;
-        Some(act(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
     }
 }

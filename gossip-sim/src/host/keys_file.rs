@@ -5,7 +5,6 @@ use std::time::Duration;
 use gossip_core::{CommandError, Instant};
 
 use super::Host;
-use crate::Sim;
 
 /// Time between two checks whether a file is out of date.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -14,7 +13,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 const FRESH: u32 = 8;
 
 /// The shared keys of a node at one moment, as they are on the disk of its host:
-/// [`Sim::keep_keys_files`].
+/// [`Sim::keep_keys_files`](crate::Sim::keep_keys_files).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeysFile {
     /// The time by the node's own clock.
@@ -23,40 +22,6 @@ pub struct KeysFile {
     written_at: u64,
     fingerprint: u64,
     bytes: Vec<u8>,
-}
-
-impl Sim {
-    /// Lets each host keep a file with the shared keys of its node from now on, as drivers do with
-    /// `keys_file`: it is written within five seconds of a change, and the next life of the node begins
-    /// with it. All nodes are told their wall clocks, as if a [`Fault::WallClock`](crate::Fault::WallClock)
-    /// had come about.
-    pub fn keep_keys_files(&mut self) {
-        self.tell_wall_clocks();
-        self.keeps_keys_files = true;
-        for index in 0..self.len() {
-            self.hosts[index].keys_due = Some(self.clock(index));
-            self.arm(index);
-        }
-    }
-
-    /// Returns the keys file of a host, if it has one. A copy is a backup.
-    #[must_use]
-    pub fn keys_file(&self, index: usize) -> Option<&KeysFile> {
-        self.hosts[index].keys_file.as_ref()
-    }
-
-    /// Replaces the keys file of a host, by that of a backup or of another host, or deletes it. The next
-    /// life of the node begins with it, unless the present one writes another before.
-    pub fn set_keys_file(&mut self, index: usize, file: Option<KeysFile>) {
-        self.hosts[index].keys_file = file;
-    }
-
-    /// Gives a new life of a node the keys of its host's file.
-    pub(crate) fn restore_keys(&mut self, index: usize) {
-        self.hosts[index].keys_due = self.keeps_keys_files.then(|| self.clock(index));
-        let Some(restored) = self.hosts[index].restore_keys(self.now) else { return };
-        self.check(index, restored.is_ok(), || format!("it refuses its keys file: {restored:?}"));
-    }
 }
 
 impl Host {

@@ -5,11 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gossip_core::{CommandError, Event, Instant, MemberEvent, Order, Topic, TopicEvent};
+use gossip_core::{Instant, Topic};
 use twox_hash::XxHash3_64;
 
-use crate::Sim;
-use crate::network::Parcel;
 use crate::report::notes::seconds;
 
 /// A message, and the members that have not reported it.
@@ -129,94 +127,6 @@ impl Deliveries {
             {
                 *is_told = true;
             }
-        }
-    }
-}
-
-impl Sim {
-    /// Lets a node report the messages on a topic, which [`check_deliveries`](Self::check_deliveries)
-    /// then expects from it.
-    pub fn subscribe(&mut self, index: usize, topic: Topic) {
-        self.command(index, |node, _| node.subscribe(topic));
-        self.deliveries.subscribe(index, topic);
-    }
-
-    /// Publishes a message to all members, and notes the members that have to report it, for
-    /// [`check_deliveries`](Self::check_deliveries).
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Node::publish`](gossip_core::Node::publish).
-    pub fn publish(
-        &mut self,
-        index: usize,
-        topic: Topic,
-        payload: &[u8],
-        order: Order,
-    ) -> Result<u64, CommandError> {
-        let sequence = self.command(index, |node, now| node.publish(now, topic, payload, order))?;
-        let subscribers = self.deliveries.subscribers(topic);
-        let owed = subscribers.filter(|&member| self.can_hear(index, member));
-        let message = Message::new(topic, payload, self.now, owed);
-        self.deliveries.add(index, sequence, message);
-        Ok(sequence)
-    }
-
-    /// Checks that each message of [`publish`](Self::publish) has reached all members that it had to
-    /// reach. Returns their number, added up over all messages.
-    ///
-    /// Those are the members that subscribed with [`subscribe`](Self::subscribe), and ran and were in
-    /// touch with the origin, from the publication until now. Neither may have been paused, cut off
-    /// from the other or declared dead by it. An origin may have left. What applications publish, and their
-    /// subscriptions, do not count.
-    ///
-    /// # Errors
-    ///
-    /// The first message that is missing, where, and whether a gap was reported.
-    pub fn check_deliveries(&self) -> Result<usize, String> {
-        self.deliveries.check(|member| self.is_present(member))
-    }
-
-    /// Returns whether a member runs, and it and the origin can reach and know each other.
-    fn can_hear(&self, origin: usize, member: usize) -> bool {
-        let in_touch = |one, other| self.knows(one, other) && !self.is_cut_off(one, other);
-        self.is_running(member) && in_touch(origin, member) && in_touch(member, origin)
-    }
-
-    /// Returns whether a cut drops full datagrams.
-    fn is_cut_off(&self, from: usize, to: usize) -> bool {
-        let budget = self.hosts[from].config.datagram_budget;
-        self.links.is_cut(from, to, Parcel::Datagram(budget))
-    }
-
-    /// Cancels the deliveries between nodes that a new cut separates.
-    pub(crate) fn excuse_the_cut_off(&mut self) {
-        let mut deliveries = std::mem::take(&mut self.deliveries);
-        deliveries.cancel(|one, other| self.is_cut_off(one, other) || self.is_cut_off(other, one));
-        self.deliveries = deliveries;
-    }
-
-    /// Notes the deliveries that a node reports.
-    pub(crate) fn note_delivery(&mut self, index: usize, event: &Event<u32>) {
-        if self.deliveries.is_empty() {
-            return;
-        }
-        let number = |id| self.bearers.get(id).map(|bearers| bearers.last);
-        match event {
-            Event::Topic(TopicEvent::Published { topic, origin, sequence, payload, .. }) => {
-                let Some(origin) = number(origin) else { return };
-                self.deliveries.report(index, *topic, origin, *sequence, payload);
-            }
-            Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
-                let Some(origin) = number(origin) else { return };
-                self.deliveries.report_gap(index, *topic, origin, *first, *last);
-            }
-            Event::Member(MemberEvent::Failed { member, .. }) => {
-                let Some(failed) = number(&member.id()) else { return };
-                let pair = [(index, failed), (failed, index)];
-                self.deliveries.cancel(|origin, member| pair.contains(&(origin, member)));
-            }
-            _ => {}
         }
     }
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gossip_core::{Event, Node, NodeId, Topic, TopicEvent};
 
-use crate::Sim;
 use crate::invariants::Violation;
 
 /// The numbers of one origin that an observer reported on a topic, as messages or as gaps.
@@ -108,20 +107,6 @@ impl TopicChecks {
             ));
         }
         Ok(())
-    }
-}
-
-impl Sim {
-    /// Makes order a law of a topic, from now on: each node reports the messages of an origin on it in
-    /// the order of their sequence numbers.
-    ///
-    /// It holds for topics on which all messages are published with
-    /// [`Order::Fifo`](gossip_core::Order::Fifo). Without [`SimConfig::checks`](crate::SimConfig::checks)
-    /// it has no effect. That a message is reported once, and each hole too, is a law of all topics.
-    pub fn check_order(&mut self, topic: Topic) {
-        if let Some(checks) = &mut self.checks {
-            checks.topics.require_order(topic);
-        }
     }
 }
 

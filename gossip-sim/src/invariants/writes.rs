@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use gossip_core::{Instant, Scope};
 
-use crate::Sim;
 use crate::report::notes::seconds;
 
 /// Time before and after the expiry of a key in which a node may or may not show it.
@@ -58,45 +57,6 @@ impl Writes {
     /// Forgets the own keys of a node whose process has ended.
     pub(crate) fn end(&mut self, node: usize) {
         self.0.retain(|(owner, _), _| *owner != Some(node));
-    }
-}
-
-impl Sim {
-    /// Checks that all participating nodes show each key as its last write left it: with that value,
-    /// or not at all if the key was removed or its TTL is over. Returns the number of keys checked.
-    ///
-    /// The writes are those of [`Cx::set_key`](crate::Cx::set_key) and
-    /// [`Cx::remove_key`](crate::Cx::remove_key), in the order of virtual time. Own keys count while
-    /// their owner takes part. Call it after the nodes have [converged](Self::converged).
-    ///
-    /// The check excuses nothing, so it also reports the losses that the protocol allows: a writer
-    /// crashed before its write spread, or two nodes wrote a shared key without hearing of each other
-    /// and their wall clocks did not order the writes. Nodes know their wall clocks from the first
-    /// [`Fault::WallClock`](crate::Fault::WallClock) on, which may be one of zero seconds.
-    ///
-    /// # Errors
-    ///
-    /// The first key that differs, its last write, and what which node shows instead.
-    pub fn check_writes(&self) -> Result<usize, String> {
-        let mut checked = 0;
-        for (owner, key, write) in self.writes.iter() {
-            if owner.is_some_and(|owner| !self.is_present(owner)) {
-                continue;
-            }
-            checked += 1;
-            for index in self.present() {
-                let keys = self.node(index).keys();
-                let shown = match owner {
-                    Some(owner) => keys.get(&self.id(owner), key),
-                    None => keys.get_shared(key),
-                };
-                let shown = shown.map(|shown| shown.value);
-                if !write.allows(self.now, shown) {
-                    return Err(difference(key, write, index, shown));
-                }
-            }
-        }
-        Ok(checked)
     }
 }
 

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use gossip_core::{Instant, MemberEvent};
 
+use super::Sim;
+use crate::fault::Fault;
+use crate::invariants::writes::difference;
 use crate::report::notes::seconds;
-use crate::{Fault, Sim};
 
 /// A condition on the whole simulation. An error says what is wrong.
 type Condition = Box<dyn FnMut(&Sim) -> Result<(), String> + Send>;
 
 /// A property and its state.
-pub(crate) struct Property {
+pub(super) struct Property {
     holds: Condition,
     within: Duration,
     /// The time since which the property is broken.
@@ -39,7 +41,44 @@ impl Sim {
         self.properties.push(Property { holds: Box::new(property), within, broken: None });
     }
 
-    pub(crate) fn check_properties(&mut self) {
+    /// Checks that all participating nodes show each key as its last write left it: with that value,
+    /// or not at all if the key was removed or its TTL is over. Returns the number of keys checked.
+    ///
+    /// The writes are those of [`Cx::set_key`](crate::Cx::set_key) and
+    /// [`Cx::remove_key`](crate::Cx::remove_key), in the order of virtual time. Own keys count while
+    /// their owner takes part. Call it after the nodes have [converged](Self::converged).
+    ///
+    /// The check excuses nothing, so it also reports the losses that the protocol allows: a writer
+    /// crashed before its write spread, or two nodes wrote a shared key without hearing of each other
+    /// and their wall clocks did not order the writes. Nodes know their wall clocks from the first
+    /// [`Fault::WallClock`](crate::Fault::WallClock) on, which may be one of zero seconds.
+    ///
+    /// # Errors
+    ///
+    /// The first key that differs, its last write, and what which node shows instead.
+    pub fn check_writes(&self) -> Result<usize, String> {
+        let mut checked = 0;
+        for (owner, key, write) in self.writes.iter() {
+            if owner.is_some_and(|owner| !self.is_present(owner)) {
+                continue;
+            }
+            checked += 1;
+            for index in self.present() {
+                let keys = self.node(index).keys();
+                let shown = match owner {
+                    Some(owner) => keys.get(&self.id(owner), key),
+                    None => keys.get_shared(key),
+                };
+                let shown = shown.map(|shown| shown.value);
+                if !write.allows(self.now, shown) {
+                    return Err(difference(key, write, index, shown));
+                }
+            }
+        }
+        Ok(checked)
+    }
+
+    pub(super) fn check_properties(&mut self) {
         if self.properties.is_empty() {
             return;
         }
@@ -65,12 +104,12 @@ impl Sim {
         panic!("seed {seed}, {now} s: {error}, since {since} s\n{story}");
     }
 
-    pub(crate) fn note_fault(&mut self, fault: &Fault) {
+    pub(super) fn note_fault(&mut self, fault: &Fault) {
         self.notes.add_fault(self.now, fault);
     }
 
     /// Notes what a node says about another.
-    pub(crate) fn note_event(&mut self, observer: usize, event: &MemberEvent<u32>) {
+    pub(super) fn note_event(&mut self, observer: usize, event: &MemberEvent<u32>) {
         if !self.notes.kept {
             return;
         }

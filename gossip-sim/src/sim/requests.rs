@@ -2,15 +2,14 @@
 
 use gossip_core::Request;
 
-use crate::Sim;
+use super::{Entry, Sim};
 use crate::host::Input;
 use crate::network::connection::{ConnectionId, Leg, Sent, Stage};
 use crate::network::traffic::Traffic;
-use crate::sim::Entry;
 
 impl Sim {
     /// Opens a connection for the request in `self.frame`.
-    pub(crate) fn connect(&mut self, client: usize, request: &Request<u32>) {
+    pub(super) fn connect(&mut self, client: usize, request: &Request<u32>) {
         let server = self.resolve(request.to);
         let life = self.hosts[client].life;
         let id = self.connections.open(
@@ -28,7 +27,7 @@ impl Sim {
     }
 
     /// Continues a connection, and drops one reference to it.
-    pub(crate) fn segments(&mut self, id: ConnectionId) {
+    pub(super) fn segments(&mut self, id: ConnectionId) {
         let connection = &self.connections[id];
         if !connection.finished {
             if connection.arriving {
@@ -106,7 +105,7 @@ impl Sim {
     }
 
     /// Handles the expiry of the deadline.
-    pub(crate) fn expire(&mut self, id: ConnectionId) {
+    pub(super) fn expire(&mut self, id: ConnectionId) {
         if !self.connections[id].finished {
             self.connections.finish(id);
             self.answer(id, Input::Failed(id));
@@ -115,7 +114,7 @@ impl Sim {
     }
 
     /// Lets the server read a request and reply at once, or close the connection if it rejects it.
-    pub(crate) fn handle_request(&mut self, index: usize, id: ConnectionId) {
+    pub(super) fn handle_request(&mut self, index: usize, id: ConnectionId) {
         let connection = &mut self.connections[id];
         let from = self.hosts[connection.client].source();
         let now = self.hosts[index].clock.shows(self.now);
@@ -137,7 +136,7 @@ impl Sim {
     }
 
     /// Lets the client read a reply.
-    pub(crate) fn handle_reply(&mut self, index: usize, id: ConnectionId) {
+    pub(super) fn handle_reply(&mut self, index: usize, id: ConnectionId) {
         let connection = &mut self.connections[id];
         let from = connection.server.map_or(u32::MAX, |server| self.hosts[server].address);
         let host = &mut self.hosts[index];

@@ -1,0 +1,72 @@
+//! Runs the applications of nodes.
+
+use std::any::Any;
+
+use super::Sim;
+use crate::host::app::{App, Cx, Hosted};
+use crate::random::Random;
+
+impl Sim {
+    /// Returns the application of a node. Returns `None` if the process is gone, or runs another
+    /// application.
+    #[must_use]
+    pub fn app<A: App>(&self, index: usize) -> Option<&A> {
+        let hosted = self.hosts[index].app.as_ref()?;
+        let app: &dyn Any = &*hosted.app;
+        app.downcast_ref()
+    }
+
+    /// Iterates over the applications of all processes, with the numbers of their nodes. Those of
+    /// paused and of stopped nodes are among them.
+    pub fn apps<A: App>(&self) -> impl Iterator<Item = (usize, &A)> {
+        (0..self.len()).filter_map(|index| Some((index, self.app(index)?)))
+    }
+
+    /// Calls the application of a node, as its user would.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the node is paused, or does not run this application.
+    pub fn call<A: App, R>(
+        &mut self,
+        index: usize,
+        call: impl FnOnce(&mut A, &mut Cx<'_>) -> R,
+    ) -> R {
+        assert!(!self.hosts[index].is_suspended(), "node {index} is paused");
+        let result = self.act(index, |app, cx| {
+            let app: &mut dyn Any = app;
+            app.downcast_mut().map(|app| call(app, cx))
+        });
+        let result = result.flatten();
+        let result = result.unwrap_or_else(|| panic!("node {index} does not run this application"));
+        self.drain(index);
+        result
+    }
+
+    /// Makes the application of a node whose process has just started.
+    pub(super) fn start_app(&mut self, index: usize) {
+        let Some(make) = &mut self.maker else { return };
+        let host = &mut self.hosts[index];
+        let Some(node) = &mut host.node else { return };
+        // The nodes use the streams without this bit.
+        let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.life);
+        let mut random = Random::new(self.config.seed, stream);
+        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
+        let writes = &mut self.writes;
+        let app = make(&mut Cx { now, index, node, random: &mut random, notes, writes, time });
+        host.app = Some(Hosted { app, random });
+    }
+
+    /// Lets the application of a node act. Returns `None` if the node has no application.
+    pub(super) fn act<R>(
+        &mut self,
+        index: usize,
+        act: impl FnOnce(&mut dyn App, &mut Cx<'_>) -> R,
+    ) -> Option<R> {
+        let host = &mut self.hosts[index];
+        let (node, Hosted { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
+        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
+        let writes = &mut self.writes;
+        Some(act(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
+    }
+}

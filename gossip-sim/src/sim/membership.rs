@@ -1,0 +1,99 @@
+//! Which node knows which, and whether all have converged.
+
+use gossip_core::{Member, NodeId};
+
+use super::Sim;
+use crate::invariants::keys::is_sound;
+
+impl Sim {
+    /// Returns whether a node takes part: it runs, and has not stopped.
+    #[must_use]
+    pub fn is_present(&self, index: usize) -> bool {
+        self.knowledge.is_present(index)
+    }
+
+    /// Iterates over the nodes that take part.
+    pub fn present(&self) -> impl Iterator<Item = usize> {
+        (0..self.len()).filter(|&index| self.is_present(index))
+    }
+
+    /// Returns whether a node lists another's present life as live.
+    #[must_use]
+    pub fn knows(&self, observer: usize, subject: usize) -> bool {
+        self.knowledge.knows(observer, subject)
+    }
+
+    /// Returns how many participating nodes list this one's last life as live.
+    #[must_use]
+    pub fn listed_by(&self, subject: usize) -> usize {
+        self.knowledge.listed(subject)
+    }
+
+    /// Returns how many ordered pairs of participating nodes know each other.
+    #[must_use]
+    pub fn known_pairs(&self) -> usize {
+        self.knowledge.known()
+    }
+
+    /// Returns how often a participating node lists one as live that does not take part.
+    #[must_use]
+    pub fn ghosts(&self) -> usize {
+        self.knowledge.ghosts()
+    }
+
+    /// Returns whether all participating nodes list exactly each other, in their present lives, as
+    /// live. Takes constant time.
+    #[must_use]
+    pub fn all_know_all(&self) -> bool {
+        let nodes = self.knowledge.present_nodes();
+        self.known_pairs() == nodes * nodes.saturating_sub(1) && self.ghosts() == 0
+    }
+
+    /// Returns whether all participating nodes are settled.
+    #[must_use]
+    pub fn all_settled(&self) -> bool {
+        self.present().all(|index| self.node(index).is_settled())
+    }
+
+    /// Checks that all participating nodes list exactly each other as live, and have equal fingerprints
+    /// of members and of keys. Reads all tables and stores, which is quadratic in the number of nodes.
+    ///
+    /// # Errors
+    ///
+    /// The first difference, as text.
+    pub fn converged(&self) -> Result<(), String> {
+        let mut present: Vec<NodeId> = self.present().map(|index| self.id(index)).collect();
+        present.sort_unstable();
+        let mut first = None;
+        for index in self.present() {
+            let node = self.node(index);
+            let live = node.members().filter(|member| member.status().is_live());
+            let mut live: Vec<NodeId> = live.map(Member::id).collect();
+            live.sort_unstable();
+            if live != present {
+                let (live, present) = (live.len(), present.len());
+                return Err(format!("node {index} lists {live} as live, {present} are"));
+            }
+            is_sound(node).map_err(|violation| format!("node {index}: {violation}"))?;
+            let fingerprints = (node.fingerprint(), node.keys().fingerprint());
+            let (other, expected) = *first.get_or_insert((index, fingerprints));
+            if fingerprints != expected {
+                let what = if fingerprints.0 == expected.0 { " of keys" } else { "" };
+                return Err(format!("the fingerprints{what} of nodes {index} and {other} differ"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Asserts that all have [converged](Self::converged).
+    ///
+    /// # Panics
+    ///
+    /// Panics with the seed, the time and the first difference otherwise.
+    pub fn assert_converged(&self) {
+        if let Err(difference) = self.converged() {
+            let (seed, now) = (self.config.seed, self.now.as_micros());
+            panic!("seed {seed}, {now} us: {difference}");
+        }
+    }
+}
