@@ -17,7 +17,8 @@ pub enum Fault {
     Crash(usize),
     /// The process of a node dies: [`Sim::exit`](crate::Sim::exit).
     Exit(usize),
-    /// A node restarts: [`Sim::restart`](crate::Sim::restart). It returns through the seeds of [`Sim::set_seeds`](crate::Sim::set_seeds).
+    /// A node restarts: [`Sim::restart`](crate::Sim::restart). It returns through the seeds of
+    /// [`Sim::set_seeds`](crate::Sim::set_seeds).
     Restart(usize),
     /// A node leaves: [`Sim::leave`](crate::Sim::leave).
     Leave(usize),
@@ -37,7 +38,7 @@ pub enum Fault {
         address: u32,
     },
     /// The packets of a node come from another address than the one that it advertises, as through
-    /// a network address translation. Packets to either address reach it. Not if the address is in
+    /// a NAT. Packets to either address reach it. Not if the address is in
     /// use.
     Translate {
         /// The node.

@@ -112,7 +112,7 @@ impl Cx<'_> {
         self.node.unsubscribe(topic);
     }
 
-    /// Asks members a question: [`Node::query`].
+    /// Sends a query to members: [`Node::query`].
     ///
     /// # Errors
     ///
@@ -127,12 +127,12 @@ impl Cx<'_> {
         self.node.query(self.now, topic, payload, targets, timeout)
     }
 
-    /// Lets the node report the questions on a topic: [`Node::accept_queries`].
+    /// Lets the node report the queries on a topic: [`Node::accept_queries`].
     pub fn accept_queries(&mut self, topic: Topic) {
         self.node.accept_queries(topic);
     }
 
-    /// Answers a question: [`Node::answer`].
+    /// Answers a query: [`Node::answer`].
     ///
     /// # Errors
     ///
@@ -141,8 +141,8 @@ impl Cx<'_> {
         self.node.answer(self.now, question, answer)
     }
 
-    /// Sets a key, optionally with a TTL: [`Node::set_key`]. [`Sim::check_writes`](crate::Sim::check_writes) then expects the
-    /// value on all nodes.
+    /// Sets a key, optionally with a TTL: [`Node::set_key`]. [`Sim::check_writes`](crate::Sim::check_writes) then
+    /// expects the value on all nodes.
     ///
     /// # Errors
     ///
@@ -155,7 +155,7 @@ impl Cx<'_> {
         ttl: Option<Duration>,
     ) -> Result<(), CommandError> {
         self.node.set_key(self.now, scope, key, value, ttl)?;
-        self.writes.note(scope, key, Write::set(self.index, self.time, value, ttl));
+        self.writes.record(scope, key, Write::set(self.index, self.time, value, ttl));
         Ok(())
     }
 
@@ -168,7 +168,7 @@ impl Cx<'_> {
     pub fn remove_key(&mut self, scope: Scope, key: &[u8]) -> Result<bool, CommandError> {
         let was_there = self.node.remove_key(self.now, scope, key)?;
         if was_there {
-            self.writes.note(scope, key, Write::removal(self.index, self.time));
+            self.writes.record(scope, key, Write::removal(self.index, self.time));
         }
         Ok(was_there)
     }
@@ -193,16 +193,16 @@ impl Cx<'_> {
     }
 }
 
-/// Makes the application of a node.
-pub(crate) type Maker = Box<dyn FnMut(&mut Cx<'_>) -> Box<dyn App> + Send>;
+/// Creates the application of a node.
+pub(crate) type AppFactory = Box<dyn FnMut(&mut Cx<'_>) -> Box<dyn App> + Send>;
 
 /// An application with its randomness.
-pub(crate) struct Hosted {
+pub(crate) struct HostedApp {
     pub(crate) app: Box<dyn App>,
     pub(crate) random: Random,
 }
 
-impl Hosted {
+impl HostedApp {
     pub(crate) fn due(&self) -> Option<Instant> {
         self.app.due()
     }

@@ -13,33 +13,33 @@ pub(crate) struct Clock {
     /// The point: the virtual time, and the time that the clock shows then. A clock that stands still
     /// has its point at the end of time.
     time: u64,
-    shows: u64,
+    reading: u64,
     /// Microseconds that the clock gains in a second of virtual time.
     rate: u32,
 }
 
 impl Clock {
     /// The rate of a true clock.
-    pub(crate) const RIGHT: u32 = MILLION as u32;
+    pub(crate) const NOMINAL_RATE: u32 = MILLION as u32;
     /// A clock that shows the virtual time.
-    pub(crate) const TRUE: Self = Self { time: 0, shows: 0, rate: Self::RIGHT };
+    pub(crate) const EXACT: Self = Self { time: 0, reading: 0, rate: Self::NOMINAL_RATE };
 
-    /// Returns what the clock shows at a virtual time.
-    pub(crate) fn shows(&self, time: Instant) -> Instant {
+    /// Reads the clock at a virtual time.
+    pub(crate) fn read(&self, time: Instant) -> Instant {
         let passed = time.as_micros().saturating_sub(self.time);
         let shown = match self.rate {
             // Nearly all clocks, so without the division.
-            Self::RIGHT => passed,
+            Self::NOMINAL_RATE => passed,
             rate => saturated(u128::from(passed) * u128::from(rate) / MILLION),
         };
-        Instant::from_micros(self.shows.saturating_add(shown))
+        Instant::from_micros(self.reading.saturating_add(shown))
     }
 
     /// Returns the earliest virtual time at which the clock shows at least `shown`.
-    pub(crate) fn reaches(&self, shown: Instant) -> Instant {
-        let left = shown.as_micros().saturating_sub(self.shows);
+    pub(crate) fn time_of(&self, shown: Instant) -> Instant {
+        let left = shown.as_micros().saturating_sub(self.reading);
         let passes = match self.rate {
-            Self::RIGHT => left,
+            Self::NOMINAL_RATE => left,
             rate => saturated((u128::from(left) * MILLION).div_ceil(u128::from(rate))),
         };
         Instant::from_micros(self.time.saturating_add(passes))
@@ -47,24 +47,27 @@ impl Clock {
 
     /// Lets the clock run at `rate` microseconds per second from now on.
     pub(crate) fn set_rate(&mut self, now: Instant, rate: u32) {
-        *self =
-            Self { time: self.time.max(now.as_micros()), shows: self.shows(now).as_micros(), rate };
+        *self = Self {
+            time: self.time.max(now.as_micros()),
+            reading: self.read(now).as_micros(),
+            rate,
+        };
     }
 
-    /// Lets the clock stand still until it [goes on](Self::go_on).
+    /// Lets the clock stand still until it [resumes](Self::resume).
     pub(crate) fn stop(&mut self, now: Instant) {
-        *self = Self { time: u64::MAX, shows: self.shows(now).as_micros(), ..*self };
+        *self = Self { time: u64::MAX, reading: self.read(now).as_micros(), ..*self };
     }
 
-    /// Lets a clock that stands still go on.
-    pub(crate) fn go_on(&mut self, now: Instant) {
+    /// Resumes a stopped clock.
+    pub(crate) fn resume(&mut self, now: Instant) {
         self.time = self.time.min(now.as_micros());
     }
 
     /// Moves the clock forward.
     pub(crate) fn jump(&mut self, now: Instant, by: Duration) {
-        let shows = (self.shows(now) + by).as_micros();
-        *self = Self { time: self.time.max(now.as_micros()), shows, ..*self };
+        let reading = (self.read(now) + by).as_micros();
+        *self = Self { time: self.time.max(now.as_micros()), reading, ..*self };
     }
 }
 
@@ -82,36 +85,36 @@ mod tests {
 
     #[test]
     fn a_clock_follows_its_rate_and_its_jumps() {
-        let mut clock = Clock::TRUE;
-        assert_eq!((clock.shows(at(7)), clock.reaches(at(7))), (at(7), at(7)));
+        let mut clock = Clock::EXACT;
+        assert_eq!((clock.read(at(7)), clock.time_of(at(7))), (at(7), at(7)));
         clock.set_rate(at(1_000), 1_500_000);
-        assert_eq!((clock.shows(at(1_000)), clock.shows(at(2_000))), (at(1_000), at(2_500)));
+        assert_eq!((clock.read(at(1_000)), clock.read(at(2_000))), (at(1_000), at(2_500)));
         clock.jump(at(2_000), Duration::from_micros(100));
-        assert_eq!((clock.shows(at(2_000)), clock.shows(at(2_002))), (at(2_600), at(2_603)));
+        assert_eq!((clock.read(at(2_000)), clock.read(at(2_002))), (at(2_600), at(2_603)));
     }
 
     #[test]
     fn a_clock_that_stands_still_goes_on_where_it_stood() {
-        let mut clock = Clock::TRUE;
+        let mut clock = Clock::EXACT;
         clock.stop(at(1_000));
         clock.set_rate(at(2_000), 2_000_000);
-        assert_eq!((clock.shows(at(9_000)), clock.reaches(at(1_001))), (at(1_000), at(u64::MAX)));
-        clock.go_on(at(9_000));
-        assert_eq!(clock.shows(at(9_001)), at(1_002));
+        assert_eq!((clock.read(at(9_000)), clock.time_of(at(1_001))), (at(1_000), at(u64::MAX)));
+        clock.resume(at(9_000));
+        assert_eq!(clock.read(at(9_001)), at(1_002));
     }
 
     #[test]
     fn a_deadline_is_reached_at_the_first_microsecond() {
         for rate in [1, 333_333, 999_999, 1_000_000, 1_000_001, 3_000_000] {
-            let mut clock = Clock::TRUE;
+            let mut clock = Clock::EXACT;
             clock.set_rate(at(100), rate);
             for deadline in (100..2_000).map(at) {
-                let time = clock.reaches(deadline);
-                assert!(clock.shows(time) >= deadline);
+                let time = clock.time_of(deadline);
+                assert!(clock.read(time) >= deadline);
                 let before = at(time.as_micros() - 1);
-                assert!(time == at(100) || clock.shows(before) < deadline, "rate {rate}");
+                assert!(time == at(100) || clock.read(before) < deadline, "rate {rate}");
             }
         }
-        assert_eq!(Clock::TRUE.reaches(at(u64::MAX)), at(u64::MAX));
+        assert_eq!(Clock::EXACT.time_of(at(u64::MAX)), at(u64::MAX));
     }
 }

@@ -7,10 +7,10 @@ use gossip_core::{CommandError, Instant};
 use super::Host;
 
 /// Time between two checks whether a file is out of date.
-const PERIOD: Duration = Duration::from_secs(5);
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Part of the grace period after which a file is written anew.
-const FRESH: u32 = 8;
+const REWRITES_PER_GRACE: u32 = 8;
 
 /// The shared keys of a node at one moment, as they are on the disk of its host:
 /// [`Sim::keep_keys_files`](crate::Sim::keep_keys_files).
@@ -28,8 +28,8 @@ impl Host {
     /// Gives the node the keys of the file, and drops the events that this causes. Returns `None` without a file.
     pub(crate) fn restore_keys(&mut self, time: Instant) -> Option<Result<usize, CommandError>> {
         let (file, node) = (self.keys_file.as_ref()?, self.node.as_mut()?);
-        let now = self.clock.shows(time);
-        let away = self.wall_clock.shows(time).saturating_sub(file.written_at);
+        let now = self.clock.read(time);
+        let away = self.wall_clock.read(time).saturating_sub(file.written_at);
         let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(away));
         while node.poll_event().is_some() {}
         Some(restored)
@@ -37,20 +37,20 @@ impl Host {
 
     /// Writes the keys file if its time has come and it is out of date.
     pub(crate) fn save_keys(&mut self, time: Instant) {
-        let now = self.clock.shows(time);
+        let now = self.clock.read(time);
         let Some(node) = &self.node else { return };
-        if self.keys_due.is_none_or(|due| due > now) {
+        if self.save_keys_at.is_none_or(|due| due > now) {
             return;
         }
         // A node that has stopped changes no more.
-        self.keys_due = (!node.is_stopped()).then_some(now + PERIOD);
+        self.save_keys_at = (!node.is_stopped()).then_some(now + SAVE_INTERVAL);
         let fingerprint = node.keys().shared_fingerprint();
-        let fresh = node.config().keys.grace / FRESH;
-        let is_fresh = |file: &KeysFile| file.fingerprint == fingerprint && now < file.at + fresh;
+        let max_age = node.config().keys.grace / REWRITES_PER_GRACE;
+        let is_fresh = |file: &KeysFile| file.fingerprint == fingerprint && now < file.at + max_age;
         if !self.keys_file.as_ref().is_some_and(is_fresh) {
             let mut bytes = Vec::new();
             node.export_shared_keys(now, &mut bytes);
-            let written_at = self.wall_clock.shows(time);
+            let written_at = self.wall_clock.read(time);
             self.keys_file = Some(KeysFile { at: now, written_at, fingerprint, bytes });
         }
     }

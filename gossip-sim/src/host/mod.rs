@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use gossip_core::{Config, Instant, Local, Node};
 
-use crate::host::app::Hosted;
+use crate::host::app::HostedApp;
 use crate::host::clock::Clock;
 use crate::host::keys_file::KeysFile;
 use crate::host::wall_clock::WallClock;
@@ -59,12 +59,12 @@ pub(crate) const NEVER: u64 = u64::MAX;
 
 pub(crate) struct Host {
     pub(crate) state: State,
-    /// The life of this host. Packets for an earlier life are lost.
-    pub(crate) life: u32,
+    /// The number of processes that have ended on this host. Packets for an earlier generation are lost.
+    pub(crate) generation: u32,
     /// The earliest entry in the timeline that wakes the node. Entries for other times are out of
     /// date.
-    pub(crate) wake: u64,
-    /// Number of pauses of this life.
+    pub(crate) wake_at: u64,
+    /// Number of pauses of this generation.
     pub(crate) pauses: u64,
     /// The address of the host, which the node may not know.
     pub(crate) address: u32,
@@ -74,11 +74,11 @@ pub(crate) struct Host {
     pub(crate) wall_clock: WallClock,
     pub(crate) keys_file: Option<KeysFile>,
     /// When to look whether the keys file is out of date, by the clock of the node.
-    pub(crate) keys_due: Option<Instant>,
-    /// The nodes that each life of the node keeps contacting.
+    pub(crate) save_keys_at: Option<Instant>,
+    /// The nodes that each generation of the node keeps contacting.
     pub(crate) seeds: Vec<usize>,
     pub(crate) node: Option<Node<u32>>,
-    pub(crate) app: Option<Hosted>,
+    pub(crate) app: Option<HostedApp>,
     pub(crate) local: Local<u32>,
     pub(crate) config: Config,
     /// Input that waits.
@@ -86,7 +86,7 @@ pub(crate) struct Host {
     /// Microseconds that each datagram takes, sent or received.
     pub(crate) datagram_time: u64,
     /// When the host has done all its work, in microseconds of virtual time.
-    pub(crate) free_at: u64,
+    pub(crate) busy_until: u64,
     pub(crate) traffic: Traffic,
 }
 
@@ -94,15 +94,15 @@ impl Host {
     pub(crate) fn new(local: Local<u32>, config: Config) -> Self {
         Self {
             state: State::Down,
-            life: 0,
-            wake: NEVER,
+            generation: 0,
+            wake_at: NEVER,
             pauses: 0,
             address: local.address,
             source: None,
-            clock: Clock::TRUE,
+            clock: Clock::EXACT,
             wall_clock: WallClock::default(),
             keys_file: None,
-            keys_due: None,
+            save_keys_at: None,
             seeds: Vec::new(),
             node: None,
             app: None,
@@ -110,7 +110,7 @@ impl Host {
             config,
             inbox: VecDeque::new(),
             datagram_time: 0,
-            free_at: 0,
+            busy_until: 0,
             traffic: Traffic::default(),
         }
     }
@@ -127,35 +127,35 @@ impl Host {
 
     /// Returns the virtual time of the next deadline of the node, its application or its keys file, or
     /// when the host can read more input.
-    pub(crate) fn due(&self) -> Option<Instant> {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let node = self.node.as_ref().and_then(Node::poll_timeout);
-        let app = self.app.as_ref().and_then(Hosted::due);
-        let first = node.into_iter().chain(app).chain(self.keys_due).min();
+        let app = self.app.as_ref().and_then(HostedApp::due);
+        let first = node.into_iter().chain(app).chain(self.save_keys_at).min();
         let reads = self.state == State::Running && !self.inbox.is_empty();
-        let read = reads.then(|| Instant::from_micros(self.free_at));
-        first.map(|first| self.clock.reaches(first)).into_iter().chain(read).min()
+        let read = reads.then(|| Instant::from_micros(self.busy_until));
+        first.map(|first| self.clock.time_of(first)).into_iter().chain(read).min()
     }
 
     /// Adds a datagram to the work of the host. Returns in how many microseconds it is done.
-    pub(crate) fn work(&mut self, now: Instant) -> u64 {
+    pub(crate) fn spend_datagram_time(&mut self, now: Instant) -> u64 {
         let now = now.as_micros();
-        self.free_at = self.free_at.max(now) + self.datagram_time;
-        self.free_at - now
+        self.busy_until = self.busy_until.max(now) + self.datagram_time;
+        self.busy_until - now
     }
 
     /// Takes the next input that waits, if the host reads it now.
     pub(crate) fn next_input(&mut self, now: Instant) -> Option<Input> {
-        let reads = self.state == State::Running && self.is_free(now);
+        let reads = self.state == State::Running && self.is_idle(now);
         if reads { self.inbox.pop_front() } else { None }
     }
 
     /// Returns whether the host has done all its work.
-    pub(crate) fn is_free(&self, now: Instant) -> bool {
-        self.free_at <= now.as_micros()
+    pub(crate) fn is_idle(&self, now: Instant) -> bool {
+        self.busy_until <= now.as_micros()
     }
 
-    /// Returns whether this life of the host still has a process.
-    pub(crate) fn lives(&self, life: u32) -> bool {
-        self.life == life && self.state.has_process()
+    /// Returns whether this generation of the host still has a process.
+    pub(crate) fn is_running_generation(&self, generation: u32) -> bool {
+        self.generation == generation && self.state.has_process()
     }
 }

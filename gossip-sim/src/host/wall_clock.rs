@@ -7,30 +7,30 @@ use crate::random::Random;
 /// The wall clock at the origin of virtual time, in milliseconds since 1970: in January 2027.
 const ORIGIN: u64 = 1_800_000_000_000;
 
-/// Milliseconds by which a wall clock may run apart from the node's own before the node is told.
-const STEP: u64 = 50;
+/// Milliseconds by which a wall clock may run apart from the node's own before the node gets it anew.
+const MAX_DRIFT: u64 = 50;
 
 /// Milliseconds from which on such a step is a jump.
-const JUMP: u64 = 1_000;
+const MIN_JUMP: u64 = 1_000;
 
 /// The wall clock of a host.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WallClock {
     /// Seconds by which it is ahead.
     pub(crate) ahead: i64,
-    /// The time that it showed at the origin of the node's own clock, as the node was last told.
-    told: Option<u64>,
+    /// The time that it showed at the origin of the node's own clock, when the node last got it.
+    synced: Option<u64>,
 }
 
 impl WallClock {
-    /// Returns what the clock shows at a virtual time, in milliseconds since 1970.
-    pub(crate) fn shows(&self, time: Instant) -> u64 {
+    /// Reads the clock at a virtual time, in milliseconds since 1970.
+    pub(crate) fn read(&self, time: Instant) -> u64 {
         (ORIGIN + time.as_micros() / 1_000).saturating_add_signed(self.ahead.saturating_mul(1_000))
     }
 
-    /// Forgets what an earlier life of the node was told.
+    /// Forgets what the previous generation of the node got.
     pub(crate) fn restart(&mut self) {
-        self.told = None;
+        self.synced = None;
     }
 
     /// Gives a node the wall clock, unless the node has it. `now` is the node's own clock at the virtual `time`.
@@ -43,15 +43,15 @@ impl WallClock {
         time: Instant,
         entropy: &mut Random,
     ) {
-        let wall = self.shows(time);
+        let wall = self.read(time);
         let origin = wall.saturating_sub(now.as_micros() / 1_000);
-        let told = self.told;
-        if told.is_some_and(|told| told.abs_diff(origin) <= STEP) {
+        let synced = self.synced;
+        if synced.is_some_and(|synced| synced.abs_diff(origin) <= MAX_DRIFT) {
             return;
         }
-        self.told = Some(origin);
+        self.synced = Some(origin);
         node.set_wall_clock(now, wall);
-        if told.is_some_and(|told| told.abs_diff(origin) > JUMP) {
+        if synced.is_some_and(|synced| synced.abs_diff(origin) > MIN_JUMP) {
             node.reseed(&entropy.bytes());
         }
     }

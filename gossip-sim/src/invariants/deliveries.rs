@@ -1,6 +1,6 @@
-//! The deliveries that are owed: the bookkeeping that finds a lost message.
+//! The pending deliveries: the bookkeeping that finds a lost message.
 //!
-//! When a node publishes, a delivery to each subscriber is owed until that member reports the message. A gap
+//! When a node publishes, a delivery to each subscriber is pending until that member reports the message. A gap
 //! does not replace it. A fault cancels the deliveries to its node, and those of the messages of this node.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossip_core::{Instant, Topic};
 use twox_hash::XxHash3_64;
 
-use crate::report::notes::seconds;
+use crate::report::notes::format_seconds;
 
 /// A message, and the members that have not reported it.
 pub(crate) struct Message {
@@ -18,7 +18,7 @@ pub(crate) struct Message {
     at: Instant,
     /// The members to which it has to be delivered, and whether each has reported a gap with its number. That gap
     /// may be of an earlier generation, so it settles nothing.
-    owed: BTreeMap<usize, bool>,
+    pending: BTreeMap<usize, bool>,
 }
 
 impl Message {
@@ -26,10 +26,10 @@ impl Message {
         topic: Topic,
         payload: &[u8],
         at: Instant,
-        owed: impl Iterator<Item = usize>,
+        pending: impl Iterator<Item = usize>,
     ) -> Self {
-        let owed = owed.map(|member| (member, false)).collect();
-        Self { topic, digest: XxHash3_64::oneshot(payload), at, owed }
+        let pending = pending.map(|member| (member, false)).collect();
+        Self { topic, digest: XxHash3_64::oneshot(payload), at, pending }
     }
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Deliveries {
     /// The messages by origin and sequence number.
     messages: BTreeMap<(usize, u64), Message>,
     /// The number of those that were made.
-    made: usize,
+    delivered: usize,
 }
 
 impl Deliveries {
@@ -64,41 +64,43 @@ impl Deliveries {
     /// Returns the number of deliveries made, or describes the first one that a present member lacks.
     pub(crate) fn check(&self, is_present: impl Fn(usize) -> bool) -> Result<usize, String> {
         let missing = self.messages.iter().filter_map(|(&(origin, sequence), message)| {
-            let mut owed = message.owed.iter().filter(|&(&member, _)| is_present(member));
-            owed.next().map(|(&member, &is_told)| (message.at, origin, sequence, member, is_told))
+            let mut pending = message.pending.iter().filter(|&(&member, _)| is_present(member));
+            pending
+                .next()
+                .map(|(&member, &has_gap)| (message.at, origin, sequence, member, has_gap))
         });
-        let Some((at, origin, sequence, member, is_told)) = missing.min() else {
-            return Ok(self.made);
+        let Some((at, origin, sequence, member, has_gap)) = missing.min() else {
+            return Ok(self.delivered);
         };
-        let gap = if is_told { "which reported a gap" } else { "which reported no gap" };
-        let at = seconds(at);
+        let gap = if has_gap { "which reported a gap" } else { "which reported no gap" };
+        let at = format_seconds(at);
         Err(format!(
             "message {sequence} of node {origin}, of {at} s, is missing at node {member}, {gap}"
         ))
     }
 
     /// Cancels the deliveries for which this holds, by origin and member.
-    pub(crate) fn cancel(&mut self, is_void: impl Fn(usize, usize) -> bool) {
+    pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(usize, usize) -> bool) {
         for (&(origin, _), message) in &mut self.messages {
-            message.owed.retain(|&member, _| !is_void(origin, member));
+            message.pending.retain(|&member, _| !is_cancelled(origin, member));
         }
     }
 
     /// Cancels the deliveries to a node, and those of its messages.
-    pub(crate) fn excuse(&mut self, node: usize) {
+    pub(crate) fn cancel_node(&mut self, node: usize) {
         self.messages.retain(|&(origin, _), _| origin != node);
         self.cancel(|_, member| member == node);
     }
 
-    /// Notes that the process of a node has ended. What it published before it left is still owed.
-    pub(crate) fn end(&mut self, node: usize, has_left: bool) {
+    /// Notes that the process of a node has ended. What it published before it left is still expected.
+    pub(crate) fn on_stop(&mut self, node: usize, has_left: bool) {
         self.subscribers.retain(|&(_, subscriber)| subscriber != node);
         if !has_left {
-            self.excuse(node);
+            self.cancel_node(node);
         }
     }
 
-    pub(crate) fn report(
+    pub(crate) fn on_message(
         &mut self,
         node: usize,
         topic: Topic,
@@ -109,11 +111,11 @@ impl Deliveries {
         if let Some(message) = self.messages.get_mut(&(origin, sequence))
             && (message.topic, message.digest) == (topic, XxHash3_64::oneshot(payload))
         {
-            self.made += usize::from(message.owed.remove(&node).is_some());
+            self.delivered += usize::from(message.pending.remove(&node).is_some());
         }
     }
 
-    pub(crate) fn report_gap(
+    pub(crate) fn on_gap(
         &mut self,
         node: usize,
         topic: Topic,
@@ -123,9 +125,9 @@ impl Deliveries {
     ) {
         for (_, message) in self.messages.range_mut((origin, first)..=(origin, last)) {
             if message.topic == topic
-                && let Some(is_told) = message.owed.get_mut(&node)
+                && let Some(has_gap) = message.pending.get_mut(&node)
             {
-                *is_told = true;
+                *has_gap = true;
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The laws of replicated keys, checked at every event.
+//! The invariants of replicated keys, checked at every event.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -8,11 +8,11 @@ use twox_hash::XxHash3_64;
 use crate::invariants::Violation;
 
 /// The owner of a key, if it has one, and the key.
-type Name = (Option<NodeId>, Box<[u8]>);
+type KeyId = (Option<NodeId>, Box<[u8]>);
 
 /// A key according to an observer's events.
 #[derive(Default)]
-struct Seen {
+struct KeyHistory {
     /// The version that it shows, unless the key is gone.
     version: Option<u64>,
     /// A hash of each version that it has shown, with its value: writers that did not hear of each other
@@ -23,17 +23,17 @@ struct Seen {
 /// The keys that all observers reported.
 #[derive(Default)]
 pub(crate) struct KeyChecks {
-    observers: BTreeMap<usize, HashMap<Name, Seen>>,
+    observers: BTreeMap<usize, HashMap<KeyId, KeyHistory>>,
 }
 
 impl KeyChecks {
-    /// Resets an observer that begins a new life, or has incomplete events.
+    /// Resets an observer that begins a new generation, or has incomplete events.
     pub(crate) fn reset(&mut self, observer: usize) {
         self.observers.remove(&observer);
     }
 
     /// Checks an event of an observer against its node.
-    pub(crate) fn event(
+    pub(crate) fn check_event(
         &mut self,
         observer: usize,
         node: &Node<u32>,
@@ -42,7 +42,7 @@ impl KeyChecks {
         let seen = self.observers.entry(observer).or_default();
         match event {
             Event::Key(KeyEvent::Changed { owner, key }) => {
-                return changed(seen, node, (*owner, key.clone()));
+                return check_change(seen, node, (*owner, key.clone()));
             }
             Event::Key(KeyEvent::Removed { owner, key }) => {
                 seen.entry((*owner, key.clone())).or_default().version = None;
@@ -58,17 +58,21 @@ impl KeyChecks {
 
 /// Checks that a key does not go back to an earlier version, and that none returns that was replaced,
 /// removed or ended.
-fn changed(seen: &mut HashMap<Name, Seen>, node: &Node<u32>, name: Name) -> Result<(), Violation> {
+fn check_change(
+    seen: &mut HashMap<KeyId, KeyHistory>,
+    node: &Node<u32>,
+    name: KeyId,
+) -> Result<(), Violation> {
     let value = match &name {
         (Some(owner), key) => node.keys().get(owner, key),
         (None, key) => node.keys().get_shared(key),
     };
-    // The next event tells that the key has gone again.
+    // The next event reports that the key has gone again.
     let Some(value) = value else { return Ok(()) };
     if name.0.is_some() && matches!(value.owner_status, None | Some(Status::Left)) {
         return Err(format!("it shows a key of {:?}, which is no member", name.0));
     }
-    let Seen { version, shown } = seen.entry(name).or_default();
+    let KeyHistory { version, shown } = seen.entry(name).or_default();
     let before = version.replace(value.version);
     if before > Some(value.version) {
         return Err(format!("after version {before:?} it shows {value:?}"));
@@ -83,7 +87,7 @@ fn changed(seen: &mut HashMap<Name, Seen>, node: &Node<u32>, name: Name) -> Resu
 
 /// Checks the size of a node's store against its limits, and the eighth more that it takes from others. Takes
 /// constant time.
-pub(crate) fn within_limits(node: &Node<u32>) -> Result<(), Violation> {
+pub(crate) fn check_limits(node: &Node<u32>) -> Result<(), Violation> {
     let (keys, limits) = (node.keys(), &node.config().keys);
     let (records, bytes) = (keys.records(), keys.bytes());
     let with_others = |limit: usize| limit + limit / 8;
@@ -95,7 +99,7 @@ pub(crate) fn within_limits(node: &Node<u32>) -> Result<(), Violation> {
 
 /// Checks that a node counts the bytes of its keys, and shows owned keys of members alone. Reads the
 /// whole store.
-pub(crate) fn is_sound(node: &Node<u32>) -> Result<(), Violation> {
+pub(crate) fn check_store(node: &Node<u32>) -> Result<(), Violation> {
     let keys = node.keys();
     let (mut shown, mut bytes) = (0, 0);
     for value in keys.iter() {
@@ -145,11 +149,11 @@ mod tests {
 
     fn check(events: &[(u8, Event<u32>)]) -> Result<(), Violation> {
         let mut checks = KeyChecks::default();
-        events.iter().try_for_each(|(times, event)| checks.event(3, &node(*times), event))
+        events.iter().try_for_each(|(times, event)| checks.check_event(3, &node(*times), event))
     }
 
     #[test]
-    fn earlier_version_breaks_the_law() {
+    fn earlier_version_is_a_violation() {
         assert_eq!(check(&[(1, changed()), (2, changed()), (2, changed())]), Ok(()));
         assert!(check(&[(2, changed()), (1, changed())]).is_err());
     }
@@ -163,16 +167,16 @@ mod tests {
     }
 
     #[test]
-    fn counter_with_short_values_breaks_no_law() {
+    fn counter_with_short_values_is_no_violation() {
         let (mut checks, mut node) = (KeyChecks::default(), node(0));
         for count in 0..1_000 {
             node.set_key(NOW, Scope::Own, KEY, count.to_string().as_bytes(), None).unwrap();
-            assert_eq!(checks.event(3, &node, &changed()), Ok(()));
+            assert_eq!(checks.check_event(3, &node, &changed()), Ok(()));
         }
     }
 
     #[test]
-    fn new_life_begins_at_any_version() {
+    fn new_generation_begins_at_any_version() {
         let voided = Event::Key(KeyEvent::Voided { owner: local(0).id });
         assert_eq!(check(&[(2, changed()), (0, voided), (1, changed())]), Ok(()));
     }
@@ -182,6 +186,6 @@ mod tests {
         let mut node = node(2);
         node.set_key(NOW, Scope::Shared, b"other", &[0; 100], None).unwrap();
         node.remove_key(NOW, Scope::Own, KEY).unwrap();
-        assert_eq!((is_sound(&node), within_limits(&node)), (Ok(()), Ok(())));
+        assert_eq!((check_store(&node), check_limits(&node)), (Ok(()), Ok(())));
     }
 }

@@ -1,4 +1,4 @@
-//! The laws of the protocol, checked at every event.
+//! The invariants of the protocol, checked at every event.
 
 pub(crate) mod deliveries;
 pub(crate) mod keys;
@@ -13,7 +13,7 @@ use crate::invariants::topics::TopicChecks;
 
 /// The state of a subject according to an observer's events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Said {
+enum Reported {
     #[default]
     Nothing,
     Live,
@@ -26,11 +26,11 @@ enum Said {
 
 #[derive(Clone, Copy, Default)]
 struct View {
-    said: Said,
+    reported: Reported,
     /// The last reported incarnation.
     incarnation: Incarnation,
-    /// The parts of a claim that an application sees, as the last `Up` or `Updated` told them.
-    shown: u64,
+    /// The parts of a claim that an application sees, as the last `Up` or `Updated` reported them.
+    claim_hash: u64,
 }
 
 /// A violation, as text.
@@ -42,37 +42,37 @@ pub(crate) struct Checks {
     /// States by observer and subject.
     views: Vec<Vec<View>>,
     /// Subjects of the events since the last check of the table.
-    told: Vec<usize>,
+    unchecked: Vec<usize>,
     pub(crate) keys: KeyChecks,
     pub(crate) topics: TopicChecks,
 }
 
 impl Checks {
-    /// Resets an observer that begins a new life, or has incomplete events.
+    /// Resets an observer that begins a new generation, or has incomplete events.
     pub(crate) fn reset(&mut self, observer: usize) {
         if let Some(views) = self.views.get_mut(observer) {
             views.clear();
         }
-        self.told.clear();
+        self.unchecked.clear();
         self.keys.reset(observer);
         self.topics.reset(observer);
     }
 
     /// Sets the state of a subject from the observer's table.
-    pub(crate) fn read(&mut self, observer: usize, subject: usize, member: &Member<u32>) {
-        let said = match member.status() {
-            Status::Suspect => Said::Suspect,
-            Status::Dead => Said::Dead,
-            Status::Left => Said::Left,
-            _ => Said::Live,
+    pub(crate) fn set_from_table(&mut self, observer: usize, subject: usize, member: &Member<u32>) {
+        let reported = match member.status() {
+            Status::Suspect => Reported::Suspect,
+            Status::Dead => Reported::Dead,
+            Status::Left => Reported::Left,
+            _ => Reported::Live,
         };
-        let (incarnation, shown) = (member.incarnation(), shown(member));
-        *self.view(observer, subject) = View { said, incarnation, shown };
+        let (incarnation, claim_hash) = (member.incarnation(), claim_hash(member));
+        *self.view(observer, subject) = View { reported, incarnation, claim_hash };
     }
 
-    /// Checks an event about a subject. `alive` is the truth: whether a process runs with the life
+    /// Checks an event about a subject. `alive` is the truth: whether a process runs with the generation
     /// in the event.
-    pub(crate) fn event(
+    pub(crate) fn check_event(
         &mut self,
         observer: usize,
         subject: usize,
@@ -81,50 +81,52 @@ impl Checks {
     ) -> Result<(), Violation> {
         let view = self.view(observer, subject);
         let before = *view;
-        let Some((said, member)) = read(event) else {
-            view.said = Said::Forgotten;
-            return match before.said {
-                Said::Live | Said::Suspect => Err(format!("a live member is forgotten: {event:?}")),
+        let Some((reported, member)) = parse_event(event) else {
+            view.reported = Reported::Forgotten;
+            return match before.reported {
+                Reported::Live | Reported::Suspect => {
+                    Err(format!("a live member is forgotten: {event:?}"))
+                }
                 _ => Ok(()),
             };
         };
         // An update does not tell whether a suspect has refuted. The next event does.
-        let said = said.unwrap_or(before.said);
-        let shown = if tells_all(event) { shown(member) } else { before.shown };
-        let after = View { said, incarnation: member.incarnation(), shown };
+        let reported = reported.unwrap_or(before.reported);
+        let claim_hash = if has_full_claim(event) { claim_hash(member) } else { before.claim_hash };
+        let after = View { reported, incarnation: member.incarnation(), claim_hash };
         *view = after;
-        self.told.push(subject);
-        if !follows(before, after, event, alive) {
-            let View { said, incarnation, .. } = before;
-            return Err(format!("after {said:?} at {incarnation:?} cannot come {event:?}"));
+        self.unchecked.push(subject);
+        if !is_valid_transition(before, after, event, alive) {
+            let View { reported, incarnation, .. } = before;
+            return Err(format!("after {reported:?} at {incarnation:?} cannot come {event:?}"));
         }
         Ok(())
     }
 
     /// Checks that the table agrees with the last events, after all outputs are drained.
-    pub(crate) fn drained(
+    pub(crate) fn check_table(
         &mut self,
         observer: usize,
         node: &Node<u32>,
         id: impl Fn(usize) -> gossip_core::NodeId,
     ) -> Result<(), Violation> {
-        while let Some(subject) = self.told.pop() {
+        while let Some(subject) = self.unchecked.pop() {
             let view = *self.view(observer, subject);
             let member = node.member(&id(subject));
-            let consistent = match (view.said, member) {
-                (Said::Forgotten | Said::Nothing, _) => true,
-                (said, Some(member)) => {
+            let consistent = match (view.reported, member) {
+                (Reported::Forgotten | Reported::Nothing, _) => true,
+                (reported, Some(member)) => {
                     let is_live = member.status().is_live();
-                    status_fits(said, member.status())
+                    status_matches(reported, member.status())
                         && member.incarnation() == view.incarnation
-                        && (!is_live || shown(member) == view.shown)
+                        && (!is_live || claim_hash(member) == view.claim_hash)
                 }
                 (_, None) => false,
             };
             if !consistent {
-                let View { said, incarnation, .. } = view;
+                let View { reported, incarnation, .. } = view;
                 return Err(format!(
-                    "events say {said:?} at {incarnation:?}, the table says {member:?}"
+                    "events say {reported:?} at {incarnation:?}, the table says {member:?}"
                 ));
             }
         }
@@ -145,67 +147,75 @@ impl Checks {
 
 /// Returns the member of an event and its new state, if the event changes it; `None` if the event
 /// reports that a member is forgotten.
-fn read(event: &Event<u32>) -> Option<(Option<Said>, &Member<u32>)> {
+fn parse_event(event: &Event<u32>) -> Option<(Option<Reported>, &Member<u32>)> {
     match event {
         Event::Member(MemberEvent::Up { member })
-        | Event::Member(MemberEvent::Refuted { member }) => Some((Some(Said::Live), member)),
+        | Event::Member(MemberEvent::Refuted { member }) => Some((Some(Reported::Live), member)),
         Event::Member(MemberEvent::Updated { member, .. }) => Some((None, member)),
-        Event::Member(MemberEvent::Suspected { member }) => Some((Some(Said::Suspect), member)),
-        Event::Member(MemberEvent::Failed { member, .. }) => Some((Some(Said::Dead), member)),
-        Event::Member(MemberEvent::Left { member }) => Some((Some(Said::Left), member)),
+        Event::Member(MemberEvent::Suspected { member }) => Some((Some(Reported::Suspect), member)),
+        Event::Member(MemberEvent::Failed { member, .. }) => Some((Some(Reported::Dead), member)),
+        Event::Member(MemberEvent::Left { member }) => Some((Some(Reported::Left), member)),
         _ => None,
     }
 }
 
 /// Returns whether the event reports the whole claim of its member, and not just a new status.
-fn tells_all(event: &Event<u32>) -> bool {
+fn has_full_claim(event: &Event<u32>) -> bool {
     matches!(event, Event::Member(MemberEvent::Up { .. } | MemberEvent::Updated { .. }))
 }
 
 /// Returns a hash of the epoch, the address and the metadata of a member.
-fn shown(member: &Member<u32>) -> u64 {
-    let life_and_place = member.epoch().get() << 24 | u64::from(*member.address());
-    XxHash3_64::oneshot_with_seed(life_and_place, member.meta())
+fn claim_hash(member: &Member<u32>) -> u64 {
+    let epoch_and_address = member.epoch().get() << 24 | u64::from(*member.address());
+    XxHash3_64::oneshot_with_seed(epoch_and_address, member.meta())
 }
 
-fn status_fits(said: Said, status: Status) -> bool {
-    match said {
-        Said::Live => matches!(status, Status::Up | Status::Leaving),
-        Said::Suspect => status == Status::Suspect,
-        Said::Dead => status == Status::Dead,
-        Said::Left => status == Status::Left,
-        Said::Nothing | Said::Forgotten => true,
+fn status_matches(reported: Reported, status: Status) -> bool {
+    match reported {
+        Reported::Live => matches!(status, Status::Up | Status::Leaving),
+        Reported::Suspect => status == Status::Suspect,
+        Reported::Dead => status == Status::Dead,
+        Reported::Left => status == Status::Left,
+        Reported::Nothing | Reported::Forgotten => true,
     }
 }
 
 /// Returns whether an event may follow the state before. While a member is known, its incarnation
-/// never goes back. A member never returns in a life or incarnation that was reported to have
+/// never goes back. A member never returns in a generation or incarnation that was reported to have
 /// ended.
-fn follows(before: View, after: View, event: &Event<u32>, alive: bool) -> bool {
+fn is_valid_transition(before: View, after: View, event: &Event<u32>, alive: bool) -> bool {
     let later = after.incarnation > before.incarnation;
     let not_earlier = after.incarnation >= before.incarnation;
-    let was_live = matches!(before.said, Said::Live | Said::Suspect);
+    let was_live = matches!(before.reported, Reported::Live | Reported::Suspect);
     match event {
-        Event::Member(MemberEvent::Up { member }) => match before.said {
-            Said::Nothing => true,
-            Said::Dead => later,
+        Event::Member(MemberEvent::Up { member }) => match before.reported {
+            Reported::Nothing => true,
+            Reported::Dead => later,
             // A member that was suspected while leaving may refute and go on leaving.
-            Said::Left => life(after) > life(before) || later && member.status() == Status::Leaving,
-            Said::Forgotten => later || alive,
-            Said::Live | Said::Suspect => false,
+            Reported::Left => {
+                generation(after) > generation(before)
+                    || later && member.status() == Status::Leaving
+            }
+            Reported::Forgotten => later || alive,
+            Reported::Live | Reported::Suspect => false,
         },
         Event::Member(MemberEvent::Updated { .. }) => was_live && not_earlier,
-        Event::Member(MemberEvent::Suspected { .. }) => before.said == Said::Live && not_earlier,
-        Event::Member(MemberEvent::Refuted { .. }) => before.said == Said::Suspect && not_earlier,
+        Event::Member(MemberEvent::Suspected { .. }) => {
+            before.reported == Reported::Live && not_earlier
+        }
+        Event::Member(MemberEvent::Refuted { .. }) => {
+            before.reported == Reported::Suspect && not_earlier
+        }
         Event::Member(MemberEvent::Failed { .. }) => was_live && not_earlier,
-        // A node may first hear of a later life as dead, without an event, and then as left.
+        // A node may first hear of a later generation as dead, without an event, and then as left.
         Event::Member(MemberEvent::Left { .. }) => {
-            before.said != Said::Left && not_earlier || life(after) > life(before)
+            before.reported != Reported::Left && not_earlier
+                || generation(after) > generation(before)
         }
         _ => true,
     }
 }
 
-fn life(view: View) -> (gossip_core::Epoch, u32) {
+fn generation(view: View) -> (gossip_core::Epoch, u32) {
     (view.incarnation.epoch, view.incarnation.nonce)
 }

@@ -1,4 +1,4 @@
-//! The laws of messages to all members, checked at every event.
+//! The invariants of messages to all members, checked at every event.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -11,16 +11,16 @@ use crate::invariants::Violation;
 /// Events name no generation, and the reports of several may interleave. So each generation allows one more report of
 /// each number, and one more message that starts over.
 #[derive(Default)]
-struct Told {
+struct Reported {
     /// Ascending: a number, and how often each was reported from there up to the next entry.
     steps: Vec<(u64, u32)>,
     /// The last message.
     last: u64,
-    /// The number of messages that were not above the one before, while order was a law.
-    descents: u32,
+    /// The number of messages that were not above the one before, while order was checked.
+    reorderings: u32,
 }
 
-impl Told {
+impl Reported {
     /// Adds a range. Returns how often its most frequent number has now been reported.
     fn add(&mut self, first: u64, last: u64) -> u32 {
         let (begin, end) = (self.step_at(first), self.step_at(last.saturating_add(1)));
@@ -43,9 +43,9 @@ impl Told {
 /// The messages and gaps that all observers reported.
 #[derive(Default)]
 pub(crate) struct TopicChecks {
-    observers: BTreeMap<usize, HashMap<(NodeId, Topic), Told>>,
+    observers: BTreeMap<usize, HashMap<(NodeId, Topic), Reported>>,
     /// The observers that have forgotten publishers. Their gaps from 1 on may name what they had reported before.
-    forgetful: BTreeSet<usize>,
+    with_evictions: BTreeSet<usize>,
     /// The topics on which all messages are published in order.
     ordered: BTreeSet<Topic>,
     /// The number of processes that have started with each id.
@@ -53,10 +53,10 @@ pub(crate) struct TopicChecks {
 }
 
 impl TopicChecks {
-    /// Resets an observer that begins a new life, or has incomplete events.
+    /// Resets an observer that begins a new generation, or has incomplete events.
     pub(crate) fn reset(&mut self, observer: usize) {
         self.observers.remove(&observer);
-        self.forgetful.remove(&observer);
+        self.with_evictions.remove(&observer);
     }
 
     pub(crate) fn require_order(&mut self, topic: Topic) {
@@ -70,7 +70,7 @@ impl TopicChecks {
 
     /// Checks an event of an observer: a number is reported once for each generation of its origin, as a
     /// message or in a gap.
-    pub(crate) fn event(
+    pub(crate) fn check_event(
         &mut self,
         observer: usize,
         node: &Node<u32>,
@@ -82,10 +82,12 @@ impl TopicChecks {
                 (topic, origin, sequence, sequence, true)
             }
             TopicEvent::Gap { origin, first: 0, last: 0, .. } if origin == node.local().id() => {
-                self.forgetful.insert(observer);
+                self.with_evictions.insert(observer);
                 return Ok(());
             }
-            TopicEvent::Gap { first: 1, .. } if self.forgetful.contains(&observer) => return Ok(()),
+            TopicEvent::Gap { first: 1, .. } if self.with_evictions.contains(&observer) => {
+                return Ok(());
+            }
             TopicEvent::Gap { topic, origin, first, last } => (topic, origin, first, last, false),
             _ => return Ok(()),
         };
@@ -93,14 +95,14 @@ impl TopicChecks {
             return Err(format!("a gap without a number: {event:?}"));
         }
         let generations = self.generations.get(&origin).copied().unwrap_or(1);
-        let told = self.observers.entry(observer).or_default();
-        let told = told.entry((origin, topic)).or_default();
-        let before = told.last;
+        let reported = self.observers.entry(observer).or_default();
+        let reported = reported.entry((origin, topic)).or_default();
+        let before = reported.last;
         if is_message {
-            told.descents += u32::from(first <= before && self.ordered.contains(&topic));
-            told.last = first;
+            reported.reorderings += u32::from(first <= before && self.ordered.contains(&topic));
+            reported.last = first;
         }
-        if told.add(first, last) > generations || told.descents >= generations {
+        if reported.add(first, last) > generations || reported.reorderings >= generations {
             return Err(format!(
                 "after message {before} it reports {event:?}, which is twice or out of order for \
                  {generations} generations"
@@ -146,27 +148,27 @@ mod tests {
         if is_ordered {
             checks.ordered.insert(topic());
         }
-        events.iter().try_for_each(|event| checks.event(OBSERVER, &node, event))
+        events.iter().try_for_each(|event| checks.check_event(OBSERVER, &node, event))
     }
 
-    fn in_one_life(is_ordered: bool, events: Vec<Event<u32>>) -> Result<(), Violation> {
+    fn in_one_generation(is_ordered: bool, events: Vec<Event<u32>>) -> Result<(), Violation> {
         check(1, is_ordered, &events)
     }
 
     #[test]
-    fn second_report_breaks_the_law() {
-        assert_eq!(in_one_life(true, vec![message(4), gap(5, 6), message(7)]), Ok(()));
-        assert!(in_one_life(false, vec![message(4), message(5), message(4)]).is_err());
-        assert!(in_one_life(false, vec![gap(2, 6), message(4)]).is_err());
-        assert!(in_one_life(false, vec![message(4), gap(2, 6)]).is_err());
-        assert!(in_one_life(false, vec![gap(2, 6), message(7), gap(6, 6)]).is_err());
-        assert!(in_one_life(false, vec![gap(2, 1)]).is_err());
+    fn second_report_is_a_violation() {
+        assert_eq!(in_one_generation(true, vec![message(4), gap(5, 6), message(7)]), Ok(()));
+        assert!(in_one_generation(false, vec![message(4), message(5), message(4)]).is_err());
+        assert!(in_one_generation(false, vec![gap(2, 6), message(4)]).is_err());
+        assert!(in_one_generation(false, vec![message(4), gap(2, 6)]).is_err());
+        assert!(in_one_generation(false, vec![gap(2, 6), message(7), gap(6, 6)]).is_err());
+        assert!(in_one_generation(false, vec![gap(2, 1)]).is_err());
     }
 
     #[test]
-    fn order_is_a_law_where_it_was_asked_for() {
-        assert_eq!(in_one_life(false, vec![message(5), message(4)]), Ok(()));
-        assert!(in_one_life(true, vec![message(5), message(4)]).is_err());
+    fn order_is_checked_where_it_was_asked_for() {
+        assert_eq!(in_one_generation(false, vec![message(5), message(4)]), Ok(()));
+        assert!(in_one_generation(true, vec![message(5), message(4)]).is_err());
     }
 
     #[test]
@@ -179,9 +181,9 @@ mod tests {
 
     #[test]
     fn own_gap_from_0_to_0_may_repeat() {
-        assert_eq!(in_one_life(true, vec![gap(0, 0), message(1), gap(0, 0)]), Ok(()));
-        assert!(in_one_life(true, vec![gap(0, 1)]).is_err());
+        assert_eq!(in_one_generation(true, vec![gap(0, 0), message(1), gap(0, 0)]), Ok(()));
+        assert!(in_one_generation(true, vec![gap(0, 1)]).is_err());
         let foreign = TopicEvent::Gap { topic: topic(), origin: local(1).id, first: 0, last: 0 };
-        assert!(in_one_life(true, vec![Event::Topic(foreign)]).is_err());
+        assert!(in_one_generation(true, vec![Event::Topic(foreign)]).is_err());
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, Scope};
 
-use crate::report::notes::seconds;
+use crate::report::notes::format_seconds;
 
 /// Time before and after the expiry of a key in which a node may or may not show it.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ impl Write {
 pub(crate) struct Writes(BTreeMap<(Option<usize>, Box<[u8]>), Write>);
 
 impl Writes {
-    pub(crate) fn note(&mut self, scope: Scope, key: &[u8], write: Write) {
+    pub(crate) fn record(&mut self, scope: Scope, key: &[u8], write: Write) {
         let owner = (scope == Scope::Own).then_some(write.writer);
         self.0.insert((owner, key.into()), write);
     }
@@ -55,20 +55,25 @@ impl Writes {
     }
 
     /// Forgets the own keys of a node whose process has ended.
-    pub(crate) fn end(&mut self, node: usize) {
+    pub(crate) fn on_stop(&mut self, node: usize) {
         self.0.retain(|(owner, _), _| *owner != Some(node));
     }
 }
 
 /// Describes a key that a node does not show as its last write left it.
-pub(crate) fn difference(key: &[u8], write: &Write, node: usize, shown: Option<&[u8]>) -> String {
+pub(crate) fn describe_mismatch(
+    key: &[u8],
+    write: &Write,
+    node: usize,
+    shown: Option<&[u8]>,
+) -> String {
     let quote = |bytes: &[u8]| format!("\"{}\"", bytes.escape_ascii());
-    let (writer, at, key) = (write.writer, seconds(write.at), quote(key));
+    let (writer, at, key) = (write.writer, format_seconds(write.at), quote(key));
     let ttl = write.ttl.map(|ttl| format!(" for {ttl:?}")).unwrap_or_default();
-    let act = match &write.value {
+    let operation = match &write.value {
         Some(value) => format!("set {key} to {}{ttl}", quote(value)),
         None => format!("removed {key}"),
     };
     let shown = shown.map_or("nothing".into(), quote);
-    format!("node {writer} {act} at {at} s, but node {node} shows {shown}")
+    format!("node {writer} {operation} at {at} s, but node {node} shows {shown}")
 }

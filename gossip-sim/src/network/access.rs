@@ -142,15 +142,16 @@ impl Accesses {
     /// delay that they add, unless a queue is full.
     ///
     /// The segment enters both queues now, so that a connection needs no timeline entry for each.
-    pub(crate) fn carry_segment(
+    pub(crate) fn transmit_segment(
         &mut self,
         now: u64,
         (from, to): (usize, usize),
         len: usize,
     ) -> Option<u64> {
         let size = len + TCP_HEADERS;
-        let sent = self.get(from).map_or(Some(now), |state| state.uplink.pass(now, size))?;
-        let received = self.get(to).map_or(Some(now), |state| state.downlink.pass(now, size))?;
+        let sent = self.get(from).map_or(Some(now), |state| state.uplink.transmit(now, size))?;
+        let received =
+            self.get(to).map_or(Some(now), |state| state.downlink.transmit(now, size))?;
         Some(sent.max(received) - now)
     }
 
@@ -191,11 +192,11 @@ impl AccessState {
                 return None;
             }
         }
-        if self.drops_as_too_large(size) { None } else { self.uplink.pass(now, size) }
+        if self.drops_as_too_large(size) { None } else { self.uplink.transmit(now, size) }
     }
 
     fn receive(&mut self, now: u64, size: usize) -> Option<u64> {
-        if self.drops_as_too_large(size) { None } else { self.downlink.pass(now, size) }
+        if self.drops_as_too_large(size) { None } else { self.downlink.transmit(now, size) }
     }
 
     fn drops_as_too_large(&mut self, size: usize) -> bool {
@@ -225,7 +226,7 @@ mod tests {
     fn datagrams_and_segments_share_a_link_and_count_with_headers() {
         let mut accesses = with(Access::default().uplink(Link::mbit(1.0)));
         assert_eq!(accesses.send(0, 1, 1_222, || false), Some(10_000));
-        assert_eq!(accesses.carry_segment(0, (1, 0), 1_210), Some(20_000));
+        assert_eq!(accesses.transmit_segment(0, (1, 0), 1_210), Some(20_000));
         assert_eq!(accesses.receive(0, 1, 1_222), Some(0), "the downlink has no limit");
         assert_eq!(accesses.send(0, 0, 1_222, || false), Some(0), "nor has another host");
     }
@@ -237,7 +238,7 @@ mod tests {
             assert_eq!(accesses.send(0, 1, len, || false), outcome);
             assert_eq!(accesses.receive(0, 1, len), outcome);
         }
-        assert_eq!(accesses.carry_segment(0, (1, 0), 1_400), Some(0));
+        assert_eq!(accesses.transmit_segment(0, (1, 0), 1_400), Some(0));
         assert_eq!(accesses.stats(0, 1).too_large, 2);
     }
 

@@ -1,66 +1,66 @@
 //! The cost of a request: a model of TCP, precise enough to react to loss as TCP does.
 //!
-//! Connecting takes a round trip. A frame travels as segments of 1,400 bytes: ten in the first
-//! flight, and twice as many in each following one, a round trip apart. A lost segment is sent
-//! again after 200 ms, then 400, and so on. There is no fast retransmission, and acknowledgements
+//! Connecting takes one RTT. A frame travels as segments of 1,400 bytes: ten in the first
+//! window, and twice as many in each following one, one RTT apart. A lost segment is
+//! retransmitted after 200 ms, then 400, and so on. There is no fast retransmission, and acknowledgements
 //! are never lost. A host that is down or cut off does not answer until the deadline. A host
-//! without the process refuses after one round trip.
+//! without the process refuses after one RTT.
 //!
-//! Segments share limited links with datagrams. A flight that overflows a queue loses one segment,
+//! Segments share limited links with datagrams. A window that overflows a queue loses one segment,
 //! and continues when its earlier segments have left. Acknowledgements take no bandwidth.
 
 use std::ops::{Index, IndexMut};
 
 use gossip_core::{Instant, RequestId};
 
-use crate::network::{Links, Parcel};
+use crate::network::{Links, PacketKind};
 
 /// Identifier of a connection in [`Connections`].
 pub(crate) type ConnectionId = u32;
 
 /// Payload of a segment, in bytes.
-const SEGMENT: usize = 1_400;
-/// Segments in the first flight.
-const WINDOW: usize = 10;
+const MSS: usize = 1_400;
+/// The initial congestion window, in segments.
+const INITIAL_WINDOW: usize = 10;
 /// Time before the first retransmission, in microseconds.
-const RETRANSMIT: u64 = 200_000;
+const INITIAL_RTO: u64 = 200_000;
 /// Bytes of the length in front of a frame.
 pub(crate) const LENGTH_PREFIX: usize = 4;
 /// Capacity up to which buffers are kept.
-const LARGEST_KEPT: usize = 1 << 16;
+const MAX_POOLED_CAPACITY: usize = 1 << 16;
 
 /// Segments to deliver in one direction.
 #[derive(Debug)]
-pub(crate) struct Leg {
-    /// Segments of the present flight that have not arrived yet.
+pub(crate) struct Transfer {
+    /// Segments of the current window that have not arrived yet.
     outstanding: usize,
-    /// Segments of later flights.
+    /// Segments of later windows.
     unsent: usize,
     window: usize,
-    retransmit: u64,
+    rto: u64,
     /// The mean payload of the segments, in bytes.
     segment_len: usize,
 }
 
-/// The outcome of a flight, and its microseconds.
+/// The outcome of sending a window, and the microseconds until the next step.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Sent {
+pub(crate) enum Progress {
     /// Segments are left to send again.
-    Partly(u64),
+    Partial(u64),
     /// The last segment arrives.
-    Wholly(u64),
+    Complete(u64),
 }
 
-impl Leg {
+impl Transfer {
     /// A SYN, an answer to one, or a reset.
     pub(crate) fn control() -> Self {
-        Self { outstanding: 1, unsent: 0, window: WINDOW, retransmit: RETRANSMIT, segment_len: 0 }
+        Self { outstanding: 1, unsent: 0, window: INITIAL_WINDOW, rto: INITIAL_RTO, segment_len: 0 }
     }
 
     /// Returns the segments of a frame of `len` bytes.
     pub(crate) fn frame(len: usize) -> Self {
-        let segments = (LENGTH_PREFIX + len).div_ceil(SEGMENT);
-        let outstanding = segments.min(WINDOW);
+        let segments = (LENGTH_PREFIX + len).div_ceil(MSS);
+        let outstanding = segments.min(INITIAL_WINDOW);
         let segment_len = (LENGTH_PREFIX + len).div_ceil(segments);
         Self { outstanding, unsent: segments - outstanding, segment_len, ..Self::control() }
     }
@@ -72,32 +72,32 @@ impl Leg {
         now: u64,
         (from, to): (usize, usize),
         up: bool,
-    ) -> Sent {
-        let carry = |_| links.accesses.carry_segment(now, (from, to), self.segment_len);
-        let waits = (0..self.outstanding).map_while(carry);
+    ) -> Progress {
+        let transmit = |_| links.accesses.transmit_segment(now, (from, to), self.segment_len);
+        let waits = (0..self.outstanding).map_while(transmit);
         let (accepted, queued) = waits.fold((0, 0), |(count, _), wait| (count + 1, wait));
         let has_overflowed = accepted < self.outstanding;
         let arrived =
-            (0..accepted).filter(|_| up && !links.lose(Parcel::Segment, from, to)).count();
+            (0..accepted).filter(|_| up && !links.draw_loss(PacketKind::Segment, from, to)).count();
         self.outstanding -= arrived;
         if has_overflowed && arrived > 0 {
-            self.retransmit = RETRANSMIT;
-            return Sent::Partly(queued);
+            self.rto = INITIAL_RTO;
+            return Progress::Partial(queued);
         }
         if self.outstanding > 0 {
-            let pause = self.retransmit;
-            self.retransmit *= 2;
-            return Sent::Partly(queued + pause);
+            let pause = self.rto;
+            self.rto *= 2;
+            return Progress::Partial(queued + pause);
         }
-        let delay = queued + links.delay(Parcel::Segment, from, to);
+        let delay = queued + links.delay(PacketKind::Segment, from, to);
         if self.unsent == 0 {
-            return Sent::Wholly(delay);
+            return Progress::Complete(delay);
         }
         self.window *= 2;
         self.outstanding = self.unsent.min(self.window);
         self.unsent -= self.outstanding;
-        self.retransmit = RETRANSMIT;
-        Sent::Partly(delay + links.delay(Parcel::Segment, to, from))
+        self.rto = INITIAL_RTO;
+        Progress::Partial(delay + links.delay(PacketKind::Segment, to, from))
     }
 }
 
@@ -122,15 +122,15 @@ impl Stage {
 pub(crate) struct Connection {
     pub(crate) id: RequestId,
     pub(crate) client: usize,
-    /// The client's life that made the request. A later life does not receive the reply.
-    pub(crate) client_life: u32,
+    /// The client's generation that made the request. A later generation does not receive the reply.
+    pub(crate) client_generation: u32,
     /// The server; `None` for an unused address.
     pub(crate) server: Option<usize>,
-    pub(crate) server_life: u32,
+    pub(crate) server_generation: u32,
     pub(crate) deadline: Instant,
     pub(crate) stage: Stage,
-    pub(crate) leg: Leg,
-    /// Whether the last segment of the leg is travelling, so that there is nothing more to send.
+    pub(crate) transfer: Transfer,
+    /// Whether the last segment of the transfer is in flight, so that there is nothing more to send.
     pub(crate) arriving: bool,
     /// Whether the client has its outcome.
     pub(crate) finished: bool,
@@ -153,7 +153,7 @@ impl Connections {
     pub(crate) fn open(
         &mut self,
         id: RequestId,
-        (client, client_life): (usize, u32),
+        (client, client_generation): (usize, u32),
         server: Option<usize>,
         deadline: Instant,
         request: &mut Vec<u8>,
@@ -162,12 +162,12 @@ impl Connections {
         let connection = Connection {
             id,
             client,
-            client_life,
+            client_generation,
             server,
-            server_life: 0,
+            server_generation: 0,
             deadline,
             stage: Stage::Syn,
-            leg: Leg::control(),
+            transfer: Transfer::control(),
             arriving: false,
             finished: false,
             request: std::mem::replace(request, buffer),
@@ -193,14 +193,14 @@ impl Connections {
         if self[id].references == 0
             && let Some(connection) = self.connections[id as usize].take()
         {
-            self.keep_buffer(connection.request);
-            self.keep_buffer(connection.reply);
+            self.recycle_buffer(connection.request);
+            self.recycle_buffer(connection.reply);
             self.free.push(id);
         }
     }
 
-    fn keep_buffer(&mut self, mut buffer: Vec<u8>) {
-        if (1..=LARGEST_KEPT).contains(&buffer.capacity()) {
+    fn recycle_buffer(&mut self, mut buffer: Vec<u8>) {
+        if (1..=MAX_POOLED_CAPACITY).contains(&buffer.capacity()) {
             buffer.clear();
             self.buffers.push(buffer);
         }
@@ -213,8 +213,8 @@ impl Connections {
         connection.finished = true;
         let (request, reply) =
             (std::mem::take(&mut connection.request), std::mem::take(&mut connection.reply));
-        self.keep_buffer(request);
-        self.keep_buffer(reply);
+        self.recycle_buffer(request);
+        self.recycle_buffer(reply);
     }
 }
 
@@ -247,13 +247,13 @@ mod tests {
         Links::new(network, 1)
     }
 
-    /// Returns the time of a leg, and its number of flights.
-    fn carry(mut leg: Leg, links: &mut Links) -> (u64, usize) {
+    /// Returns the time of a transfer, and its number of windows.
+    fn transmit(mut transfer: Transfer, links: &mut Links) -> (u64, usize) {
         let mut time = 0;
         for sent in 1.. {
-            match leg.send(links, time, (0, 1), true) {
-                Sent::Partly(pause) => time += pause,
-                Sent::Wholly(delay) => return (time + delay, sent),
+            match transfer.send(links, time, (0, 1), true) {
+                Progress::Partial(pause) => time += pause,
+                Progress::Complete(delay) => return (time + delay, sent),
             }
         }
         unreachable!()
@@ -262,14 +262,14 @@ mod tests {
     #[test]
     fn a_small_frame_takes_one_way_and_large_ones_further_round_trips() {
         let mut links = links(0.0);
-        assert_eq!(carry(Leg::control(), &mut links), (ONE_WAY, 1));
-        assert_eq!(carry(Leg::frame(0), &mut links), (ONE_WAY, 1));
-        let first_flight = SEGMENT * WINDOW - LENGTH_PREFIX;
-        assert_eq!(carry(Leg::frame(first_flight), &mut links), (ONE_WAY, 1));
-        assert_eq!(carry(Leg::frame(first_flight + 1), &mut links), (3 * ONE_WAY, 2));
-        // 10 + 20 + 40 segments in three flights, and one more.
-        assert_eq!(carry(Leg::frame(70 * SEGMENT - 4), &mut links), (5 * ONE_WAY, 3));
-        assert_eq!(carry(Leg::frame(70 * SEGMENT), &mut links), (7 * ONE_WAY, 4));
+        assert_eq!(transmit(Transfer::control(), &mut links), (ONE_WAY, 1));
+        assert_eq!(transmit(Transfer::frame(0), &mut links), (ONE_WAY, 1));
+        let first_window = MSS * INITIAL_WINDOW - LENGTH_PREFIX;
+        assert_eq!(transmit(Transfer::frame(first_window), &mut links), (ONE_WAY, 1));
+        assert_eq!(transmit(Transfer::frame(first_window + 1), &mut links), (3 * ONE_WAY, 2));
+        // 10 + 20 + 40 segments in three windows, and one more.
+        assert_eq!(transmit(Transfer::frame(70 * MSS - 4), &mut links), (5 * ONE_WAY, 3));
+        assert_eq!(transmit(Transfer::frame(70 * MSS), &mut links), (7 * ONE_WAY, 4));
     }
 
     #[test]
@@ -280,29 +280,32 @@ mod tests {
                 links.accesses.set(0, 0, Access::default().uplink(Link::mbit(up).queue(queue)));
                 links.accesses.set(0, 1, Access::default().downlink(Link::mbit(down).queue(queue)));
                 // 100 segments of 1,440 bytes take 1.152 s at 1 Mbit/s.
-                let (time, _) = carry(Leg::frame(100 * SEGMENT - LENGTH_PREFIX), &mut links);
+                let (time, _) = transmit(Transfer::frame(100 * MSS - LENGTH_PREFIX), &mut links);
                 assert!((1_152_000..1_170_000).contains(&time), "{time} us with {queue:?}");
             }
         }
     }
 
     #[test]
-    fn what_is_lost_comes_again_after_doubling_pauses() {
+    fn retransmissions_back_off_exponentially() {
         let mut links = links(0.0);
-        let mut leg = Leg::control();
+        let mut transfer = Transfer::control();
         for doubled in 0..5 {
-            assert_eq!(leg.send(&mut links, 0, (0, 1), false), Sent::Partly(200_000 << doubled));
+            assert_eq!(
+                transfer.send(&mut links, 0, (0, 1), false),
+                Progress::Partial(200_000 << doubled)
+            );
         }
-        assert_eq!(leg.send(&mut links, 0, (0, 1), true), Sent::Wholly(ONE_WAY));
+        assert_eq!(transfer.send(&mut links, 0, (0, 1), true), Progress::Complete(ONE_WAY));
     }
 
     #[test]
-    fn loss_delays_as_geometry_says() {
+    fn delay_under_loss_follows_the_geometric_series() {
         let mut links = links(0.1);
         let trials = 20_000;
         let (mut time, mut first) = (0, 0);
         for _ in 0..trials {
-            let (took, sent) = carry(Leg::control(), &mut links);
+            let (took, sent) = transmit(Transfer::control(), &mut links);
             time += took - ONE_WAY;
             first += u64::from(sent == 1);
         }

@@ -69,7 +69,7 @@ impl LinkState {
     /// Changes the link. Queued packets keep their departure times, and a competing flow goes on
     /// unless its RTT changes.
     pub(super) fn set(&mut self, now: u64, link: Option<Link>) {
-        self.compete(now);
+        self.advance_tcp_flow(now);
         let earlier = self.queue.take();
         self.queue = link.map(|link| Queue::new(link.bits_per_second, micros(link.queue), earlier));
         let rtt = link.and_then(|link| link.tcp_rtt).map(micros);
@@ -79,8 +79,8 @@ impl LinkState {
     }
 
     /// Offers a packet of `size` bytes. Returns when it has crossed the link, unless it is dropped.
-    pub(super) fn pass(&mut self, now: u64, size: usize) -> Option<u64> {
-        self.compete(now);
+    pub(super) fn transmit(&mut self, now: u64, size: usize) -> Option<u64> {
+        self.advance_tcp_flow(now);
         let crossed = self.queue.as_mut().map_or(Some(now), |queue| queue.push(now, size));
         if crossed.is_some() {
             self.stats.packets += 1;
@@ -93,12 +93,12 @@ impl LinkState {
 
     pub(super) fn stats(&self, now: u64) -> LinkStats {
         let mut link = self.clone();
-        link.compete(now);
+        link.advance_tcp_flow(now);
         link.stats
     }
 
     /// Lets the competing flow catch up. Only the queue can affect it, so it needs no timers.
-    fn compete(&mut self, now: u64) {
+    fn advance_tcp_flow(&mut self, now: u64) {
         if let (Some(tcp), Some(queue)) = (&mut self.tcp, &mut self.queue) {
             self.stats.tcp_bytes += tcp.run_to(now, queue);
         }
@@ -126,11 +126,11 @@ mod tests {
     #[test]
     fn new_rate_applies_behind_the_queued_packets() {
         let mut link = running(Link::mbit(1.0));
-        assert_eq!(link.pass(0, 1_250), Some(10_000));
+        assert_eq!(link.transmit(0, 1_250), Some(10_000));
         link.set(0, Some(Link::mbit(10.0)));
-        assert_eq!(link.pass(0, 1_250), Some(11_000));
+        assert_eq!(link.transmit(0, 1_250), Some(11_000));
         link.set(0, None);
-        assert_eq!(link.pass(0, 1_250), Some(0));
+        assert_eq!(link.transmit(0, 1_250), Some(0));
         assert_eq!(link.stats(0), LinkStats { packets: 3, bytes: 3_750, ..LinkStats::default() });
     }
 
@@ -141,7 +141,7 @@ mod tests {
         assert!((0.97..1.01).contains(&share), "{share}");
 
         let times = (100..600).map(|tenth| tenth * SECOND / 10);
-        let waits: Vec<u64> = times.filter_map(|now| Some(link.pass(now, 28)? - now)).collect();
+        let waits: Vec<u64> = times.filter_map(|now| Some(link.transmit(now, 28)? - now)).collect();
         let (least, most) = (waits.iter().min().unwrap(), waits.iter().max().unwrap());
         assert!(*least < 40_000 && *most > 90_000, "a sawtooth from {least} to {most} us");
     }
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn tcp_takes_what_a_constant_rate_leaves() {
         let mut link = running(Link::mbit(5.0).tcp_flow(RTT));
-        (0..60 * SECOND).step_by(5_000).for_each(|now| _ = link.pass(now, 1_250));
+        (0..60 * SECOND).step_by(5_000).for_each(|now| _ = link.transmit(now, 1_250));
         let stats = link.stats(60 * SECOND);
         assert!((0.38..=0.4).contains(&share(stats.bytes)), "{stats:?}");
         assert!((0.57..0.63).contains(&share(stats.tcp_bytes)), "{stats:?}");
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn tcp_yields_to_a_flood() {
         let mut link = running(Link::mbit(5.0).tcp_flow(RTT));
-        (0..60 * SECOND).step_by(997).for_each(|now| _ = link.pass(now, 1_250));
+        (0..60 * SECOND).step_by(997).for_each(|now| _ = link.transmit(now, 1_250));
         let stats = link.stats(60 * SECOND);
         assert!(share(stats.tcp_bytes) < 0.05, "{stats:?}");
     }

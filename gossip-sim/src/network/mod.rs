@@ -107,16 +107,16 @@ impl Default for Network {
     }
 }
 
-/// A packet, as the network sees it.
+/// The kind of a packet, as the network sees it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Parcel {
+pub(crate) enum PacketKind {
     /// A datagram of this many bytes.
     Datagram(usize),
     /// A segment of a request or a reply.
     Segment,
 }
 
-impl Parcel {
+impl PacketKind {
     /// Returns the random stream. Datagrams and requests draw from streams of their own: one more
     /// request changes no datagram.
     const fn stream(self) -> usize {
@@ -127,8 +127,8 @@ impl Parcel {
     }
 }
 
-/// A cut: whether the network drops a parcel from one node to another.
-pub(crate) type Cut = Box<dyn Fn(usize, usize, Parcel) -> bool + Send>;
+/// A cut: whether the network drops a packet from one node to another.
+pub(crate) type Cut = Box<dyn Fn(usize, usize, PacketKind) -> bool + Send>;
 
 /// The distances of a network: the time from one node to another, besides its latency.
 pub(crate) type Distances = Box<dyn Fn(usize, usize) -> Duration + Send>;
@@ -230,17 +230,17 @@ impl Links {
         self.cuts.clear();
     }
 
-    /// Returns whether a cut drops this parcel.
-    pub(crate) fn is_cut(&self, from: usize, to: usize, parcel: Parcel) -> bool {
-        self.cuts.iter().any(|cut| cut(from, to, parcel))
+    /// Returns whether a cut drops this packet.
+    pub(crate) fn is_cut(&self, from: usize, to: usize, kind: PacketKind) -> bool {
+        self.cuts.iter().any(|cut| cut(from, to, kind))
     }
 
     /// Draws whether a packet between these two is lost.
-    pub(crate) fn lose(&mut self, parcel: Parcel, from: usize, to: usize) -> bool {
-        if self.is_cut(from, to, parcel) {
+    pub(crate) fn draw_loss(&mut self, kind: PacketKind, from: usize, to: usize) -> bool {
+        if self.is_cut(from, to, kind) {
             return true;
         }
-        let random = &mut self.random[parcel.stream()];
+        let random = &mut self.random[kind.stream()];
         let inwards = self.nodes.get(to).map_or(Chance::default(), |chances| chances[0]);
         let outwards = self.nodes.get(from).map_or(Chance::default(), |chances| chances[1]);
         random.happens(self.loss)
@@ -250,28 +250,28 @@ impl Links {
     }
 
     /// Draws the latency of a packet, in microseconds.
-    pub(crate) fn delay(&mut self, parcel: Parcel, from: usize, to: usize) -> u64 {
+    pub(crate) fn delay(&mut self, kind: PacketKind, from: usize, to: usize) -> u64 {
         let distance = self.distances.as_ref().map_or(0, |distance| micros(distance(from, to)));
         let more = self.slow.get(&(from, to)).copied().unwrap_or(0).saturating_add(distance);
-        self.network.latency.draw(&mut self.random[parcel.stream()]).saturating_add(more)
+        self.network.latency.draw(&mut self.random[kind.stream()]).saturating_add(more)
     }
 
     /// Sends a datagram of `len` bytes from one node to another. Returns `None` if it is lost.
     pub fn send(&mut self, from: usize, to: usize, len: usize) -> Option<Passage> {
-        let parcel = Parcel::Datagram(len);
-        if self.lose(parcel, from, to) {
+        let kind = PacketKind::Datagram(len);
+        if self.draw_loss(kind, from, to) {
             return None;
         }
-        let doubles = self.random[parcel.stream()].happens(self.duplicate);
+        let doubles = self.random[kind.stream()].happens(self.duplicate);
         let double = doubles.then(|| self.datagram_delay(from, to));
         Some(Passage { delay: self.datagram_delay(from, to), double })
     }
 
     /// Draws the latency of a datagram, a delay included.
     fn datagram_delay(&mut self, from: usize, to: usize) -> u64 {
-        let parcel = Parcel::Datagram(0);
-        let delay = self.delay(parcel, from, to);
-        let random = &mut self.random[parcel.stream()];
+        let kind = PacketKind::Datagram(0);
+        let delay = self.delay(kind, from, to);
+        let random = &mut self.random[kind.stream()];
         if random.happens(self.reorder) {
             delay + random.below(micros(self.network.reorder_delay) + 1)
         } else {
@@ -291,7 +291,7 @@ mod tests {
     }
 
     fn lost(links: &mut Links, from: usize, to: usize) -> usize {
-        (0..10_000).filter(|_| links.lose(Parcel::Datagram(100), from, to)).count()
+        (0..10_000).filter(|_| links.draw_loss(PacketKind::Datagram(100), from, to)).count()
     }
 
     #[test]
@@ -334,12 +334,12 @@ mod tests {
     }
 
     #[test]
-    fn cuts_add_up_and_see_the_parcel() {
+    fn cuts_add_up_and_see_the_packet_kind() {
         let mut links = links(Network::lan());
-        links.add_cut(Box::new(|_, _, parcel| matches!(parcel, Parcel::Segment)));
-        assert!(links.lose(Parcel::Segment, 0, 1) && links.send(0, 1, 1_200).is_some());
-        links.add_cut(Box::new(|_, _, parcel| matches!(parcel, Parcel::Datagram(1_001..))));
-        assert!(links.lose(Parcel::Segment, 0, 1) && links.send(0, 1, 1_200).is_none());
+        links.add_cut(Box::new(|_, _, kind| matches!(kind, PacketKind::Segment)));
+        assert!(links.draw_loss(PacketKind::Segment, 0, 1) && links.send(0, 1, 1_200).is_some());
+        links.add_cut(Box::new(|_, _, kind| matches!(kind, PacketKind::Datagram(1_001..))));
+        assert!(links.draw_loss(PacketKind::Segment, 0, 1) && links.send(0, 1, 1_200).is_none());
         assert!(links.send(0, 1, 1_000).is_some());
     }
 

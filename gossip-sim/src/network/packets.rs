@@ -1,6 +1,6 @@
 //! The buffers of travelling datagrams, which are reused.
 
-/// Identifier of a buffer in [`Packets`].
+/// Identifier of a buffer in [`PacketPool`].
 pub(crate) type Slot = u32;
 
 /// One datagram.
@@ -31,14 +31,14 @@ impl Packet {
 
 /// All travelling datagrams. Their number soon settles, after which there are no more allocations.
 #[derive(Default)]
-pub(crate) struct Packets {
+pub(crate) struct PacketPool {
     packets: Vec<Packet>,
     free: Vec<Slot>,
 }
 
-impl Packets {
+impl PacketPool {
     /// Returns a packet with a buffer of at least `capacity` bytes.
-    pub(crate) fn take(&mut self, capacity: usize) -> Slot {
+    pub(crate) fn acquire(&mut self, capacity: usize) -> Slot {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.packets.push(Packet { from: 0, to: 0, len: 0, buffer: Box::default() });
             (self.packets.len() - 1) as Slot
@@ -53,7 +53,7 @@ impl Packets {
     /// Returns a copy of a packet.
     pub(crate) fn copy(&mut self, slot: Slot) -> Slot {
         let len = self.packets[slot as usize].len as usize;
-        let copy = self.take(len);
+        let copy = self.acquire(len);
         let Ok([original, copied]) = self.packets.get_disjoint_mut([slot as usize, copy as usize])
         else {
             unreachable!("a packet in use is not free")
@@ -67,7 +67,7 @@ impl Packets {
         &mut self.packets[slot as usize]
     }
 
-    pub(crate) fn give_back(&mut self, slot: Slot) {
+    pub(crate) fn release(&mut self, slot: Slot) {
         self.free.push(slot);
     }
 }
@@ -78,14 +78,14 @@ mod tests {
 
     #[test]
     fn buffers_are_used_again_and_copies_are_equal() {
-        let mut packets = Packets::default();
-        let first = packets.take(8);
+        let mut packets = PacketPool::default();
+        let first = packets.acquire(8);
         packets.get(first).buffer()[..3].copy_from_slice(b"abc");
         packets.get(first).set_len(3);
         let copy = packets.copy(first);
         assert_eq!(packets.get(copy).bytes(), b"abc");
-        packets.give_back(first);
-        assert_eq!(packets.take(100), first);
+        packets.release(first);
+        assert_eq!(packets.acquire(100), first);
         assert_eq!(packets.get(first).buffer().len(), 100);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 /// Microseconds for which a datagram waits for address resolution: Linux sends three ARP requests,
 /// a second apart.
-const RESOLUTION: u64 = 3_000_000;
+const ARP_TIMEOUT: u64 = 3_000_000;
 
 /// The datagrams that wait for an absent neighbour.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl SendBuffer {
     }
 
     pub(super) fn hold(&mut self, now: u64, size: usize) {
-        self.held.push_back((now + RESOLUTION, size));
+        self.held.push_back((now + ARP_TIMEOUT, size));
         self.bytes += size;
     }
 }

@@ -61,13 +61,13 @@ type Filter = Box<dyn FnMut(&LoggedEvent) -> bool + Send>;
 pub(crate) struct Log {
     filter: Option<Filter>,
     tap: Option<Tap>,
-    pub(crate) kept: Vec<LoggedEvent>,
+    pub(crate) events: Vec<LoggedEvent>,
     pub(crate) trace: u64,
     pub(crate) delivered: u64,
     pub(crate) lost: u64,
     pub(crate) false_deaths: u64,
     pub(crate) total: Traffic,
-    pub(crate) seconds: Vec<Traffic>,
+    pub(crate) by_second: Vec<Traffic>,
 }
 
 impl Log {
@@ -79,22 +79,22 @@ impl Log {
         self.tap = tap;
     }
 
-    pub(crate) fn passes(&mut self, at: Instant, node: usize, place: Place, bytes: &[u8]) {
+    pub(crate) fn tap_datagram(&mut self, at: Instant, node: usize, place: Place, bytes: &[u8]) {
         if let Some(tap) = &mut self.tap {
             tap(PacketTap { at, node, place, bytes });
         }
     }
 
-    pub(crate) fn event(&mut self, at: Instant, node: usize, event: Event<u32>) {
+    pub(crate) fn record_event(&mut self, at: Instant, node: usize, event: Event<u32>) {
         let Some(filter) = &mut self.filter else { return };
-        let occurrence = LoggedEvent { at, node, event };
-        if filter(&occurrence) {
-            self.kept.push(occurrence);
+        let logged = LoggedEvent { at, node, event };
+        if filter(&logged) {
+            self.events.push(logged);
         }
     }
 
     /// Adds bytes that a node received to the fingerprint.
-    pub(crate) fn delivered(&mut self, at: Instant, from: u32, to: usize, bytes: &[u8]) {
+    pub(crate) fn record_delivery(&mut self, at: Instant, from: u32, to: usize, bytes: &[u8]) {
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         let ends = u64::from(from) << 32 | to as u64;
         let key = (self.trace ^ at.as_micros()).wrapping_mul(ODD).rotate_left(32) ^ ends;
@@ -102,12 +102,12 @@ impl Log {
         self.delivered += 1;
     }
 
-    pub(crate) fn sent(&mut self, at: Instant, traffic: Traffic) {
+    pub(crate) fn record_sent(&mut self, at: Instant, traffic: Traffic) {
         let second = (at.as_micros() / 1_000_000) as usize;
-        if self.seconds.len() <= second {
-            self.seconds.resize(second + 1, Traffic::default());
+        if self.by_second.len() <= second {
+            self.by_second.resize(second + 1, Traffic::default());
         }
-        self.seconds[second] += traffic;
+        self.by_second[second] += traffic;
         self.total += traffic;
     }
 }

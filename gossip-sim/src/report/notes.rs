@@ -1,4 +1,4 @@
-//! The story of a run, for the report of a broken property.
+//! A readable history of a run, for the report of a broken property.
 
 use std::collections::VecDeque;
 use std::fmt::{self, Display, Formatter};
@@ -9,15 +9,15 @@ use gossip_core::{Instant, MemberEvent};
 use crate::fault::Fault;
 
 /// Number of lines that are kept.
-const LINES: usize = 80;
+const MAX_LINES: usize = 80;
 /// Number of the last lines, and their age, in which observers of one change share a line.
-const RECENT: usize = 8;
-const CLOSE: Duration = Duration::from_secs(2);
+const MERGE_LINES: usize = 8;
+const MERGE_WINDOW: Duration = Duration::from_secs(2);
 
 enum Line {
     Fault(Fault),
     /// A change of one node, as these others saw it.
-    Seen {
+    Member {
         observers: Vec<usize>,
         subject: usize,
         change: &'static str,
@@ -25,13 +25,13 @@ enum Line {
     Text(usize, String),
 }
 
-/// The last lines of the story. They are written only while a property is watched.
+/// The last lines of the history. They are written only while a property is watched.
 #[derive(Default)]
 pub(crate) struct Notes {
     /// Whether notes are kept.
-    pub(crate) kept: bool,
-    /// Whether a report has told them, with the seed.
-    pub(crate) told: bool,
+    pub(crate) is_enabled: bool,
+    /// Whether a report has printed them, with the seed.
+    pub(crate) is_reported: bool,
     lines: VecDeque<(Instant, Line)>,
     /// Number of lines that gave way to later ones.
     dropped: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Notes {
 
 impl Notes {
     fn add(&mut self, at: Instant, line: Line) {
-        if self.lines.len() == LINES {
+        if self.lines.len() == MAX_LINES {
             self.lines.pop_front();
             self.dropped += 1;
         }
@@ -47,13 +47,13 @@ impl Notes {
     }
 
     pub(crate) fn add_fault(&mut self, at: Instant, fault: &Fault) {
-        if self.kept {
+        if self.is_enabled {
             self.add(at, Line::Fault(fault.clone()));
         }
     }
 
     pub(crate) fn add_text(&mut self, at: Instant, node: usize, text: String) {
-        if self.kept {
+        if self.is_enabled {
             self.add(at, Line::Text(node, text));
         }
     }
@@ -66,21 +66,21 @@ impl Notes {
         subject: usize,
         event: &MemberEvent<u32>,
     ) {
-        let said = change(event);
-        for (since, line) in self.lines.iter_mut().rev().take(RECENT) {
-            if let Line::Seen { observers, subject: other, change } = line
-                && (*other, *change) == (subject, said)
-                && at.saturating_duration_since(*since) <= CLOSE
+        let description = describe(event);
+        for (since, line) in self.lines.iter_mut().rev().take(MERGE_LINES) {
+            if let Line::Member { observers, subject: other, change } = line
+                && (*other, *change) == (subject, description)
+                && at.saturating_duration_since(*since) <= MERGE_WINDOW
                 && !observers.contains(&observer)
             {
                 return observers.push(observer);
             }
         }
-        self.add(at, Line::Seen { observers: vec![observer], subject, change: said });
+        self.add(at, Line::Member { observers: vec![observer], subject, change: description });
     }
 }
 
-fn change(event: &MemberEvent<u32>) -> &'static str {
+fn describe(event: &MemberEvent<u32>) -> &'static str {
     match event {
         MemberEvent::Up { .. } => "is up",
         MemberEvent::Updated { .. } => "has changed",
@@ -98,10 +98,10 @@ impl Display for Notes {
             writeln!(f, "    ({} earlier lines are left out)", self.dropped)?;
         }
         for (at, line) in &self.lines {
-            write!(f, "{:>12} s  ", seconds(*at))?;
+            write!(f, "{:>12} s  ", format_seconds(*at))?;
             match line {
                 Line::Fault(fault) => writeln!(f, "fault: {fault:?}")?,
-                Line::Seen { observers, subject, change } => {
+                Line::Member { observers, subject, change } => {
                     writeln!(f, "node {subject} {change}, say {observers:?}")?;
                 }
                 Line::Text(node, text) => writeln!(f, "node {node}: {text}")?,
@@ -112,7 +112,7 @@ impl Display for Notes {
 }
 
 /// Returns a time in seconds with all its digits.
-pub(crate) fn seconds(at: Instant) -> String {
+pub(crate) fn format_seconds(at: Instant) -> String {
     let micros = at.as_micros();
     format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000)
 }
@@ -122,16 +122,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_story_keeps_its_last_lines() {
-        let mut notes = Notes { kept: true, ..Notes::default() };
-        for node in 0..LINES + 3 {
+    fn only_the_last_lines_are_kept() {
+        let mut notes = Notes { is_enabled: true, ..Notes::default() };
+        for node in 0..MAX_LINES + 3 {
             notes.add_fault(Instant::from_micros(node as u64), &Fault::Crash(node));
         }
-        let story = notes.to_string();
-        let mut lines = story.lines();
+        let text = notes.to_string();
+        let mut lines = text.lines();
         assert_eq!(lines.next(), Some("    (3 earlier lines are left out)"));
         assert_eq!(lines.next(), Some("    0.000003 s  fault: Crash(3)"));
-        assert_eq!(lines.count(), LINES - 1);
+        assert_eq!(lines.count(), MAX_LINES - 1);
     }
 
     #[test]

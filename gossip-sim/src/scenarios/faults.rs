@@ -25,24 +25,24 @@ const KEYS: u64 = 6;
 ///
 /// # Panics
 ///
-/// Panics if the run breaks a law of the protocol. Also panics if two minutes after the last fault
+/// Panics if the run breaks an invariant of the protocol. Also panics if two minutes after the last fault
 /// not all know all, or if a minute later fingerprints differ. Prints the seed.
 pub fn random_faults(seed: u64) {
-    let mut ordeal = Ordeal::new(seed);
+    let mut scenario = Scenario::new(seed);
     for _ in 0..FAULTS {
-        ordeal.disturb();
-        ordeal.write();
-        ordeal.change_link();
-        let pause = ordeal.draw(1..8_000) as u64;
-        ordeal.sim.run_for(Duration::from_millis(pause));
+        scenario.inject_fault();
+        scenario.write();
+        scenario.change_link();
+        let pause = scenario.draw(1..8_000) as u64;
+        scenario.sim.run_for(Duration::from_millis(pause));
     }
-    ordeal.sim.end_faults();
-    ordeal.sim.run_until_all_know_all(Duration::from_secs(120));
-    ordeal.sim.run_until_converged(Duration::from_secs(60));
+    scenario.sim.end_faults();
+    scenario.sim.run_until_all_know_all(Duration::from_secs(120));
+    scenario.sim.run_until_converged(Duration::from_secs(60));
 }
 
 /// A cluster and its randomness.
-struct Ordeal {
+struct Scenario {
     sim: Sim,
     random: Random,
     writes: Random,
@@ -50,7 +50,7 @@ struct Ordeal {
     free_address: u32,
 }
 
-impl Ordeal {
+impl Scenario {
     fn new(seed: u64) -> Self {
         let mut random = Random::new(seed, STREAM);
         let mut config = Config::lan();
@@ -67,7 +67,7 @@ impl Ordeal {
         range.start + self.random.below(range.len() as u64) as usize
     }
 
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         let node = self.draw(0..NODES);
         if self.draw(0..20) == 0 {
             if self.sim.is_running(node) {

@@ -13,25 +13,25 @@ const STREAM: u64 = u64::MAX - 4;
 const MILLI: Duration = Duration::from_millis(1);
 
 /// The longest time for which members that run may be too busy to take a message.
-const LONGEST_STOP: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a cluster of three to thirteen, in which some members publish four windows of messages in
 /// all, of any size. Packets are lost, and up to two members crash, pause, leave or are cut off.
 ///
-/// Returns the number of deliveries that were owed.
+/// Returns the number of deliveries that were expected.
 ///
 /// # Panics
 ///
 /// Panics if a message does not reach a member that it had to reach, if for a minute no member takes
-/// a message, or if the run breaks another law of the protocol. Prints the seed.
+/// a message, or if the run breaks another invariant of the protocol. Prints the seed.
 #[must_use]
 pub fn random_messages(seed: u64) -> usize {
     let mut load = Load::new(seed);
     load.schedule_faults();
-    let mut stop = Duration::ZERO;
-    while load.left > 0 {
-        stop = if load.publish() { Duration::ZERO } else { stop + MILLI };
-        assert!(stop < LONGEST_STOP, "seed {seed}: all have been busy for {LONGEST_STOP:?}");
+    let mut stalled = Duration::ZERO;
+    while load.bytes_left > 0 {
+        stalled = if load.publish() { Duration::ZERO } else { stalled + MILLI };
+        assert!(stalled < STALL_TIMEOUT, "seed {seed}: all have been busy for {STALL_TIMEOUT:?}");
         load.sim.run_for(MILLI);
     }
     load.sim.run_for(Duration::from_secs(60));
@@ -44,9 +44,9 @@ struct Load {
     random: Random,
     publishers: usize,
     /// The largest payload.
-    largest: usize,
+    max_payload: usize,
     /// The bytes that are still to be published.
-    left: usize,
+    bytes_left: usize,
 }
 
 impl Load {
@@ -55,7 +55,7 @@ impl Load {
         let mut one_of = |choices: &[usize]| choices[random.below(choices.len() as u64) as usize];
         let nodes = one_of(&[3, 4, 5, 8, 13]);
         let publishers = one_of(&[1, 2, 5, 13]).min(nodes);
-        let largest = one_of(&[16, 32, 64]) << 10;
+        let max_payload = one_of(&[16, 32, 64]) << 10;
         let loss = one_of(&[0, 1, 5]) as f64 / 100.0;
         let (config, [min, max]) = match one_of(&[0, 0, 1]) {
             0 => (Config::lan(), [500, 2_000]),
@@ -64,20 +64,20 @@ impl Load {
         let config = config.with(|config| {
             // Time for a node that leaves to deliver what it has published, however busy all are.
             config.leave_timeout = Duration::from_secs(120);
-            config.broadcast.max_payload = largest;
-            config.broadcast.window_bytes = 8 * largest;
+            config.broadcast.max_payload = max_payload;
+            config.broadcast.window_bytes = 8 * max_payload;
         });
         let [min, max] = [min, max].map(Duration::from_micros);
         let network = Network { latency: Latency::Uniform { min, max }, ..Network::lan() };
-        let set_up = SimConfig { backlog: 277, ..SimConfig::new(seed).network(network) };
-        let mut sim = Sim::formed_cluster(nodes, set_up, &config);
+        let sim_config = SimConfig { backlog: 277, ..SimConfig::new(seed).network(network) };
+        let mut sim = Sim::formed_cluster(nodes, sim_config, &config);
         sim.run_for(Duration::from_secs(5));
         sim.set_network(network.loss(loss));
         for node in 0..nodes {
             sim.set_datagram_time(node, Duration::from_micros(3));
             sim.subscribe(node, topic());
         }
-        Self { sim, random, publishers, largest, left: 4 * 8 * largest }
+        Self { sim, random, publishers, max_payload, bytes_left: 4 * 8 * max_payload }
     }
 
     fn draw(&mut self, bound: usize) -> usize {
@@ -105,7 +105,7 @@ impl Load {
 
     /// Lets all publishers publish until they are busy. Returns whether one did, or none is left.
     fn publish(&mut self) -> bool {
-        let before = self.left;
+        let before = self.bytes_left;
         let publishers = (0..self.publishers).filter(|&node| self.sim.is_running(node));
         let publishers: Vec<usize> = publishers.collect();
         if publishers.iter().all(|&node| !self.sim.is_present(node)) {
@@ -113,18 +113,20 @@ impl Load {
             self.publishers = (self.publishers + 1).min(self.sim.len());
         }
         for node in publishers {
-            while self.left > 0 {
-                let most = [100, 1_000, 10_000, self.largest][self.draw(4)];
+            while self.bytes_left > 0 {
+                let most = [100, 1_000, 10_000, self.max_payload][self.draw(4)];
                 let payload = vec![7; 1 + self.draw(most)];
                 match self.sim.publish(node, topic(), &payload, Order::Fifo) {
                     // A datagram costs as much as a full one.
-                    Ok(_) => self.left = self.left.saturating_sub(payload.len().max(1_000)),
+                    Ok(_) => {
+                        self.bytes_left = self.bytes_left.saturating_sub(payload.len().max(1_000));
+                    }
                     Err(CommandError::Busy | CommandError::Stopped) => break,
                     Err(error) => panic!("node {node}: {error}"),
                 }
             }
         }
-        self.left < before
+        self.bytes_left < before
     }
 }
 

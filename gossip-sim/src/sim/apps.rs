@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use super::Sim;
-use crate::host::app::{App, Cx, Hosted};
+use crate::host::app::{App, Cx, HostedApp};
 use crate::random::Random;
 
 impl Sim {
@@ -33,7 +33,7 @@ impl Sim {
         call: impl FnOnce(&mut A, &mut Cx<'_>) -> R,
     ) -> R {
         assert!(!self.hosts[index].is_suspended(), "node {index} is paused");
-        let result = self.act(index, |app, cx| {
+        let result = self.with_app(index, |app, cx| {
             let app: &mut dyn Any = app;
             app.downcast_mut().map(|app| call(app, cx))
         });
@@ -45,28 +45,28 @@ impl Sim {
 
     /// Makes the application of a node whose process has just started.
     pub(super) fn start_app(&mut self, index: usize) {
-        let Some(make) = &mut self.maker else { return };
+        let Some(make) = &mut self.app_factory else { return };
         let host = &mut self.hosts[index];
         let Some(node) = &mut host.node else { return };
         // The nodes use the streams without this bit.
-        let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.life);
+        let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.generation);
         let mut random = Random::new(self.config.seed, stream);
-        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
+        let (now, time, notes) = (host.clock.read(self.now), self.now, &mut self.notes);
         let writes = &mut self.writes;
         let app = make(&mut Cx { now, index, node, random: &mut random, notes, writes, time });
-        host.app = Some(Hosted { app, random });
+        host.app = Some(HostedApp { app, random });
     }
 
     /// Lets the application of a node act. Returns `None` if the node has no application.
-    pub(super) fn act<R>(
+    pub(super) fn with_app<R>(
         &mut self,
         index: usize,
-        act: impl FnOnce(&mut dyn App, &mut Cx<'_>) -> R,
+        action: impl FnOnce(&mut dyn App, &mut Cx<'_>) -> R,
     ) -> Option<R> {
         let host = &mut self.hosts[index];
-        let (node, Hosted { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
-        let (now, time, notes) = (host.clock.shows(self.now), self.now, &mut self.notes);
+        let (node, HostedApp { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
+        let (now, time, notes) = (host.clock.read(self.now), self.now, &mut self.notes);
         let writes = &mut self.writes;
-        Some(act(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
+        Some(action(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
     }
 }

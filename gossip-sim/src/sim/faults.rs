@@ -8,7 +8,7 @@ use super::{Entry, Sim};
 use crate::fault::Fault;
 use crate::host::clock::Clock;
 use crate::host::{NEVER, State};
-use crate::network::{Cut, Parcel};
+use crate::network::{Cut, PacketKind};
 
 /// The times from a crash until other nodes noticed it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Sim {
                 _ = self.command(node, |node, now| node.set_address(now, address));
             }
             Fault::Translate { node, source } if self.resolve(source).is_none() => {
-                self.translate(node, source);
+                self.start_nat(node, source);
             }
             Fault::Move { .. } | Fault::Translate { .. } => {}
             Fault::ClockRate { node, rate } => self.set_clock_rate(node, rate),
@@ -67,7 +67,7 @@ impl Sim {
             | Fault::CutRequests(_)
             | Fault::CutLarger(_) => {
                 self.links.add_cut(cut(fault.clone()));
-                self.excuse_the_cut_off();
+                self.cancel_partitioned_deliveries();
             }
         }
     }
@@ -87,9 +87,9 @@ impl Sim {
         self.links.reset(self.config.network);
         self.links.accesses.reset(self.now.as_micros());
         for index in 0..self.len() {
-            self.set_clock_rate(index, Clock::RIGHT);
+            self.set_clock_rate(index, Clock::NOMINAL_RATE);
             self.hosts[index].wall_clock.ahead = 0;
-            self.end_translation(index);
+            self.end_nat(index);
             if self.is_present(index) {
                 self.resume(index);
             } else {
@@ -125,18 +125,18 @@ impl Sim {
         host.node = None;
         host.app = None;
         host.state = state;
-        host.clock.go_on(self.now);
-        host.life += 1;
-        host.wake = NEVER;
+        host.clock.resume(self.now);
+        host.generation += 1;
+        host.wake_at = NEVER;
         while let Some(input) = self.hosts[index].inbox.pop_front() {
             self.discard(input);
         }
-        self.deliveries.end(index, !self.is_present(index));
-        self.writes.end(index);
-        self.knowledge.depart(index);
+        self.deliveries.on_stop(index, !self.is_present(index));
+        self.writes.on_stop(index);
+        self.views.on_stop(index);
     }
 
-    /// Restarts a node with the next epoch, as the same member in another life with an empty table.
+    /// Restarts a node with the next epoch, as the same member in another generation with an empty table.
     /// It still has to join, unless [`set_seeds`](Self::set_seeds) gave it seeds. Kills the node
     /// first if it runs.
     pub fn restart(&mut self, index: usize) {
@@ -147,18 +147,18 @@ impl Sim {
     /// Restarts a node like [`restart`](Self::restart), but with this epoch, which may be lower.
     pub fn restart_with(&mut self, index: usize, epoch: Epoch) {
         self.exit(index);
-        self.deliveries.excuse(index);
+        self.deliveries.cancel_node(index);
         let host = &mut self.hosts[index];
         host.local.epoch = epoch;
         host.local.address = host.address;
-        self.knowledge.arrive(index);
+        self.views.on_restart(index);
         self.start(index);
     }
 
     /// Pauses the whole process, as a suspended machine or a debugger does. No timer fires, and
     /// arriving packets wait, as many as [`SimConfig::backlog`](crate::SimConfig::backlog) allows.
     pub fn pause(&mut self, index: usize) {
-        self.hold(index, State::Paused);
+        self.suspend(index, State::Paused);
     }
 
     /// Stalls a node's input and output while its timers run, as full buffers or a hanging network
@@ -166,7 +166,7 @@ impl Sim {
     /// [`SimConfig::backlog`](crate::SimConfig::backlog) allows, and the node's output stays in the
     /// node.
     pub fn stall(&mut self, index: usize) {
-        self.hold(index, State::Stalled);
+        self.suspend(index, State::Stalled);
     }
 
     /// Lets the machine of a node sleep with its process, as a laptop does. Datagrams to it are lost. Its
@@ -176,17 +176,17 @@ impl Sim {
     /// From the first sleep or [`Fault::WallClock`](crate::Fault::WallClock) on, all nodes are told
     /// their wall clocks, as drivers do: at the start, and after each step.
     pub fn sleep(&mut self, index: usize) {
-        self.tell_wall_clocks();
-        self.hold(index, State::Asleep);
+        self.enable_wall_clocks();
+        self.suspend(index, State::Asleep);
         self.hosts[index].clock.stop(self.now);
     }
 
-    fn hold(&mut self, index: usize, state: State) {
+    fn suspend(&mut self, index: usize, state: State) {
         let host = &mut self.hosts[index];
         assert!(host.state == State::Running, "node {index} does not run");
         host.state = state;
         host.pauses += u64::from(host.is_suspended());
-        self.deliveries.excuse(index);
+        self.deliveries.cancel_node(index);
     }
 
     /// Ends a pause, a stall or a sleep. The node sends its output, reads the waiting input, and then
@@ -196,13 +196,13 @@ impl Sim {
         assert!(host.state.has_process(), "node {index} does not run");
         let stalled = host.state == State::Stalled;
         host.state = State::Running;
-        host.clock.go_on(self.now);
-        self.tell_wall_clock(index);
+        host.clock.resume(self.now);
+        self.sync_wall_clock(index);
         if stalled {
             self.drain(index);
         }
-        self.read(index);
-        self.arm(index);
+        self.read_inbox(index);
+        self.arm_timer(index);
     }
 
     /// Moves a node to another address, as when a lease ends. Packets reach it only there, and come
@@ -215,20 +215,20 @@ impl Sim {
     pub fn relocate(&mut self, index: usize, address: u32) {
         let before = self.hosts[index].address;
         self.routes[before as usize] = None;
-        self.occupy(address, index);
+        self.bind_address(address, index);
         self.hosts[index].address = address;
-        self.deliveries.excuse(index);
+        self.deliveries.cancel_node(index);
     }
 
     /// Lets the packets of a node come from another address. Packets to either reach it.
-    pub(super) fn translate(&mut self, index: usize, source: u32) {
-        self.end_translation(index);
-        self.occupy(source, index);
+    pub(super) fn start_nat(&mut self, index: usize, source: u32) {
+        self.end_nat(index);
+        self.bind_address(source, index);
         self.hosts[index].source = Some(source);
-        self.deliveries.excuse(index);
+        self.deliveries.cancel_node(index);
     }
 
-    pub(super) fn end_translation(&mut self, index: usize) {
+    pub(super) fn end_nat(&mut self, index: usize) {
         if let Some(source) = self.hosts[index].source.take() {
             self.routes[source as usize] = None;
         }
@@ -238,8 +238,8 @@ impl Sim {
         assert!(rate > 0, "the rate of the clock of node {index} is zero");
         let host = &mut self.hosts[index];
         host.clock.set_rate(self.now, rate);
-        host.wake = NEVER;
-        self.arm(index);
+        host.wake_at = NEVER;
+        self.arm_timer(index);
     }
 
     /// Moves a node's clock forward, which the node may take for a pause.
@@ -247,23 +247,23 @@ impl Sim {
         let host = &mut self.hosts[index];
         host.clock.jump(self.now, by);
         host.pauses += 1;
-        host.wake = NEVER;
-        self.deliveries.excuse(index);
-        self.arm(index);
+        host.wake_at = NEVER;
+        self.deliveries.cancel_node(index);
+        self.arm_timer(index);
     }
 }
 
 /// Returns the cut that a fault describes.
 fn cut(fault: Fault) -> Cut {
-    Box::new(move |from, to, parcel| match &fault {
+    Box::new(move |from, to, kind| match &fault {
         Fault::Partition(side) => side.contains(&from) != side.contains(&to),
         Fault::OneWay { from: senders, to: receivers } => {
             senders.contains(&from) && receivers.contains(&to)
         }
         Fault::CutRequests(nodes) => {
-            matches!(parcel, Parcel::Segment) && (nodes.contains(&from) || nodes.contains(&to))
+            matches!(kind, PacketKind::Segment) && (nodes.contains(&from) || nodes.contains(&to))
         }
-        Fault::CutLarger(bytes) => matches!(parcel, Parcel::Datagram(len) if len > *bytes),
+        Fault::CutLarger(bytes) => matches!(kind, PacketKind::Datagram(len) if len > *bytes),
         _ => false,
     })
 }

@@ -5,15 +5,15 @@ use crate::host::keys_file::KeysFile;
 
 impl Sim {
     /// Lets each host keep a file with the shared keys of its node from now on, as drivers do with
-    /// `keys_file`: it is written within five seconds of a change, and the next life of the node begins
-    /// with it. All nodes are told their wall clocks, as if a [`Fault::WallClock`](crate::Fault::WallClock)
+    /// `keys_file`: it is written within five seconds of a change, and the next generation of the node begins
+    /// with it. All nodes get their wall clocks, as if a [`Fault::WallClock`](crate::Fault::WallClock)
     /// had come about.
     pub fn keep_keys_files(&mut self) {
-        self.tell_wall_clocks();
+        self.enable_wall_clocks();
         self.keeps_keys_files = true;
         for index in 0..self.len() {
-            self.hosts[index].keys_due = Some(self.clock(index));
-            self.arm(index);
+            self.hosts[index].save_keys_at = Some(self.clock(index));
+            self.arm_timer(index);
         }
     }
 
@@ -24,14 +24,14 @@ impl Sim {
     }
 
     /// Replaces the keys file of a host, by that of a backup or of another host, or deletes it. The next
-    /// life of the node begins with it, unless the present one writes another before.
+    /// generation of the node begins with it, unless the present one writes another before.
     pub fn set_keys_file(&mut self, index: usize, file: Option<KeysFile>) {
         self.hosts[index].keys_file = file;
     }
 
-    /// Gives a new life of a node the keys of its host's file.
+    /// Gives a new generation of a node the keys of its host's file.
     pub(super) fn restore_keys(&mut self, index: usize) {
-        self.hosts[index].keys_due = self.keeps_keys_files.then(|| self.clock(index));
+        self.hosts[index].save_keys_at = self.keeps_keys_files.then(|| self.clock(index));
         let Some(restored) = self.hosts[index].restore_keys(self.now) else { return };
         self.check(index, restored.is_ok(), || format!("it refuses its keys file: {restored:?}"));
     }

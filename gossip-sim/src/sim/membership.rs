@@ -3,13 +3,13 @@
 use gossip_core::{Member, NodeId};
 
 use super::Sim;
-use crate::invariants::keys::is_sound;
+use crate::invariants::keys::check_store;
 
 impl Sim {
     /// Returns whether a node takes part: it runs, and has not stopped.
     #[must_use]
     pub fn is_present(&self, index: usize) -> bool {
-        self.knowledge.is_present(index)
+        self.views.is_present(index)
     }
 
     /// Iterates over the nodes that take part.
@@ -17,35 +17,35 @@ impl Sim {
         (0..self.len()).filter(|&index| self.is_present(index))
     }
 
-    /// Returns whether a node lists another's present life as live.
+    /// Returns whether a node lists another's current generation as live.
     #[must_use]
     pub fn knows(&self, observer: usize, subject: usize) -> bool {
-        self.knowledge.knows(observer, subject)
+        self.views.knows(observer, subject)
     }
 
-    /// Returns how many participating nodes list this one's last life as live.
+    /// Returns how many participating nodes list this one's last generation as live.
     #[must_use]
     pub fn listed_by(&self, subject: usize) -> usize {
-        self.knowledge.listed(subject)
+        self.views.listed(subject)
     }
 
     /// Returns how many ordered pairs of participating nodes know each other.
     #[must_use]
     pub fn known_pairs(&self) -> usize {
-        self.knowledge.known()
+        self.views.known()
     }
 
     /// Returns how often a participating node lists one as live that does not take part.
     #[must_use]
     pub fn ghosts(&self) -> usize {
-        self.knowledge.ghosts()
+        self.views.ghosts()
     }
 
-    /// Returns whether all participating nodes list exactly each other, in their present lives, as
+    /// Returns whether all participating nodes list exactly each other, in their current generations, as
     /// live. Takes constant time.
     #[must_use]
     pub fn all_know_all(&self) -> bool {
-        let nodes = self.knowledge.present_nodes();
+        let nodes = self.views.present_nodes();
         self.known_pairs() == nodes * nodes.saturating_sub(1) && self.ghosts() == 0
     }
 
@@ -74,7 +74,7 @@ impl Sim {
                 let (live, present) = (live.len(), present.len());
                 return Err(format!("node {index} lists {live} as live, {present} are"));
             }
-            is_sound(node).map_err(|violation| format!("node {index}: {violation}"))?;
+            check_store(node).map_err(|violation| format!("node {index}: {violation}"))?;
             let fingerprints = (node.fingerprint(), node.keys().fingerprint());
             let (other, expected) = *first.get_or_insert((index, fingerprints));
             if fingerprints != expected {

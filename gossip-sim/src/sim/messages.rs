@@ -4,7 +4,7 @@ use gossip_core::{CommandError, Event, MemberEvent, Order, Topic, TopicEvent};
 
 use super::Sim;
 use crate::invariants::deliveries::Message;
-use crate::network::Parcel;
+use crate::network::PacketKind;
 
 impl Sim {
     /// Lets a node report the messages on a topic, which [`check_deliveries`](Self::check_deliveries)
@@ -29,8 +29,8 @@ impl Sim {
     ) -> Result<u64, CommandError> {
         let sequence = self.command(index, |node, now| node.publish(now, topic, payload, order))?;
         let subscribers = self.deliveries.subscribers(topic);
-        let owed = subscribers.filter(|&member| self.can_hear(index, member));
-        let message = Message::new(topic, payload, self.now, owed);
+        let pending = subscribers.filter(|&member| self.is_reachable(index, member));
+        let message = Message::new(topic, payload, self.now, pending);
         self.deliveries.add(index, sequence, message);
         Ok(sequence)
     }
@@ -38,8 +38,8 @@ impl Sim {
     /// Checks that each message of [`publish`](Self::publish) has reached all members that it had to
     /// reach. Returns their number, added up over all messages.
     ///
-    /// Those are the members that subscribed with [`subscribe`](Self::subscribe), and ran and were in
-    /// touch with the origin, from the publication until now. Neither may have been paused, cut off
+    /// Those are the members that subscribed with [`subscribe`](Self::subscribe), and ran and could
+    /// reach the origin, from the publication until now. Neither may have been paused, cut off
     /// from the other or declared dead by it. An origin may have left. What applications publish, and their
     /// subscriptions, do not count.
     ///
@@ -50,12 +50,12 @@ impl Sim {
         self.deliveries.check(|member| self.is_present(member))
     }
 
-    /// Makes order a law of a topic, from now on: each node reports the messages of an origin on it in
+    /// Checks the order on a topic, from now on: each node reports the messages of an origin on it in
     /// the order of their sequence numbers.
     ///
     /// It holds for topics on which all messages are published with
     /// [`Order::Fifo`](gossip_core::Order::Fifo). Without [`SimConfig::checks`](crate::SimConfig::checks)
-    /// it has no effect. That a message is reported once, and each hole too, is a law of all topics.
+    /// it has no effect. That a message is reported once, and each hole too, is checked on all topics.
     pub fn check_order(&mut self, topic: Topic) {
         if let Some(checks) = &mut self.checks {
             checks.topics.require_order(topic);
@@ -63,38 +63,38 @@ impl Sim {
     }
 
     /// Returns whether a member runs, and it and the origin can reach and know each other.
-    fn can_hear(&self, origin: usize, member: usize) -> bool {
-        let in_touch = |one, other| self.knows(one, other) && !self.is_cut_off(one, other);
-        self.is_running(member) && in_touch(origin, member) && in_touch(member, origin)
+    fn is_reachable(&self, origin: usize, member: usize) -> bool {
+        let is_connected = |one, other| self.knows(one, other) && !self.is_cut_off(one, other);
+        self.is_running(member) && is_connected(origin, member) && is_connected(member, origin)
     }
 
     /// Returns whether a cut drops full datagrams.
     fn is_cut_off(&self, from: usize, to: usize) -> bool {
         let budget = self.hosts[from].config.datagram_budget;
-        self.links.is_cut(from, to, Parcel::Datagram(budget))
+        self.links.is_cut(from, to, PacketKind::Datagram(budget))
     }
 
     /// Cancels the deliveries between nodes that a new cut separates.
-    pub(super) fn excuse_the_cut_off(&mut self) {
+    pub(super) fn cancel_partitioned_deliveries(&mut self) {
         let mut deliveries = std::mem::take(&mut self.deliveries);
         deliveries.cancel(|one, other| self.is_cut_off(one, other) || self.is_cut_off(other, one));
         self.deliveries = deliveries;
     }
 
     /// Notes the deliveries that a node reports.
-    pub(super) fn note_delivery(&mut self, index: usize, event: &Event<u32>) {
+    pub(super) fn track_delivery(&mut self, index: usize, event: &Event<u32>) {
         if self.deliveries.is_empty() {
             return;
         }
-        let number = |id| self.bearers.get(id).map(|bearers| bearers.last);
+        let number = |id| self.nodes_by_id.get(id).map(|nodes| nodes.last);
         match event {
             Event::Topic(TopicEvent::Published { topic, origin, sequence, payload, .. }) => {
                 let Some(origin) = number(origin) else { return };
-                self.deliveries.report(index, *topic, origin, *sequence, payload);
+                self.deliveries.on_message(index, *topic, origin, *sequence, payload);
             }
             Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                 let Some(origin) = number(origin) else { return };
-                self.deliveries.report_gap(index, *topic, origin, *first, *last);
+                self.deliveries.on_gap(index, *topic, origin, *first, *last);
             }
             Event::Member(MemberEvent::Failed { member, .. }) => {
                 let Some(failed) = number(&member.id()) else { return };

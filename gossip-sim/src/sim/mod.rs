@@ -18,9 +18,9 @@ mod properties;
 mod observe;
 
 // Private methods only.
+mod event_loop;
 mod events;
 mod requests;
-mod run;
 mod wall_clocks;
 
 use std::collections::HashMap;
@@ -33,22 +33,22 @@ pub use setup::{SimConfig, local};
 
 use crate::fault::Fault;
 use crate::host::Host;
-use crate::host::app::Maker;
+use crate::host::app::AppFactory;
 use crate::invariants::Checks;
 use crate::invariants::deliveries::Deliveries;
 use crate::invariants::writes::Writes;
 use crate::network::Links;
 use crate::network::connection::{ConnectionId, Connections};
-use crate::network::packets::{Packets, Slot};
+use crate::network::packets::{PacketPool, Slot};
 use crate::random::Random;
-use crate::report::knowledge::Knowledge;
 use crate::report::log::Log;
 use crate::report::notes::Notes;
+use crate::report::views::Views;
 use crate::timeline::Timeline;
 
 /// The nodes of one id: one, or several for a test of conflicts.
 #[derive(Clone, Copy)]
-pub(crate) struct Bearers {
+pub(crate) struct NodesWithId {
     /// The number of the id in the checks.
     first: usize,
     /// The node that counts as known where the id is known.
@@ -83,25 +83,25 @@ pub struct Sim {
     hosts: Vec<Host>,
     /// The node at each address.
     routes: Vec<Option<usize>>,
-    pub(crate) bearers: HashMap<NodeId, Bearers>,
+    pub(crate) nodes_by_id: HashMap<NodeId, NodesWithId>,
     links: Links,
-    /// Whether drivers tell their nodes the wall clock.
-    tells_wall_clocks: bool,
+    /// Whether drivers give their nodes the wall clock.
+    syncs_wall_clocks: bool,
     /// Whether hosts keep keys files.
     keeps_keys_files: bool,
     entropy: Random,
-    packets: Packets,
+    packets: PacketPool,
     connections: Connections,
     /// The buffer of the next request.
     frame: Vec<u8>,
-    knowledge: Knowledge,
+    views: Views,
     checks: Option<Checks>,
     deliveries: Deliveries,
     writes: Writes,
     log: Log,
     /// The faults that the timeline names.
     scheduled: Vec<Fault>,
-    maker: Option<Maker>,
+    app_factory: Option<AppFactory>,
     properties: Vec<Property>,
     notes: Notes,
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Sim;
 use crate::host::Input;
-use crate::network::{Access, AccessStats, Network, Parcel, micros};
+use crate::network::{Access, AccessStats, Network, PacketKind, micros};
 
 impl Sim {
     /// Returns the network, without exceptions and cuts.
@@ -65,15 +65,15 @@ impl Sim {
     pub fn cut(&mut self, cut: impl Fn(usize, usize) -> bool + Send + 'static) {
         self.links.end_cuts();
         self.links.add_cut(Box::new(move |from, to, _| cut(from, to)));
-        self.excuse_the_cut_off();
+        self.cancel_partitioned_deliveries();
     }
 
     /// Returns whether a cut drops all packets from one node to another. The other direction may
     /// still be open.
     #[must_use]
     pub fn is_cut(&self, from: usize, to: usize) -> bool {
-        let least = [Parcel::Datagram(0), Parcel::Segment];
-        least.into_iter().all(|parcel| self.links.is_cut(from, to, parcel))
+        let least = [PacketKind::Datagram(0), PacketKind::Segment];
+        least.into_iter().all(|kind| self.links.is_cut(from, to, kind))
     }
 
     /// Ends all cuts.
@@ -83,7 +83,7 @@ impl Sim {
 
     /// Delivers a forged datagram to a node now, with this source address.
     pub fn inject(&mut self, from: u32, to: usize, datagram: &[u8]) {
-        let slot = self.packets.take(datagram.len());
+        let slot = self.packets.acquire(datagram.len());
         let packet = self.packets.get(slot);
         packet.buffer()[..datagram.len()].copy_from_slice(datagram);
         packet.set_len(datagram.len());

@@ -47,7 +47,7 @@ impl Sim {
     /// [`Fault`](crate::Fault) changes them.
     #[must_use]
     pub fn clock(&self, index: usize) -> Instant {
-        self.hosts[index].clock.shows(self.now)
+        self.hosts[index].clock.read(self.now)
     }
 
     /// Returns whether the process of a node exists, even if it is paused, stalled, asleep or stopped.
@@ -71,7 +71,7 @@ impl Sim {
         let host = &mut self.hosts[index];
         assert!(!host.is_suspended(), "node {index} is paused");
         let node = host.node.as_mut().unwrap_or_else(|| panic!("node {index} does not run"));
-        let result = command(node, host.clock.shows(self.now));
+        let result = command(node, host.clock.read(self.now));
         self.drain(index);
         result
     }
@@ -92,7 +92,7 @@ impl Sim {
     }
 
     /// Sets the nodes that a node keeps contacting as long as no live member is at their present
-    /// addresses. Each further life of the node does so too, with the addresses of its start.
+    /// addresses. Each further generation of the node does so too, with the addresses of its start.
     pub fn set_seeds(&mut self, index: usize, seeds: impl IntoIterator<Item = usize>) {
         self.hosts[index].seeds = seeds.into_iter().collect();
         if self.has_process(index) {

@@ -14,12 +14,12 @@ impl Sim {
     /// Returns the logged events in order.
     #[must_use]
     pub fn log(&self) -> &[LoggedEvent] {
-        &self.log.kept
+        &self.log.events
     }
 
     /// Takes the logged events.
     pub fn take_log(&mut self) -> Vec<LoggedEvent> {
-        std::mem::take(&mut self.log.kept)
+        std::mem::take(&mut self.log.events)
     }
 
     /// Passes every datagram to `tap`, from now on: once when it leaves a node, and once when it
@@ -59,7 +59,7 @@ impl Sim {
         self.log.false_deaths
     }
 
-    /// Returns the traffic of a node since it was added, over all its lives.
+    /// Returns the traffic of a node since it was added, over all its generations.
     #[must_use]
     pub fn traffic(&self, index: usize) -> Traffic {
         self.hosts[index].traffic
@@ -75,14 +75,14 @@ impl Sim {
     /// over.
     #[must_use]
     pub fn traffic_by_second(&self) -> &[Traffic] {
-        &self.log.seconds
+        &self.log.by_second
     }
 }
 
 /// A failing run prints its seed, whatever failed.
 impl Drop for Sim {
     fn drop(&mut self) {
-        if std::thread::panicking() && !self.notes.told {
+        if std::thread::panicking() && !self.notes.is_reported {
             let (seed, now) = (self.config.seed, self.now.as_micros() as f64 / 1e6);
             eprintln!("the simulation with seed {seed} stood at {now:.6} s");
         }

@@ -6,18 +6,18 @@ use gossip_core::{Instant, MemberEvent};
 
 use super::Sim;
 use crate::fault::Fault;
-use crate::invariants::writes::difference;
-use crate::report::notes::seconds;
+use crate::invariants::writes::describe_mismatch;
+use crate::report::notes::format_seconds;
 
 /// A condition on the whole simulation. An error says what is wrong.
 type Condition = Box<dyn FnMut(&Sim) -> Result<(), String> + Send>;
 
 /// A property and its state.
 pub(super) struct Property {
-    holds: Condition,
+    condition: Condition,
     within: Duration,
     /// The time since which the property is broken.
-    broken: Option<Instant>,
+    failing_since: Option<Instant>,
 }
 
 impl Sim {
@@ -29,16 +29,20 @@ impl Sim {
     /// # Panics
     ///
     /// The run panics as soon as the property has failed for that long. The message contains the
-    /// seed, the time, the error, and the story of the run since the first call of `always`: each
-    /// [`Fault`], the news that nodes had of each other, and the lines of
+    /// seed, the time, the error, and the history of the run since the first call of `always`: each
+    /// [`Fault`], the member events of all nodes, and the lines of
     /// [`Cx::note`](crate::Cx::note).
     pub fn always(
         &mut self,
         property: impl FnMut(&Self) -> Result<(), String> + Send + 'static,
         within: Duration,
     ) {
-        self.notes.kept = true;
-        self.properties.push(Property { holds: Box::new(property), within, broken: None });
+        self.notes.is_enabled = true;
+        self.properties.push(Property {
+            condition: Box::new(property),
+            within,
+            failing_since: None,
+        });
     }
 
     /// Checks that all participating nodes show each key as its last write left it: with that value,
@@ -71,7 +75,7 @@ impl Sim {
                 };
                 let shown = shown.map(|shown| shown.value);
                 if !write.allows(self.now, shown) {
-                    return Err(difference(key, write, index, shown));
+                    return Err(describe_mismatch(key, write, index, shown));
                 }
             }
         }
@@ -84,24 +88,24 @@ impl Sim {
         }
         let mut properties = std::mem::take(&mut self.properties);
         for property in &mut properties {
-            let Err(error) = (property.holds)(self) else {
-                property.broken = None;
+            let Err(error) = (property.condition)(self) else {
+                property.failing_since = None;
                 continue;
             };
-            let since = *property.broken.get_or_insert(self.now);
+            let since = *property.failing_since.get_or_insert(self.now);
             if self.now >= since + property.within {
-                self.report(since, &error);
+                self.fail_property(since, &error);
             }
         }
         self.properties = properties;
     }
 
-    fn report(&mut self, since: Instant, error: &str) -> ! {
-        self.notes.told = true;
-        let (seed, now) = (self.config.seed, seconds(self.now));
-        let since = seconds(since);
-        let story = &self.notes;
-        panic!("seed {seed}, {now} s: {error}, since {since} s\n{story}");
+    fn fail_property(&mut self, since: Instant, error: &str) -> ! {
+        self.notes.is_reported = true;
+        let (seed, now) = (self.config.seed, format_seconds(self.now));
+        let since = format_seconds(since);
+        let notes = &self.notes;
+        panic!("seed {seed}, {now} s: {error}, since {since} s\n{notes}");
     }
 
     pub(super) fn note_fault(&mut self, fault: &Fault) {
@@ -110,15 +114,15 @@ impl Sim {
 
     /// Notes what a node says about another.
     pub(super) fn note_event(&mut self, observer: usize, event: &MemberEvent<u32>) {
-        if !self.notes.kept {
+        if !self.notes.is_enabled {
             return;
         }
         let id = match event {
             MemberEvent::Forgotten { id } => Some(*id),
             event => event.member().map(|member| member.id()),
         };
-        if let Some(bearers) = id.and_then(|id| self.bearers.get(&id)) {
-            self.notes.add_event(self.now, observer, bearers.last, event);
+        if let Some(nodes) = id.and_then(|id| self.nodes_by_id.get(&id)) {
+            self.notes.add_event(self.now, observer, nodes.last, event);
         }
     }
 }

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId};
 
-use super::{Bearers, Sim};
+use super::{NodesWithId, Sim};
 use crate::host::app::{App, Cx};
 use crate::host::{Host, NEVER, State};
 use crate::invariants::Checks;
 use crate::invariants::deliveries::Deliveries;
 use crate::invariants::writes::Writes;
 use crate::network::connection::Connections;
-use crate::network::packets::Packets;
+use crate::network::packets::PacketPool;
 use crate::network::{Links, Network};
 use crate::random::Random;
-use crate::report::knowledge::Knowledge;
 use crate::report::log::Log;
 use crate::report::notes::Notes;
+use crate::report::views::Views;
 use crate::timeline::Timeline;
 
 /// Configuration of a simulation. Two simulations with equal configurations and equal calls are
@@ -28,8 +28,8 @@ pub struct SimConfig {
     pub seed: u64,
     /// The initial network.
     pub network: Network,
-    /// Whether to check the laws of the protocol at every event. No member goes back to an earlier
-    /// incarnation, or returns in a life that ended. Events and table agree. No datagram, frame or
+    /// Whether to check the invariants of the protocol at every event. No member goes back to an earlier
+    /// incarnation, or returns in a generation that ended. Events and table agree. No datagram, frame or
     /// queue exceeds its limit. No node shows a version of a key again that it showed and that was
     /// replaced or removed, or has ended. No node reports a message to all twice, or in a gap as well.
     /// The checks take 40 bytes per pair of nodes, about 150 bytes per node and key, or origin of
@@ -73,21 +73,21 @@ impl Sim {
             timeline: Timeline::default(),
             hosts: Vec::new(),
             routes: Vec::new(),
-            bearers: HashMap::new(),
+            nodes_by_id: HashMap::new(),
             links: Links::new(config.network, config.seed),
-            tells_wall_clocks: false,
+            syncs_wall_clocks: false,
             keeps_keys_files: false,
             entropy: Random::new(config.seed, ENTROPY),
-            packets: Packets::default(),
+            packets: PacketPool::default(),
             connections: Connections::default(),
             frame: Vec::new(),
-            knowledge: Knowledge::default(),
+            views: Views::default(),
             checks: config.checks.then(Checks::default),
             deliveries: Deliveries::default(),
             writes: Writes::default(),
             log: Log::default(),
             scheduled: Vec::new(),
-            maker: None,
+            app_factory: None,
             properties: Vec::new(),
             notes: Notes::default(),
         }
@@ -135,7 +135,7 @@ impl Sim {
         mut make: impl FnMut(&mut Cx<'_>) -> A + Send + 'static,
     ) -> Self {
         let mut sim = Self::new(sim);
-        sim.maker = Some(Box::new(move |cx| Box::new(make(cx))));
+        sim.app_factory = Some(Box::new(move |cx| Box::new(make(cx))));
         for index in 0..nodes {
             sim.add(local(index), config.clone());
         }
@@ -149,13 +149,13 @@ impl Sim {
     /// Panics if the configuration is invalid, or if the address is in use or larger than 2^24.
     pub fn add(&mut self, local: Local<u32>, config: Config) -> usize {
         let index = self.hosts.len();
-        self.occupy(local.address, index);
+        self.bind_address(local.address, index);
         self.hosts.push(Host::new(local, config));
-        self.knowledge.add();
-        let first_and_last = Bearers { first: index, last: index };
-        let bearers = self.bearers.entry(self.hosts[index].local.id).or_insert(first_and_last);
-        self.knowledge.clear_column(bearers.last);
-        bearers.last = index;
+        self.views.add();
+        let first_and_last = NodesWithId { first: index, last: index };
+        let nodes = self.nodes_by_id.entry(self.hosts[index].local.id).or_insert(first_and_last);
+        self.views.clear_column(nodes.last);
+        nodes.last = index;
         self.start(index);
         index
     }
@@ -166,7 +166,7 @@ impl Sim {
         &self.config
     }
 
-    pub(super) fn occupy(&mut self, address: u32, index: usize) {
+    pub(super) fn bind_address(&mut self, address: u32, index: usize) {
         assert!(address <= MAX_ADDRESS, "address {address} is too large");
         let place = address as usize;
         if self.routes.len() <= place {
@@ -181,17 +181,17 @@ impl Sim {
         let seeds = self.seeds(index);
         let host = &mut self.hosts[index];
         // The links use the first two streams.
-        let stream = 2 + ((index as u64) << 32 | u64::from(host.life));
+        let stream = 2 + ((index as u64) << 32 | u64::from(host.generation));
         let seed = Random::new(self.config.seed, stream).bytes();
-        let now = host.clock.shows(self.now);
+        let now = host.clock.read(self.now);
         let node = Node::new(now, host.local.clone(), host.config.clone(), seed);
         let node = node.unwrap_or_else(|error| panic!("node {index}: {error}"));
         host.node = Some(node);
         host.state = State::Running;
-        host.wake = NEVER;
+        host.wake_at = NEVER;
         host.pauses = 0;
         host.wall_clock.restart();
-        self.tell_wall_clock(index);
+        self.sync_wall_clock(index);
         self.restore_keys(index);
         self.hosts[index].save_keys(self.now);
         if let Some(node) = &mut self.hosts[index].node {

@@ -5,23 +5,23 @@ use super::Sim;
 impl Sim {
     /// Sets a host's wall clock wrong by this many seconds, or right with zero.
     pub(super) fn set_wall_clock(&mut self, index: usize, ahead: i64) {
-        self.tell_wall_clocks();
+        self.enable_wall_clocks();
         self.hosts[index].wall_clock.ahead = ahead;
     }
 
-    /// Lets drivers tell their nodes the wall clock, from now on. Paused ones do it when they resume.
-    pub(crate) fn tell_wall_clocks(&mut self) {
-        if !self.tells_wall_clocks {
-            self.tells_wall_clocks = true;
+    /// Lets drivers give their nodes the wall clock, from now on. Paused ones do it when they resume.
+    pub(crate) fn enable_wall_clocks(&mut self) {
+        if !self.syncs_wall_clocks {
+            self.syncs_wall_clocks = true;
             let awake = (0..self.len()).filter(|&index| !self.hosts[index].is_suspended());
-            awake.collect::<Vec<_>>().into_iter().for_each(|index| self.tell_wall_clock(index));
+            awake.collect::<Vec<_>>().into_iter().for_each(|index| self.sync_wall_clock(index));
         }
     }
 
     /// Gives a node its wall clock, as a driver does before anything else when it starts or wakes up.
-    pub(super) fn tell_wall_clock(&mut self, index: usize) {
+    pub(super) fn sync_wall_clock(&mut self, index: usize) {
         let host = &mut self.hosts[index];
-        let Some(node) = host.node.as_mut().filter(|_| self.tells_wall_clocks) else { return };
-        host.wall_clock.sync(node, host.clock.shows(self.now), self.now, &mut self.entropy);
+        let Some(node) = host.node.as_mut().filter(|_| self.syncs_wall_clocks) else { return };
+        host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy);
     }
 }

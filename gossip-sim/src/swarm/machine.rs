@@ -37,7 +37,7 @@ impl Suspension {
 }
 
 /// A member that has not crashed. Times are microseconds.
-pub(super) struct Running {
+pub(super) struct Process {
     pub(super) swarm: Swarm<u32>,
     pub(super) local: Local,
     pub(super) machine: Machine,
@@ -47,7 +47,7 @@ pub(super) struct Running {
     pub(super) timer: u64,
 }
 
-impl Running {
+impl Process {
     pub(super) fn new(swarm: Swarm<u32>, local: Local, machine: Machine, now: u64) -> Self {
         Self { swarm, local, machine, suspension: None, started: now, timer: u64::MAX }
     }

@@ -1,4 +1,4 @@
-//! A swarm in virtual time, with its laws: each member reports each message once and in order, or a gap.
+//! A swarm in virtual time, with its invariants: each member reports each message once and in order, or a gap.
 //!
 //! ```
 //! use std::time::Duration;
@@ -20,24 +20,24 @@
 //! # Ok::<(), gossip_core::swarm::PublishError>(())
 //! ```
 
-mod ledger;
+mod deliveries;
+mod event_loop;
 mod machine;
 mod nat;
 mod random_deliveries;
-mod run;
 
 use std::time::Duration;
 
+use deliveries::Deliveries;
+pub use deliveries::Reach;
+use event_loop::Entry;
 use gossip_core::swarm::{Config, Event, Local, Message, PublishError, Verdict};
 use gossip_core::{Instant, NodeId, Order, Swarm};
-use ledger::Ledger;
-pub use ledger::Reach;
 pub use machine::Machine;
-use machine::{Running, Suspension};
-use nat::Attachment;
+use machine::{Process, Suspension};
+use nat::Interface;
 pub use nat::{Nat, member_at};
 pub use random_deliveries::random_deliveries;
-use run::Entry;
 
 use crate::network::{Access, AccessStats, Links, Network, micros};
 use crate::random::Random;
@@ -47,26 +47,26 @@ use crate::timeline::Timeline;
 pub const SEEDS: usize = 3;
 
 type Listener = Box<dyn FnMut(usize, &Event<u32>) + Send>;
-type Judge = Box<dyn FnMut(usize, &Message) -> Verdict + Send>;
+type Validator = Box<dyn FnMut(usize, &Message) -> Verdict + Send>;
 
 /// The members of a swarm and their network. Members are numbered as they start. A member's number is its address
 /// until a NAT or a change of network gives it [another one](member_at).
 ///
-/// A run panics if a member breaks a law, and the message names the seed.
+/// A run panics if a member breaks an invariant, and the message names the seed.
 pub struct SwarmSim {
     seed: u64,
     config: Config,
     /// Microseconds.
     now: u64,
     /// `None` after a crash.
-    members: Vec<Option<Box<Running>>>,
-    attachments: Vec<Attachment>,
+    members: Vec<Option<Box<Process>>>,
+    interfaces: Vec<Interface>,
     links: Links,
     timeline: Timeline<Entry>,
     entropy: Random,
-    ledger: Ledger,
+    deliveries: Deliveries,
     listener: Listener,
-    judge: Judge,
+    validator: Validator,
     buffer: Vec<u8>,
 }
 
@@ -78,13 +78,13 @@ impl SwarmSim {
             seed,
             now: 0,
             members: Vec::new(),
-            attachments: Vec::new(),
+            interfaces: Vec::new(),
             links: Links::new(network, seed),
             timeline: Timeline::default(),
             entropy: Random::new(seed, 2),
-            ledger: Ledger::default(),
+            deliveries: Deliveries::default(),
             listener: Box::new(|_, _| ()),
-            judge: Box::new(|_, _| Verdict::Accept),
+            validator: Box::new(|_, _| Verdict::Accept),
             buffer: vec![0; config.datagram_budget],
             config,
         }
@@ -112,17 +112,17 @@ impl SwarmSim {
     fn add(&mut self, local: Local, machine: Machine, nat: Option<Nat>) -> usize {
         let member = self.members.len();
         self.members.push(None);
-        self.attachments.push(Attachment::new(member, nat));
-        self.launch(member, local, machine);
+        self.interfaces.push(Interface::new(member, nat));
+        self.spawn(member, local, machine);
         member
     }
 
-    fn launch(&mut self, member: usize, local: Local, machine: Machine) {
-        // A member that never gives a verdict acknowledges everything, and passes nothing on.
+    fn spawn(&mut self, member: usize, local: Local, machine: Machine) {
+        // A member that never validates acknowledges everything, and passes nothing on.
         let config = self.config.clone().with(|config| config.judge |= machine.is_hostile);
         let swarm = Swarm::new(self.now(), local.clone(), config, self.entropy.bytes());
         let swarm = swarm.unwrap_or_else(|error| panic!("a member cannot start: {error}"));
-        self.members[member] = Some(Box::new(Running::new(swarm, local, machine, self.now)));
+        self.members[member] = Some(Box::new(Process::new(swarm, local, machine, self.now)));
         self.command(member, |swarm, now| swarm.set_seeds(now, 0..SEEDS as u32));
     }
 
@@ -133,26 +133,26 @@ impl SwarmSim {
     /// Panics if the member has crashed, as do [`pause`](Self::pause), [`sleep`](Self::sleep) and
     /// [`resume`](Self::resume).
     pub fn restart(&mut self, member: usize) {
-        let running = self.process(member);
-        let (local, machine) = (running.local.clone(), running.machine);
-        self.ledger.on_restart(member);
-        self.launch(member, local, machine);
+        let process = self.process_mut(member);
+        let (local, machine) = (process.local.clone(), process.machine);
+        self.deliveries.on_restart(member);
+        self.spawn(member, local, machine);
     }
 
     /// Suspends the process of a member. No timer fires, and 128 datagrams wait in its socket.
     pub fn pause(&mut self, member: usize) {
-        self.process(member).suspend(Suspension::Pause(Vec::new()));
+        self.process_mut(member).suspend(Suspension::Pause(Vec::new()));
     }
 
     /// Puts the machine of a member to sleep. No timer fires, and datagrams to it are lost. Its clock goes on, as
     /// [`Swarm`] requires.
     pub fn sleep(&mut self, member: usize) {
-        self.process(member).suspend(Suspension::Sleep);
+        self.process_mut(member).suspend(Suspension::Sleep);
     }
 
     /// Ends the pause or the sleep of a member.
     pub fn resume(&mut self, member: usize) {
-        if let Some(Suspension::Pause(waiting)) = self.process(member).suspension.take() {
+        if let Some(Suspension::Pause(waiting)) = self.process_mut(member).suspension.take() {
             for (from, mut bytes) in waiting {
                 _ = self
                     .command(member, |swarm, now| swarm.handle_datagram(now, &from, &mut bytes));
@@ -167,7 +167,7 @@ impl SwarmSim {
     ///
     /// Panics if no member with this number has started.
     pub fn change_network(&mut self, member: usize, nat: Option<Nat>) {
-        self.attachments.get_mut(member).expect("the member has started").change(nat);
+        self.interfaces.get_mut(member).expect("the member has started").change(nat);
     }
 
     /// Ends a member without a word.
@@ -222,9 +222,9 @@ impl SwarmSim {
         self.listener = Box::new(listener);
     }
 
-    /// Sets the verdicts of all members, if the configuration asks for any. Until then they accept everything.
+    /// Sets how all members validate messages, if the configuration asks for that. Until then they accept everything.
     pub fn judge_with(&mut self, judge: impl FnMut(usize, &Message) -> Verdict + Send + 'static) {
-        self.judge = Box::new(judge);
+        self.validator = Box::new(judge);
     }
 
     /// Lets a member publish in order.
@@ -238,14 +238,14 @@ impl SwarmSim {
     /// Panics if the member is suspended.
     pub fn publish(&mut self, member: usize, payload: &[u8]) -> Result<u64, PublishError> {
         let now = self.now();
-        let running = self.members[member].as_mut().ok_or(PublishError::Stopped)?;
-        assert!(running.suspension.is_none(), "member {member} is suspended");
-        let published = running.swarm.publish(now, payload, Order::Fifo);
+        let process = self.members[member].as_mut().ok_or(PublishError::Stopped)?;
+        assert!(process.suspension.is_none(), "member {member} is suspended");
+        let published = process.swarm.publish(now, payload, Order::Fifo);
         if let Ok(sequence) = published {
-            self.ledger.on_published(
+            self.deliveries.on_published(
                 self.now,
                 member,
-                (running.swarm.id(), running.swarm.life()),
+                (process.swarm.id(), process.swarm.life()),
                 sequence,
                 payload,
             );
@@ -254,7 +254,7 @@ impl SwarmSim {
         published
     }
 
-    /// Gives a member a command. The laws do not cover what it publishes this way.
+    /// Gives a member a command. The invariants do not cover what it publishes this way.
     ///
     /// # Panics
     ///
@@ -265,9 +265,9 @@ impl SwarmSim {
         command: impl FnOnce(&mut Swarm<u32>, Instant) -> T,
     ) -> T {
         let now = self.now();
-        let running = self.process(member);
-        assert!(running.suspension.is_none(), "member {member} is suspended");
-        let result = command(&mut running.swarm, now);
+        let process = self.process_mut(member);
+        assert!(process.suspension.is_none(), "member {member} is suspended");
+        let result = command(&mut process.swarm, now);
         self.drain(member);
         result
     }
@@ -301,7 +301,7 @@ impl SwarmSim {
 
     /// Iterates over the members that have neither crashed nor left, with their numbers.
     pub fn members(&self) -> impl Iterator<Item = (usize, &Swarm<u32>)> {
-        self.running().map(|(number, running)| (number, &running.swarm))
+        self.processes().map(|(number, process)| (number, &process.swarm))
     }
 
     /// Returns how far the messages have come that were [published](Self::publish) so far.
@@ -313,13 +313,14 @@ impl SwarmSim {
     /// Does as [`reach`](Self::reach), for the members on some machines.
     pub fn reach_among(&self, counts: impl Fn(Machine) -> bool) -> Reach {
         let counted = self
-            .running()
-            .filter(|(_, running)| !running.machine.is_hostile && counts(running.machine));
-        let readers: Vec<_> = counted.map(|(number, running)| (number, running.started)).collect();
-        self.ledger.reach(&readers)
+            .processes()
+            .filter(|(_, process)| !process.machine.is_hostile && counts(process.machine));
+        let subscribers: Vec<_> =
+            counted.map(|(number, process)| (number, process.started)).collect();
+        self.deliveries.reach(&subscribers)
     }
 
-    /// Returns the number of subtrees, of all members together, that have members and no live contact, and of the
+    /// Returns the number of subtrees, of all members together, that have members and no live peer, and of the
     /// [leaves](Swarm::is_leaf) without a live hub. Where there is none, the swarm is whole, and a message reaches
     /// everybody without repair.
     #[must_use]
@@ -336,19 +337,19 @@ impl SwarmSim {
             if swarm.is_leaf() {
                 return usize::from(known.is_empty());
             }
-            subtrees(swarm.position(), &positions) - subtrees(swarm.position(), &known)
+            count_subtrees(swarm.position(), &positions) - count_subtrees(swarm.position(), &known)
         };
         self.members().map(of_member).sum()
     }
 
-    fn process(&mut self, member: usize) -> &mut Running {
+    fn process_mut(&mut self, member: usize) -> &mut Process {
         self.members[member].as_mut().expect("the member has not crashed")
     }
 
-    fn running(&self) -> impl Iterator<Item = (usize, &Running)> {
+    fn processes(&self) -> impl Iterator<Item = (usize, &Process)> {
         let members = self.members.iter().enumerate();
-        let present = members.filter_map(|(number, running)| Some((number, running.as_deref()?)));
-        present.filter(|(_, running)| !running.swarm.is_stopped())
+        let present = members.filter_map(|(number, process)| Some((number, process.as_deref()?)));
+        present.filter(|(_, process)| !process.swarm.is_stopped())
     }
 }
 
@@ -359,7 +360,7 @@ pub fn local(member: usize) -> Local {
 }
 
 /// Returns in how many subtrees of a member there are some ascending positions.
-fn subtrees(own: u64, mut positions: &[u64]) -> usize {
+fn count_subtrees(own: u64, mut positions: &[u64]) -> usize {
     let mut count = 0;
     while let Some(&first) = positions.first() {
         let free_bits = (first ^ own).checked_ilog2().unwrap_or(0) & !1;

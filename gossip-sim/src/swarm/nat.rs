@@ -39,7 +39,7 @@ impl Nat {
 }
 
 /// How a machine is attached to the network. It outlasts restarts. Times are microseconds.
-pub(super) struct Attachment {
+pub(super) struct Interface {
     pub(super) nat: Option<Nat>,
     /// The address that was assigned last. Without a symmetric NAT it is the only one.
     address: u32,
@@ -49,7 +49,7 @@ pub(super) struct Attachment {
     expires: Option<u64>,
 }
 
-impl Attachment {
+impl Interface {
     pub(super) fn new(member: usize, nat: Option<Nat>) -> Self {
         assert!(member < 1 << MEMBER_BITS, "too many members have started");
         Self { nat, address: member as u32, mappings: HashMap::new(), expires: None }
@@ -59,10 +59,10 @@ impl Attachment {
     pub(super) fn change(&mut self, nat: Option<Nat>) {
         (self.nat, self.expires) = (nat, None);
         self.mappings.clear();
-        self.renumber();
+        self.rebind();
     }
 
-    fn renumber(&mut self) {
+    fn rebind(&mut self) {
         self.address = self.address.wrapping_add(1 << MEMBER_BITS);
     }
 
@@ -72,7 +72,7 @@ impl Attachment {
         let mapped = self.mapped(now, to);
         let is_idle = self.expires.is_some_and(|expires| expires <= now);
         if mapped.is_none() && (nat.is_symmetric || is_idle) {
-            self.renumber();
+            self.rebind();
         }
         let (from, expires) = (mapped.unwrap_or(self.address), now + micros(nat.timeout));
         self.mappings.insert(to, (from, *self.expires.insert(expires)));
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn cone_keeps_its_port_while_any_mapping_lives() {
-        let mut cone = Attachment::new(7, Some(Nat::CONE));
+        let mut cone = Interface::new(7, Some(Nat::CONE));
         assert_eq!(cone.address_for(0, 1), None);
         assert_eq!([cone.send(0, 1), cone.send(20 * SECOND, 2)], [7, 7]);
         assert_eq!([1, 2].map(|peer| cone.address_for(30 * SECOND, peer)), [None, Some(7)]);
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn symmetric_nat_has_a_port_for_each_mapping() {
-        let mut nat = Attachment::new(7, Some(Nat::SYMMETRIC.timeout(Duration::from_secs(5))));
+        let mut nat = Interface::new(7, Some(Nat::SYMMETRIC.timeout(Duration::from_secs(5))));
         let [one, other] = [1, 2].map(|peer| nat.send(0, peer));
         assert_ne!(one, other);
         assert_eq!([nat.send(SECOND, 1), nat.address_for(SECOND, 2).unwrap()], [one, other]);
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn change_of_network_ends_the_old_address() {
-        let mut public = Attachment::new(7, None);
+        let mut public = Interface::new(7, None);
         public.change(None);
         assert!(public.address_for(0, 1).is_some_and(|it| it != 7 && it == public.send(0, 2)));
     }

@@ -8,7 +8,7 @@ use gossip_core::NodeId;
 use gossip_core::swarm::{Config, Event, Local};
 
 use super::{Machine, Nat, SEEDS, SwarmSim, member_at};
-use crate::network::Parcel;
+use crate::network::PacketKind;
 use crate::random::Random;
 use crate::scenarios::deliveries::{Change, Gap, Members, Plan, Report, run};
 use crate::{DeliveryCounts, Network};
@@ -27,22 +27,22 @@ const NETWORKS: u64 = u64::MAX - 41;
 ///
 /// # Panics
 ///
-/// Panics if the run breaks the invariant or another law of the protocol. Prints the seed.
+/// Panics if the run breaks the invariant or another invariant of the protocol. Prints the seed.
 #[must_use]
 pub fn random_deliveries(seed: u64, describe: fn(usize) -> Local) -> DeliveryCounts {
     let plan = Plan::new(seed);
-    run(&plan, Peers::new(&plan, describe))
+    run(&plan, SwarmMembers::new(&plan, describe))
 }
 
-struct Peers {
+struct SwarmMembers {
     sim: SwarmSim,
     events: Receiver<(usize, Event<u32>)>,
-    /// The member and the number of its restarts, by id and life.
+    /// The member and the number of its restarts, by id and generation.
     generations: HashMap<(NodeId, u32), (usize, usize)>,
     networks: Random,
 }
 
-impl Peers {
+impl SwarmMembers {
     fn new(plan: &Plan, describe: fn(usize) -> Local) -> Self {
         let config = Config::default().with(|config| {
             plan.configure(&mut config.broadcast);
@@ -52,19 +52,19 @@ impl Peers {
         let sim = SwarmSim::new(plan.seed, Network::lan(), config);
         let mut networks = Random::new(plan.seed, NETWORKS);
         let has_nats = networks.below(3) > 0;
-        let mut peers = Self { sim, events, generations: HashMap::new(), networks };
+        let mut members = Self { sim, events, generations: HashMap::new(), networks };
         for member in 0..plan.members {
-            let nat = peers.draw_nat().filter(|_| has_nats && member >= SEEDS);
-            peers.sim.add(describe(member).key_ring(plan.keyring()), Machine::default(), nat);
-            peers.note_generation(member);
+            let nat = members.draw_nat().filter(|_| has_nats && member >= SEEDS);
+            members.sim.add(describe(member).key_ring(plan.keyring()), Machine::default(), nat);
+            members.record_generation(member);
         }
-        peers.sim.run_for(Duration::from_secs(15));
-        peers.sim.set_network(Network::lan().loss(plan.loss));
+        members.sim.run_for(Duration::from_secs(15));
+        members.sim.set_network(Network::lan().loss(plan.loss));
         for (member, access) in plan.access.iter().enumerate() {
-            peers.sim.set_access(member, *access);
+            members.sim.set_access(member, *access);
         }
-        peers.sim.on_event(move |member, event| _ = sender.send((member, event.clone())));
-        peers
+        members.sim.on_event(move |member, event| _ = sender.send((member, event.clone())));
+        members
     }
 
     fn draw_nat(&mut self) -> Option<Nat> {
@@ -73,16 +73,16 @@ impl Peers {
         kinds[self.networks.below(4) as usize].map(|nat| nat.timeout(timeout))
     }
 
-    fn note_generation(&mut self, member: usize) {
+    fn record_generation(&mut self, member: usize) {
         let earlier = self.generations.values().filter(|(other, _)| *other == member).count();
-        let swarm = &self.sim.process(member).swarm;
+        let swarm = &self.sim.process_mut(member).swarm;
         self.generations.insert((swarm.id(), swarm.life()), (member, earlier));
     }
 
     fn report(&self, event: &Event<u32>) -> Option<Report> {
         match *event {
             Event::Message(ref message) => Some(Report::message(&message.payload)),
-            // The ledger has checked its id.
+            // `Deliveries` has checked its id.
             Event::Gap { first: 0, last: 0, .. } => Some(Report::Forgot { topic: 0 }),
             Event::Gap { origin, life, first, last } => {
                 let (publisher, generation) = self.generations[&(origin, life)];
@@ -94,7 +94,7 @@ impl Peers {
     }
 }
 
-impl Members for Peers {
+impl Members for SwarmMembers {
     const ARE_NODES: bool = false;
 
     fn publish(&mut self, member: usize, _: usize, payload: &[u8]) -> Option<u64> {
@@ -105,7 +105,7 @@ impl Members for Peers {
         match change.clone() {
             Change::Restart(member) => {
                 self.sim.restart(member);
-                self.note_generation(member);
+                self.record_generation(member);
             }
             Change::Pause(member) => self.sim.pause(member),
             Change::Sleep(member) => self.sim.sleep(member),
@@ -130,16 +130,16 @@ impl Members for Peers {
         events.filter_map(|(member, event)| Some((member, self.report(&event)?))).collect()
     }
 
-    fn is_in_touch(&self, member: usize, peer: usize) -> bool {
-        let Some(running) = &self.sim.members[member] else { return false };
-        let (now, attachments) = (self.sim.now, &self.sim.attachments);
+    fn is_connected(&self, member: usize, peer: usize) -> bool {
+        let Some(process) = &self.sim.members[member] else { return false };
+        let (now, interfaces) = (self.sim.now, &self.sim.interfaces);
         let leads_there = |to: u32| {
-            let from = attachments[member].address_for(now, to);
-            from.is_some_and(|from| attachments[peer].address_for(now, from) == Some(to))
+            let from = interfaces[member].address_for(now, to);
+            from.is_some_and(|from| interfaces[peer].address_for(now, from) == Some(to))
         };
-        let mut addresses = running.swarm.contacts().map(|contact| *contact.address());
-        running.suspension.is_none()
+        let mut addresses = process.swarm.contacts().map(|contact| *contact.address());
+        process.suspension.is_none()
             && addresses.any(|address| member_at(address) == peer && leads_there(address))
-            && !self.sim.links.is_cut(peer, member, Parcel::Datagram(0))
+            && !self.sim.links.is_cut(peer, member, PacketKind::Datagram(0))
     }
 }

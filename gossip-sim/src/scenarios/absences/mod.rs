@@ -1,11 +1,11 @@
 //! Random absences from a small cluster whose members set and remove shared keys.
 
-mod ledger;
+mod history;
 
 use std::time::Duration;
 
 use gossip_core::{Config, Instant, Scope};
-use ledger::{Act, Fate, Known, Ledger};
+use history::{History, Known, Op, Outcome};
 
 use crate::random::Random;
 use crate::{Fault, KeysFile, Network, Sim, SimConfig, local};
@@ -13,20 +13,20 @@ use crate::{Fault, KeysFile, Network, Sim, SimConfig, local};
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 3;
 
-/// Number of different shared keys. The first always has a time to live.
+/// Number of different shared keys. The first always has a TTL.
 const KEYS: usize = 6;
 
 /// Time for which tombstones last, in seconds.
 const GRACE: u64 = 20;
 
 /// Possible lengths of an absence or a cut, in seconds: up to nine times the grace period.
-const LENGTHS: [u64; 5] = [2, 10, GRACE, 3 * GRACE, 9 * GRACE];
+const FAULT_DURATIONS: [u64; 5] = [2, 10, GRACE, 3 * GRACE, 9 * GRACE];
 
 /// Seconds by which a wall clock may be wrong: up to five years.
-const WRONG: [i64; 5] = [5, 300, 7_200, 30 * 86_400, 5 * 365 * 86_400];
+const CLOCK_SKEWS: [i64; 5] = [5, 300, 7_200, 30 * 86_400, 5 * 365 * 86_400];
 
 /// Number of machines that may be replaced.
-const SPARE: usize = 5;
+const MAX_REPLACEMENTS: usize = 5;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -40,21 +40,21 @@ const SECOND: Duration = Duration::from_secs(1);
 ///
 /// # Panics
 ///
-/// Panics if the run breaks this law or another, or if the members do not agree in the end. Prints
+/// Panics if the run breaks this invariant or another, or if the members do not agree in the end. Prints
 /// the seed.
 #[must_use]
 pub fn random_absences(seed: u64) -> usize {
-    let mut ordeal = Ordeal::new(seed);
+    let mut scenario = Scenario::new(seed);
     for _ in 0..30 {
-        ordeal.disturb();
-        for _ in 0..ordeal.draw(1..40) {
-            ordeal.run();
-            ordeal.write();
+        scenario.inject_fault();
+        for _ in 0..scenario.draw(1..40) {
+            scenario.run();
+            scenario.write();
         }
     }
-    ordeal.end();
-    let fates = (0..KEYS).map(|key| ordeal.fate(key));
-    fates.filter(|fate| *fate == Fate::Forgotten).count()
+    scenario.end();
+    let outcomes = (0..KEYS).map(|key| scenario.outcome(key));
+    outcomes.filter(|outcome| *outcome == Outcome::Forgotten).count()
 }
 
 /// A machine, and what its node knows.
@@ -78,18 +78,18 @@ impl Machine {
     }
 }
 
-struct Ordeal {
+struct Scenario {
     sim: Sim,
     config: Config,
     random: Random,
-    ledger: Ledger<KEYS>,
+    history: History<KEYS>,
     machines: Vec<Machine>,
     heals_at: Option<Instant>,
     /// Mean number of seconds between two writes of a node.
-    pace: usize,
+    write_interval: usize,
 }
 
-impl Ordeal {
+impl Scenario {
     fn new(seed: u64) -> Self {
         let mut random = Random::new(seed, STREAM);
         let mut config = Config::lan();
@@ -100,11 +100,12 @@ impl Ordeal {
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan().loss(0.05) });
         sim.keep_keys_files();
         let machines = (0..nodes).map(|_| Machine::default()).collect();
-        let pace = [15, 40, 100, 300][random.below(4) as usize];
-        let ledger = Ledger::new();
-        let mut ordeal = Self { sim, config, random, ledger, machines, heals_at: None, pace };
-        ordeal.introduce();
-        ordeal
+        let write_interval = [15, 40, 100, 300][random.below(4) as usize];
+        let history = History::new();
+        let mut scenario =
+            Self { sim, config, random, history, machines, heals_at: None, write_interval };
+        scenario.update_seeds();
+        scenario
     }
 
     fn draw(&mut self, range: std::ops::Range<usize>) -> usize {
@@ -116,12 +117,12 @@ impl Ordeal {
     }
 
     /// Returns the time after one of the usual lengths.
-    fn later(&mut self) -> Instant {
-        self.sim.now() + Duration::from_secs(self.one_of(&LENGTHS))
+    fn draw_end(&mut self) -> Instant {
+        self.sim.now() + Duration::from_secs(self.one_of(&FAULT_DURATIONS))
     }
 
     /// Brings about something that keeps nodes from hearing of each other, or of the time.
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         let node = self.draw(0..self.machines.len());
         if !self.sim.is_running(node) {
             return;
@@ -130,7 +131,7 @@ impl Ordeal {
             0..=3 => self.suspend(Fault::Sleep(node), node),
             4 => self.suspend(Fault::Pause(node), node),
             5..=7 => {
-                let back_at = self.later();
+                let back_at = self.draw_end();
                 self.crash(node, back_at);
             }
             8 | 9 => self.replace(node),
@@ -138,7 +139,7 @@ impl Ordeal {
             14 => self.crash_all(),
             15 => self.machines[node].backup = self.sim.keys_file(node).cloned(),
             16 | 17 => {
-                let ahead = self.one_of(&WRONG) * self.one_of(&[1, -1]);
+                let ahead = self.one_of(&CLOCK_SKEWS) * self.one_of(&[1, -1]);
                 self.sim.apply(&Fault::WallClock { node, ahead });
             }
             _ => self.sim.apply(&Fault::WallClock { node, ahead: 0 }),
@@ -147,10 +148,10 @@ impl Ordeal {
 
     fn suspend(&mut self, fault: Fault, node: usize) {
         self.sim.apply(&fault);
-        self.machines[node].back_at = Some(self.later());
+        self.machines[node].back_at = Some(self.draw_end());
     }
 
-    /// Takes a machine down. Its next life has the last keys file, an older one, or none.
+    /// Takes a machine down. Its next generation has the last keys file, an older one, or none.
     fn crash(&mut self, node: usize, back_at: Instant) {
         self.sim.apply(&Fault::Crash(node));
         match self.draw(0..20) {
@@ -161,7 +162,7 @@ impl Ordeal {
         let machine = &mut self.machines[node];
         machine.known = machine.known_to(self.sim.keys_file(node));
         machine.back_at = Some(back_at);
-        self.remember(node);
+        self.record_known(node);
     }
 
     /// Takes all machines down at once. Clocks without a battery are slow when they come back.
@@ -180,14 +181,14 @@ impl Ordeal {
     /// Replaces a machine by a new one, unless too few would be left.
     fn replace(&mut self, node: usize) {
         let replaced = self.machines.iter().filter(|machine| machine.is_replaced).count();
-        if replaced == SPARE || self.sim.present().count() <= 2 {
+        if replaced == MAX_REPLACEMENTS || self.sim.present().count() <= 2 {
             return;
         }
         self.sim.apply(&Fault::Crash(node));
         self.machines[node].is_replaced = true;
         self.machines.push(Machine::default());
         self.sim.add(local(self.sim.len()), self.config.clone());
-        self.introduce();
+        self.update_seeds();
     }
 
     fn cut(&mut self) {
@@ -198,11 +199,11 @@ impl Ordeal {
             _ => Fault::Partition(one),
         };
         self.sim.apply(&fault);
-        self.heals_at = Some(self.later());
+        self.heals_at = Some(self.draw_end());
     }
 
     /// Tells all nodes that can hear it which machines there are, as a name server does.
-    fn introduce(&mut self) {
+    fn update_seeds(&mut self) {
         let is_there = |node: &usize| !self.machines[*node].is_replaced;
         let all: Vec<usize> = (0..self.machines.len()).filter(is_there).collect();
         for &node in &all {
@@ -232,7 +233,7 @@ impl Ordeal {
                 true => self.sim.resume(node),
                 false => self.sim.restart(node),
             }
-            self.introduce();
+            self.update_seeds();
         }
     }
 
@@ -242,8 +243,8 @@ impl Ordeal {
             (0..self.machines.len()).filter(|&node| self.sim.is_running(node)).collect();
         for &node in &running {
             for key in 0..KEYS {
-                if let Some(write) = self.shown(node, key) {
-                    self.ledger.accept(&mut self.machines[node].known, key, write);
+                if let Some(write) = self.visible_write(node, key) {
+                    self.history.accept(&mut self.machines[node].known, key, write);
                 }
             }
         }
@@ -255,14 +256,14 @@ impl Ordeal {
                 if fingerprints[before] == fingerprints[place]
                     && let Ok([one, other]) = self.machines.get_disjoint_mut([one, other])
                 {
-                    self.ledger.agree(&mut one.known, &mut other.known, now, age);
+                    self.history.share_tombstones(&mut one.known, &mut other.known, now, age);
                 }
             }
         }
-        running.into_iter().for_each(|node| self.remember(node));
+        running.into_iter().for_each(|node| self.record_known(node));
     }
 
-    fn remember(&mut self, node: usize) {
+    fn record_known(&mut self, node: usize) {
         let machine = &mut self.machines[node];
         if machine.past.last().is_none_or(|(_, known)| *known != machine.known) {
             machine.past.push((self.sim.clock(node), machine.known));
@@ -270,14 +271,14 @@ impl Ordeal {
     }
 
     /// Returns which write of a key a node shows. Its number is the value.
-    fn shown(&self, node: usize, key: usize) -> Option<u8> {
+    fn visible_write(&self, node: usize, key: usize) -> Option<u8> {
         self.sim.node(node).keys().get_shared(&[key as u8])?.value.first().copied()
     }
 
     /// Lets some nodes write.
     fn write(&mut self) {
         for node in 0..self.machines.len() {
-            if !self.sim.is_running(node) || self.draw(0..self.pace) != 0 {
+            if !self.sim.is_running(node) || self.draw(0..self.write_interval) != 0 {
                 continue;
             }
             match self.draw(0..4) {
@@ -287,7 +288,7 @@ impl Ordeal {
         }
     }
 
-    /// Lets a node set or remove a key of its own. The laws that are checked at every event judge it.
+    /// Lets a node set or remove a key of its own. The invariants that are checked at every event cover it.
     fn write_own(&mut self, node: usize) {
         let (key, value) = ([self.draw(0..2) as u8], [self.draw(0..256) as u8]);
         let removes = self.draw(0..2) == 0;
@@ -298,15 +299,15 @@ impl Ordeal {
         });
     }
 
-    /// Lets a node set or remove a shared key, and notes it in the ledger.
+    /// Lets a node set or remove a shared key, and adds it to the history.
     fn write_shared(&mut self, node: usize) {
         let (key, removes) = (self.draw(0..KEYS), self.draw(0..20) < 9);
-        let Some(number) = self.ledger.next(key) else { return };
+        let Some(number) = self.history.next(key) else { return };
         let ttl = (key == 0).then(|| Duration::from_secs(10 + self.random.below(GRACE)));
-        let act = match ttl {
-            _ if removes => Act::Remove,
-            Some(_) => Act::Lend,
-            None => Act::Set,
+        let op = match ttl {
+            _ if removes => Op::Remove,
+            Some(_) => Op::SetWithTtl,
+            None => Op::Set,
         };
         let name = [key as u8];
         let written = self.sim.command(node, |node, now| match removes {
@@ -315,12 +316,12 @@ impl Ordeal {
         });
         if written == Ok(true) {
             let known = &mut self.machines[node].known;
-            self.ledger.write(known, key, act, self.sim.now());
-            self.remember(node);
+            self.history.write(known, key, op, self.sim.now());
+            self.record_known(node);
         }
     }
 
-    /// Ends all faults, and runs until all agree and the last time to live is over.
+    /// Ends all faults, and runs until all agree and the last TTL is over.
     fn end(&mut self) {
         for node in 0..self.machines.len() {
             self.sim.apply(&Fault::WallClock { node, ahead: 0 });
@@ -332,19 +333,19 @@ impl Ordeal {
         self.sim.assert_converged();
     }
 
-    /// Judges a key at the end.
-    fn fate(&self, key: usize) -> Fate {
+    /// Classifies a key at the end.
+    fn outcome(&self, key: usize) -> Outcome {
         let present: Vec<usize> = self.sim.present().collect();
         let mut known = Known::default();
         for machine in present.iter().map(|&node| &self.machines[node]) {
             known.iter_mut().zip(machine.known).for_each(|(all, one)| *all |= one);
         }
-        let fate = self.ledger.judge(&known, key, self.shown(present[0], key));
+        let outcome = self.history.classify(&known, key, self.visible_write(present[0], key));
         assert!(
-            !matches!(fate, Fate::Returned | Fate::Lost),
-            "seed {}: shared key {key} is {fate:?}",
+            !matches!(outcome, Outcome::Returned | Outcome::Lost),
+            "seed {}: shared key {key} is {outcome:?}",
             self.sim.config().seed
         );
-        fate
+        outcome
     }
 }

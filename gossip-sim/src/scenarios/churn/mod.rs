@@ -56,7 +56,7 @@ const DISTANCES: [[u64; 3]; 3] = [[0, 1, 40], [1, 0, 40], [40, 40, 0]];
 ///
 /// # Panics
 ///
-/// Panics if the run breaks a law of the protocol, or if after an episode
+/// Panics if the run breaks an invariant of the protocol, or if after an episode
 ///
 /// - the members take more than a minute to find each other,
 /// - a member does not report its keys as settled within 20 s, even while others write,
@@ -95,9 +95,9 @@ impl Run {
     fn new(seed: u64, describe: fn(usize) -> Local<u32>) -> Self {
         let mut random = Random::new(seed, STREAM);
         let network = Network::lan().loss([0.0, 0.02][random.below(2) as usize]);
-        let set_up = SimConfig::new(seed).network(network);
-        let mut sim = Sim::with_apps(0, set_up, &config(), |_| Counter::default());
-        sim.tell_wall_clocks();
+        let sim_config = SimConfig::new(seed).network(network);
+        let mut sim = Sim::with_apps(0, sim_config, &config(), |_| Counter::default());
+        sim.enable_wall_clocks();
         let has_zones = random.below(2) == 0;
         if has_zones {
             sim.set_distances(|from, to| Duration::from_millis(DISTANCES[from % 3][to % 3]));
@@ -114,7 +114,7 @@ impl Run {
             was_skewed: false,
         };
         (0..4 + run.draw(4)).for_each(|_| _ = run.add());
-        run.introduce();
+        run.update_seeds();
         run.sim.run_until_all_know_all(60 * SECOND);
         run
     }
@@ -162,12 +162,12 @@ impl Run {
         self.sim.run_for(STEP);
         self.members = self.sim.present().collect();
         self.members.iter().for_each(|&node| self.sim.resume(node));
-        self.introduce();
+        self.update_seeds();
         let found = self.sim.run_until(60 * SECOND, Sim::all_know_all);
         found.ok_or("the members have not found each other for a minute")?;
-        recovery::keys_settle(&mut self.sim)?;
+        recovery::check_keys_settle(&mut self.sim)?;
         self.members.clone().into_iter().for_each(|node| self.stop_counter(node));
-        recovery::stays_converged(&mut self.sim)
+        recovery::check_stays_converged(&mut self.sim)
     }
 
     /// Lets a member write a shared key while its wall clock is a day ahead.
@@ -176,7 +176,7 @@ impl Run {
         self.was_skewed = true;
         self.sim.apply(&Fault::WallClock { node, ahead: 86_400 });
         self.sim.run_for(STEP);
-        _ = self.act(node, |cx| cx.set_key(Scope::Shared, b"skewed", b"", None));
+        _ = self.with_cx(node, |cx| cx.set_key(Scope::Shared, b"skewed", b"", None));
         self.sim.apply(&Fault::WallClock { node, ahead: 0 });
         self.sim.run_for(STEP);
     }
@@ -187,7 +187,7 @@ impl Run {
             let node = self.any_member();
             self.members.retain(|&member| member != node);
             // TTLs stand still with the clock, and an owner insists on the keys that it holds.
-            _ = self.act(node, |cx| cx.remove_key(Scope::Own, LEASE));
+            _ = self.with_cx(node, |cx| cx.remove_key(Scope::Own, LEASE));
             self.sim.run_for(SECOND);
             self.sim.sleep(node);
         } else {
@@ -220,7 +220,7 @@ impl Run {
             return;
         }
         let fresh: Vec<usize> = going.iter().map(|&node| self.replace(node)).collect();
-        self.introduce();
+        self.update_seeds();
         // A program that writes at its start first waits for a member.
         let has_peer = |sim: &Sim| staying.iter().any(|&node| sim.knows(fresh[0], node));
         if self.one_in(3) && self.sim.run_until(STEP, has_peer).is_some() {
@@ -251,7 +251,7 @@ impl Run {
     }
 
     /// Makes the running members each other's seeds, as a name server does.
-    fn introduce(&mut self) {
+    fn update_seeds(&mut self) {
         for &node in &self.members {
             self.sim.set_seeds(node, self.members.iter().copied());
         }
@@ -279,7 +279,7 @@ impl Run {
             (Some(held), 2) => vec![held],
             _ => (0..1 + self.draw(2)).map(|_| self.new_value()).collect(),
         };
-        let written = self.act(node, |cx| match values.is_empty() {
+        let written = self.with_cx(node, |cx| match values.is_empty() {
             true => cx.remove_key(scope, key).map(|_| ()),
             false => values.iter().try_for_each(|value| cx.set_key(scope, key, value, ttl)),
         });
@@ -295,8 +295,8 @@ impl Run {
         self.values.to_string().into_bytes()
     }
 
-    fn act<R>(&mut self, node: usize, act: impl FnOnce(&mut Cx<'_>) -> R) -> R {
-        self.sim.call(node, |_: &mut Counter, cx| act(cx))
+    fn with_cx<R>(&mut self, node: usize, action: impl FnOnce(&mut Cx<'_>) -> R) -> R {
+        self.sim.call(node, |_: &mut Counter, cx| action(cx))
     }
 }
 

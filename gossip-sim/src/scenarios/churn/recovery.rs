@@ -8,23 +8,23 @@ use super::{RETENTION, SECOND};
 use crate::Sim;
 
 /// Time within which members that know each other converge and report it.
-const LIMIT: Duration = Duration::from_secs(20);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Checks that each member reports its keys as settled at some moment, even while others write.
-pub(super) fn keys_settle(sim: &mut Sim) -> Result<(), String> {
+pub(super) fn check_keys_settle(sim: &mut Sim) -> Result<(), String> {
     let mut waiting: Vec<usize> = sim.present().collect();
-    sim.run_until(LIMIT, |sim| {
+    sim.run_until(CONVERGENCE_TIMEOUT, |sim| {
         waiting.retain(|&node| !sim.node(node).keys().is_settled());
         waiting.is_empty()
     });
     let Some(node) = waiting.first() else { return Ok(()) };
-    Err(format!("for {LIMIT:?} node {node} has not reported its keys as settled"))
+    Err(format!("for {CONVERGENCE_TIMEOUT:?} node {node} has not reported its keys as settled"))
 }
 
 /// Checks that the members converge on the last writes, and watches them for a whole retention:
 /// members that date a death differently disagree only once the first of them forgets it.
-pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
-    let end = sim.now() + RETENTION + LIMIT;
+pub(super) fn check_stays_converged(sim: &mut Sim) -> Result<(), String> {
+    let end = sim.now() + RETENTION + CONVERGENCE_TIMEOUT;
     let (mut since, mut common) = (sim.now(), None);
     loop {
         sim.run_for(SECOND);
@@ -37,7 +37,7 @@ pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
         if disagree_on_dead_signer(sim) && sim.now() < end {
             since = sim.now();
         }
-        match is_settled(sim) {
+        match check_settled(sim) {
             Ok(()) => {
                 since = sim.now();
                 sim.check_writes()?;
@@ -45,8 +45,8 @@ pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
                     return Ok(());
                 }
             }
-            Err(error) if sim.now() >= since + LIMIT => {
-                return Err(format!("no convergence for {LIMIT:?}: {error}"));
+            Err(error) if sim.now() >= since + CONVERGENCE_TIMEOUT => {
+                return Err(format!("no convergence for {CONVERGENCE_TIMEOUT:?}: {error}"));
             }
             Err(_) => {}
         }
@@ -54,7 +54,7 @@ pub(super) fn stays_converged(sim: &mut Sim) -> Result<(), String> {
 }
 
 /// Checks that all members have equal fingerprints, and say so.
-fn is_settled(sim: &Sim) -> Result<(), String> {
+fn check_settled(sim: &Sim) -> Result<(), String> {
     sim.converged()?;
     let is_settled = |node| sim.node(node).is_settled() && sim.node(node).keys().is_settled();
     let Some(node) = sim.present().find(|&node| !is_settled(node)) else { return Ok(()) };

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// The time between two samples of who can reach whom.
-pub(super) const SAMPLE: Duration = Duration::from_millis(500);
+pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// An event of a subscriber.
 pub(crate) enum Report {
@@ -48,7 +48,7 @@ pub(super) struct Process {
     pub(super) member: usize,
     pub(super) generation: usize,
     /// The index of the first message that was accepted after its start.
-    pub(super) first_owed: usize,
+    pub(super) first_expected: usize,
     pub(super) ended: Option<Duration>,
     /// The time of each reported message, by its index.
     pub(super) messages: BTreeMap<usize, Duration>,
@@ -56,7 +56,7 @@ pub(super) struct Process {
     /// By topic: when it last reported that it has forgotten publishers.
     pub(super) forgot: BTreeMap<usize, Duration>,
     /// The messages that it reported twice, or after a later one.
-    pub(super) disordered: Vec<usize>,
+    pub(super) out_of_order: Vec<usize>,
     /// The latest message of each ordered stream: a publisher and a topic on a node, a generation in a swarm.
     latest: BTreeMap<(usize, usize), usize>,
 }
@@ -83,7 +83,7 @@ pub(super) struct History {
     pub(super) processes: Vec<Process>,
     /// By member: the index of its process.
     pub(super) current: Vec<usize>,
-    /// One for each [`SAMPLE`].
+    /// One for each [`SAMPLE_INTERVAL`].
     pub(super) samples: Vec<Sample>,
 }
 
@@ -102,7 +102,7 @@ impl History {
     }
 
     pub(super) fn wants_sample(&self) -> bool {
-        SAMPLE * self.samples.len() as u32 <= self.now
+        SAMPLE_INTERVAL * self.samples.len() as u32 <= self.now
     }
 
     /// Returns a payload that names the next message.
@@ -120,8 +120,9 @@ impl History {
     pub(super) fn on_restart(&mut self, member: usize) {
         let before = std::mem::replace(&mut self.current[member], self.processes.len());
         self.processes[before].ended = Some(self.now);
-        let (generation, first_owed) = (self.processes[before].generation + 1, self.messages.len());
-        self.processes.push(Process { member, generation, first_owed, ..Process::default() });
+        let (generation, first_expected) =
+            (self.processes[before].generation + 1, self.messages.len());
+        self.processes.push(Process { member, generation, first_expected, ..Process::default() });
     }
 
     pub(super) fn on_report(&mut self, member: usize, report: Report) {
@@ -133,7 +134,7 @@ impl History {
                 let subscriber = &mut self.processes[subscriber];
                 let latest = subscriber.latest.entry((source, topic)).or_default();
                 if subscriber.messages.insert(index, self.now).is_some() || *latest > index {
-                    subscriber.disordered.push(index);
+                    subscriber.out_of_order.push(index);
                 }
                 *latest = index.max(*latest);
             }

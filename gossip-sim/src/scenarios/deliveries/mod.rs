@@ -1,13 +1,13 @@
 //! Random runs that check the delivery invariant, which is the same for nodes and for swarms.
 
-mod audit;
+mod checker;
 mod history;
 mod nodes;
 mod plan;
 
 use std::time::Duration;
 
-pub use audit::DeliveryCounts;
+pub use checker::DeliveryCounts;
 pub(crate) use history::{Gap, Report};
 use history::{History, Sample};
 pub use nodes::random_deliveries;
@@ -18,14 +18,14 @@ pub(crate) use plan::{Change, Plan, TOPICS};
 const WINDOW: Duration = Duration::from_secs(30);
 
 /// The time after its publication for which a message is surely kept.
-const KEPT: Duration = Duration::from_secs(25);
+const MIN_RETENTION: Duration = Duration::from_secs(25);
 
 /// The longest time that members may take to find each other after the last fault. A node that was unreachable may
 /// stay marked as dead for minutes.
-const REUNION: Duration = Duration::from_secs(900);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The time from then until all messages and gaps must have been reported.
-const CALM: Duration = Duration::from_secs(90);
+const QUIET_PERIOD: Duration = Duration::from_secs(90);
 
 /// The members of a run, nodes or a swarm, and their network.
 pub(crate) trait Members {
@@ -44,7 +44,7 @@ pub(crate) trait Members {
     fn take_reports(&mut self) -> Vec<(usize, Report)>;
 
     /// Returns whether a member runs, counts another one as a live peer, and is not cut off from it.
-    fn is_in_touch(&self, member: usize, peer: usize) -> bool;
+    fn is_connected(&self, member: usize, peer: usize) -> bool;
 }
 
 /// Carries out a plan, waits for the members to recover, and checks the invariant.
@@ -53,16 +53,16 @@ pub(crate) fn run<M: Members>(plan: &Plan, members: M) -> DeliveryCounts {
         Run { members, history: History::new(plan.members, M::ARE_NODES), unreachable: None };
     for (at, action) in &plan.actions {
         run.run_to(*at);
-        run.act(action);
+        run.perform(action);
     }
-    let limit = run.history.now + REUNION;
+    let limit = run.history.now + RECONNECT_TIMEOUT;
     while run.groups().iter().any(|&group| group != 0) {
         assert!(run.history.now < limit, "{plan}: the members stay apart: {:?}", run.groups());
         run.run_to(run.history.now + Duration::from_secs(1));
     }
-    run.run_to(run.history.now + CALM);
-    let audit = audit::check(&run.history, plan.max_origins.is_some());
-    audit.unwrap_or_else(|violations| panic!("{plan}: {violations}"))
+    run.run_to(run.history.now + QUIET_PERIOD);
+    let result = checker::check(&run.history, plan.max_origins.is_some());
+    result.unwrap_or_else(|violations| panic!("{plan}: {violations}"))
 }
 
 struct Run<M> {
@@ -82,11 +82,11 @@ impl<M: Members> Run<M> {
             }
             self.members.run_for(TICK);
             self.history.now += TICK;
-            self.note_reports();
+            self.collect_reports();
         }
     }
 
-    fn act(&mut self, action: &Action) {
+    fn perform(&mut self, action: &Action) {
         match *action {
             Action::Publish { member, topic, len } => {
                 let topic = if M::ARE_NODES { topic } else { 0 };
@@ -106,23 +106,23 @@ impl<M: Members> Run<M> {
                 self.members.apply(change);
             }
         }
-        self.note_reports();
+        self.collect_reports();
     }
 
-    fn note_reports(&mut self) {
+    fn collect_reports(&mut self) {
         for (member, report) in self.members.take_reports() {
             self.history.on_report(member, report);
         }
     }
 
-    /// Returns for each member the lowest one in its reach: a chain of members that are in touch leads there.
+    /// Returns for each member the lowest one in its reach: a chain of members that are connected leads there.
     fn groups(&self) -> Vec<usize> {
-        let in_touch = |one, other| self.members.is_in_touch(one, other);
+        let is_connected = |one, other| self.members.is_connected(one, other);
         let mut groups: Vec<usize> = (0..self.history.current.len()).collect();
         for one in 0..groups.len() {
             for other in 0..one {
                 let (low, high) = (groups[one].min(groups[other]), groups[one].max(groups[other]));
-                if low != high && in_touch(one, other) && in_touch(other, one) {
+                if low != high && is_connected(one, other) && is_connected(other, one) {
                     groups.iter_mut().filter(|group| **group == high).for_each(|it| *it = low);
                 }
             }

@@ -11,13 +11,13 @@ const TOPIC_NAMES: [&str; TOPICS] = ["orders", "prices"];
 
 /// Members are in these zones in turn, if the run has zones. The last one is far from the others.
 const ZONES: [&str; 3] = ["eu/a", "eu/b", "us/a"];
-const FAR: Duration = Duration::from_millis(40);
+const FAR_ZONE_LATENCY: Duration = Duration::from_millis(40);
 
 /// The number of nodes that are the seeds of all: the first ones.
 const SEEDS: usize = 3;
 
 /// An address at which there is no node.
-const NOWHERE: u32 = 9_999;
+const UNUSED_ADDRESS: u32 = 9_999;
 
 /// Runs a cluster of 3 to 24 through two minutes of messages and faults drawn from this seed, and checks the delivery
 /// invariant:
@@ -27,8 +27,8 @@ const NOWHERE: u32 = 9_999;
 /// - It reports the message itself if a member that had it was in reach for ten seconds of the message's first 25.
 /// - At members that never restarted, at most 2 % of the gaps and three more name no missed message.
 ///
-/// There are two exceptions. Nothing is owed if every process that knew of a message has crashed. And a message may
-/// become a gap once a later generation of its publisher was reported on its topic.
+/// There are two exceptions. No delivery is expected if every process that knew of a message has crashed. And a
+/// message may become a gap once a later generation of its publisher was reported on its topic.
 ///
 /// Members publish small and large payloads, now and then all at once, with up to 20 % loss. They restart, and for 0.1
 /// to 100 s they pause, sleep, are cut off, or can send but not be reached. Some runs have encryption, zones, links of
@@ -39,7 +39,7 @@ const NOWHERE: u32 = 9_999;
 ///
 /// # Panics
 ///
-/// Panics if the run breaks the invariant or another law of the protocol. Prints the seed.
+/// Panics if the run breaks the invariant or another invariant of the protocol. Prints the seed.
 #[must_use]
 pub fn random_deliveries(seed: u64, describe: fn(usize) -> Local<u32>) -> DeliveryCounts {
     let plan = Plan::new(seed);
@@ -57,7 +57,9 @@ impl Nodes {
             sim.add(describe(node).key_ring(plan.keyring()).tags(zone), config.clone());
         }
         if plan.has_zones_or_validation {
-            sim.set_distances(|from, to| FAR * u32::from((from % 3 == 2) != (to % 3 == 2)));
+            sim.set_distances(|from, to| {
+                FAR_ZONE_LATENCY * u32::from((from % 3 == 2) != (to % 3 == 2))
+            });
         }
         sim.join_all(Duration::ZERO);
         sim.run_until_all_know_all(Duration::from_secs(60));
@@ -86,7 +88,7 @@ impl Nodes {
             }
             Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                 let topic = TOPIC_NAMES.iter().position(|name| Topic::new(name) == topic)?;
-                let publisher = self.0.bearers[&origin].last;
+                let publisher = self.0.nodes_by_id[&origin].last;
                 Some(if (publisher, first, last) == (node, 0, 0) {
                     Report::Forgot { topic }
                 } else {
@@ -118,7 +120,7 @@ impl Members for Nodes {
             Change::Cut(ref side) => self.0.apply(&Fault::Partition(side.clone())),
             Change::Heal => self.0.heal(),
             Change::Reachable(node, is_reachable) => {
-                let address = if is_reachable { self.0.address(node) } else { NOWHERE };
+                let address = if is_reachable { self.0.address(node) } else { UNUSED_ADDRESS };
                 let changed = self.0.command(node, |node, now| node.set_address(now, address));
                 changed.unwrap_or_else(|error| self.0.fail(node, &error.to_string()));
             }
@@ -134,7 +136,7 @@ impl Members for Nodes {
         log.iter().filter_map(|it| Some((it.node, self.report(it.node, &it.event)?))).collect()
     }
 
-    fn is_in_touch(&self, member: usize, peer: usize) -> bool {
+    fn is_connected(&self, member: usize, peer: usize) -> bool {
         self.0.is_running(member) && self.0.knows(member, peer) && !self.0.is_cut(peer, member)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossip_core::{BroadcastConfig, KeyRing, SealKey, Suite};
 
-use super::{KEPT, WINDOW};
+use super::{MIN_RETENTION, WINDOW};
 use crate::Access;
 use crate::random::Random;
 
@@ -59,28 +59,28 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn new(seed: u64) -> Self {
-        let mut draft = Draft::new(seed);
-        let members: usize = draft.one_of(&[3, 5, 5, 8, 13, 24]);
-        let loss = draft.one_of(&[0.0, 0.05, 0.2]);
-        let [has_zones_or_validation, is_encrypted, is_forgetful] =
-            [3, 3, 5].map(|runs| draft.once_in(runs));
+        let mut builder = PlanBuilder::new(seed);
+        let members: usize = builder.one_of(&[3, 5, 5, 8, 13, 24]);
+        let loss = builder.one_of(&[0.0, 0.05, 0.2]);
+        let [has_zones_or_validation, is_encrypted, evicts_origins] =
+            [3, 3, 5].map(|runs| builder.one_in(runs));
         // In a slow run most messages stay the last one of their publisher for long.
-        let ticks_per_message = draft.one_of(&[members.div_ceil(4), 10, 40]);
-        draft.faults = vec![(0, false); members];
+        let ticks_per_message = builder.one_of(&[members.div_ceil(4), 10, 40]);
+        builder.faults = vec![(0, false); members];
         for tick in 0..TICKS {
-            if draft.once_in(120) {
-                draft.add_fault(tick, is_forgetful);
+            if builder.one_in(120) {
+                builder.add_fault(tick, evicts_origins);
             }
-            if is_forgetful && draft.once_in(80) {
-                draft.add_restart(tick);
+            if evicts_origins && builder.one_in(80) {
+                builder.add_restart(tick);
             }
-            if draft.once_in(ticks_per_message) {
-                draft.add_messages(tick);
+            if builder.one_in(ticks_per_message) {
+                builder.add_messages(tick);
             }
         }
-        let mut actions = draft.actions;
+        let mut actions = builder.actions;
         actions.sort_by_key(|(at, _)| *at);
-        let max_origins = is_forgetful.then(|| tight_limit(members, &actions)).flatten();
+        let max_origins = evicts_origins.then(|| tight_max_origins(members, &actions)).flatten();
         let mut links = Random::new(seed, LINKS);
         let limited = if links.below(3) == 0 { members } else { 0 };
         let access = (0..limited).map(|_| Access::random(&mut links)).collect();
@@ -125,7 +125,7 @@ impl Display for Plan {
 }
 
 /// Returns a number above that of the generations which publish within any minute, if more publish in all.
-fn tight_limit(members: usize, actions: &[(Duration, Action)]) -> Option<u32> {
+fn tight_max_origins(members: usize, actions: &[(Duration, Action)]) -> Option<u32> {
     let (mut restarts, mut publishers) = (vec![0; members], Vec::new());
     for (at, action) in actions {
         match *action {
@@ -144,7 +144,7 @@ fn tight_limit(members: usize, actions: &[(Duration, Action)]) -> Option<u32> {
 }
 
 /// The actions so far. Times are ticks.
-struct Draft {
+struct PlanBuilder {
     random: Random,
     actions: Vec<(Duration, Action)>,
     /// By member: when its last fault ends, and whether that suspends it.
@@ -153,7 +153,7 @@ struct Draft {
     unreachable_ends: u32,
 }
 
-impl Draft {
+impl PlanBuilder {
     fn new(seed: u64) -> Self {
         let (random, actions, faults) = (Random::new(seed, STREAM), Vec::new(), Vec::new());
         Self { random, actions, faults, cut_ends: 0, unreachable_ends: 0 }
@@ -163,7 +163,7 @@ impl Draft {
         self.random.below(bound as u64) as usize
     }
 
-    fn once_in(&mut self, cases: usize) -> bool {
+    fn one_in(&mut self, cases: usize) -> bool {
         self.draw(cases) == 0
     }
 
@@ -176,7 +176,7 @@ impl Draft {
     }
 
     /// Draws a member, unless that has a fault.
-    fn healthy(&mut self, tick: u32) -> Option<usize> {
+    fn draw_healthy(&mut self, tick: u32) -> Option<usize> {
         Some(self.draw(self.faults.len())).filter(|&member| self.faults[member].0 <= tick)
     }
 
@@ -185,7 +185,7 @@ impl Draft {
     }
 
     fn add_restart(&mut self, tick: u32) {
-        if let Some(member) = self.healthy(tick) {
+        if let Some(member) = self.draw_healthy(tick) {
             self.add(tick, Change::Restart(member));
         }
     }
@@ -193,25 +193,28 @@ impl Draft {
     /// Adds a fault of 0.1 to 100 s. One cut, one unreachable member and a third of all suspended may coincide.
     ///
     /// A suspended member may pass on what it had as younger than it is. Those that have forgotten the publisher
-    /// meanwhile report that again, so where they are `forgetful`, a suspension ends before they can.
-    fn add_fault(&mut self, tick: u32, is_forgetful: bool) {
-        let Some(member) = self.healthy(tick) else { return };
+    /// meanwhile report that again, so in a run that evicts origins, a suspension ends before they can.
+    fn add_fault(&mut self, tick: u32, evicts_origins: bool) {
+        let Some(member) = self.draw_healthy(tick) else { return };
         let members = self.faults.len();
         let suspended = (0..members).filter(|&member| self.is_suspended(member, tick)).count();
         let shortest = self.one_of(&[2, 20, 200]);
         let end = tick + (shortest + self.draw(9 * shortest + 1)) as u32;
         let (change, recovery) = match self.draw(7) {
             0..=2 if self.cut_ends <= tick => {
-                let (is_alone, other) = (self.once_in(2), (member + 1) % members);
+                let (is_alone, other) = (self.one_in(2), (member + 1) % members);
                 let side = (0..members)
-                    .filter(|&it| it == member || it != other && !is_alone && self.once_in(2));
+                    .filter(|&it| it == member || it != other && !is_alone && self.one_in(2));
                 let side = side.collect();
                 self.cut_ends = end;
                 (Change::Cut(side), Change::Heal)
             }
-            3 | 4 if suspended < members / 3 && !(is_forgetful && TICK * (end - tick) > KEPT) => {
+            3 | 4
+                if suspended < members / 3
+                    && !(evicts_origins && TICK * (end - tick) > MIN_RETENTION) =>
+            {
                 self.faults[member] = (end, true);
-                let suspend = if self.once_in(2) { Change::Pause } else { Change::Sleep };
+                let suspend = if self.one_in(2) { Change::Pause } else { Change::Sleep };
                 (suspend(member), Change::Resume(member))
             }
             5 if self.unreachable_ends <= tick => {
@@ -228,8 +231,8 @@ impl Draft {
     /// Adds a message of one member, or now and then one of each.
     fn add_messages(&mut self, tick: u32) {
         let (members, one) = (self.faults.len(), self.draw(self.faults.len()));
-        for member in if self.once_in(30) { 0..members } else { one..one + 1 } {
-            let len = if self.once_in(20) { self.one_of(&[2_000, 6_000, 40_000]) } else { 40 };
+        for member in if self.one_in(30) { 0..members } else { one..one + 1 } {
+            let len = if self.one_in(20) { self.one_of(&[2_000, 6_000, 40_000]) } else { 40 };
             let topic = self.draw(TOPICS);
             if !self.is_suspended(member, tick) {
                 self.actions.push((TICK * tick, Action::Publish { member, topic, len }));

@@ -13,33 +13,33 @@ use gossip_core::Instant;
 type Writes = u128;
 
 /// The number of writes of each key that fit.
-const MOST: usize = Writes::BITS as usize;
+const MAX_WRITES: usize = Writes::BITS as usize;
 
 /// The writes of each key that a node knows.
 pub(crate) type Known<const KEYS: usize> = [Writes; KEYS];
 
 /// The effect of a write on its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum Op {
     Set,
     /// Sets it for a time.
-    Lend,
+    SetWithTtl,
     Remove,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Write {
     at: Instant,
-    act: Act,
+    op: Op,
     /// The writes that its writer knew, and itself.
     knows: Writes,
 }
 
-/// The fate of a key, after all faults have ended.
+/// The outcome for a key, after all faults have ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Outcome {
     /// It is as the last write left it, or one of them.
-    Right,
+    Correct,
     /// A removed, ended or replaced value is there again, though a member knows better.
     Returned,
     /// The same, but all who knew are gone.
@@ -50,11 +50,11 @@ pub(crate) enum Fate {
 
 /// The writes of all keys.
 #[derive(Debug)]
-pub(crate) struct Ledger<const KEYS: usize> {
+pub(crate) struct History<const KEYS: usize> {
     writes: [Vec<Write>; KEYS],
 }
 
-impl<const KEYS: usize> Ledger<KEYS> {
+impl<const KEYS: usize> History<KEYS> {
     pub(crate) fn new() -> Self {
         Self { writes: [const { Vec::new() }; KEYS] }
     }
@@ -62,13 +62,13 @@ impl<const KEYS: usize> Ledger<KEYS> {
     /// Returns the number of the next write of a key, unless there have been too many.
     pub(crate) fn next(&self, key: usize) -> Option<u8> {
         let next = self.writes[key].len();
-        (next < MOST).then_some(next as u8)
+        (next < MAX_WRITES).then_some(next as u8)
     }
 
     /// Notes the next write of a key by a node that knows this.
-    pub(crate) fn write(&mut self, known: &mut Known<KEYS>, key: usize, act: Act, at: Instant) {
+    pub(crate) fn write(&mut self, known: &mut Known<KEYS>, key: usize, op: Op, at: Instant) {
         known[key] |= 1 << self.writes[key].len();
-        self.writes[key].push(Write { at, act, knows: known[key] });
+        self.writes[key].push(Write { at, op, knows: known[key] });
     }
 
     /// Notes that a node has accepted a write.
@@ -78,7 +78,7 @@ impl<const KEYS: usize> Ledger<KEYS> {
 
     /// Notes that two nodes hold equal records. So each has the tombstones of the other, which no
     /// event tells, if they are younger than `age`.
-    pub(crate) fn agree(
+    pub(crate) fn share_tombstones(
         &self,
         one: &mut Known<KEYS>,
         other: &mut Known<KEYS>,
@@ -91,7 +91,7 @@ impl<const KEYS: usize> Ledger<KEYS> {
                 if now >= write.at + age {
                     break;
                 }
-                if write.act == Act::Remove && differing >> number & 1 == 1 {
+                if write.op == Op::Remove && differing >> number & 1 == 1 {
                     *one |= write.knows;
                     *other |= write.knows;
                 }
@@ -99,27 +99,26 @@ impl<const KEYS: usize> Ledger<KEYS> {
         }
     }
 
-    /// Judges a key that all members show with this write, or not at all. They know these writes
+    /// Classifies a key that all members show with this write, or not at all. They know these writes
     /// together.
-    pub(crate) fn judge(&self, known: &Known<KEYS>, key: usize, shown: Option<u8>) -> Fate {
+    pub(crate) fn classify(&self, known: &Known<KEYS>, key: usize, shown: Option<u8>) -> Outcome {
         let Some(shown) = shown.map(usize::from) else {
             // A removal that the writer did not know of may have won, even if nobody knows of it now.
-            let ends = self.select(key, |write| write.act != Act::Set);
-            let stays =
-                self.select(key, |write| write.act == Act::Set && write.knows & ends == ends);
-            return if stays & known[key] == 0 { Fate::Right } else { Fate::Lost };
+            let ends = self.select(key, |write| write.op != Op::Set);
+            let stays = self.select(key, |write| write.op == Op::Set && write.knows & ends == ends);
+            return if stays & known[key] == 0 { Outcome::Correct } else { Outcome::Lost };
         };
         let later = self.select(key, |write| write.knows >> shown & 1 == 1) & !(1 << shown);
-        let has_ended = self.writes[key][shown].act == Act::Lend;
+        let has_ended = self.writes[key][shown].op == Op::SetWithTtl;
         match later {
-            _ if has_ended || later & known[key] != 0 => Fate::Returned,
-            0 => Fate::Right,
-            _ => Fate::Forgotten,
+            _ if has_ended || later & known[key] != 0 => Outcome::Returned,
+            0 => Outcome::Correct,
+            _ => Outcome::Forgotten,
         }
     }
 
-    fn select(&self, key: usize, is_it: impl Fn(&Write) -> bool) -> Writes {
-        let bit = |(number, write)| Writes::from(is_it(write)) << number;
+    fn select(&self, key: usize, predicate: impl Fn(&Write) -> bool) -> Writes {
+        let bit = |(number, write)| Writes::from(predicate(write)) << number;
         self.writes[key].iter().enumerate().map(bit).sum()
     }
 }
@@ -132,57 +131,63 @@ mod tests {
 
     /// Two members that know of these writes of one key.
     struct Members {
-        ledger: Ledger<1>,
+        history: History<1>,
         known: [Known<1>; 2],
     }
 
     impl Members {
-        fn after(writes: &[(usize, Act)]) -> Self {
-            let mut members = Self { ledger: Ledger::new(), known: Default::default() };
-            writes.iter().for_each(|&(member, act)| members.write(member, act));
+        fn after(writes: &[(usize, Op)]) -> Self {
+            let mut members = Self { history: History::new(), known: Default::default() };
+            writes.iter().for_each(|&(member, op)| members.write(member, op));
             members
         }
 
-        fn write(&mut self, member: usize, act: Act) {
-            self.ledger.write(&mut self.known[member], 0, act, NOW);
+        fn write(&mut self, member: usize, op: Op) {
+            self.history.write(&mut self.known[member], 0, op, NOW);
         }
 
-        /// Judges the key if these members are left.
-        fn fate(&self, left: &[usize], shown: Option<u8>) -> Fate {
+        /// Classifies the key if these members are left.
+        fn outcome(&self, left: &[usize], shown: Option<u8>) -> Outcome {
             let known = left.iter().fold(0, |all, &member| all | self.known[member][0]);
-            self.ledger.judge(&[known], 0, shown)
+            self.history.classify(&[known], 0, shown)
         }
     }
 
     #[test]
     fn a_removed_key_returns_if_anybody_is_left_who_knows() {
-        let mut members = Members::after(&[(0, Act::Set)]);
-        members.ledger.accept(&mut members.known[1], 0, 0);
-        members.write(0, Act::Remove);
-        assert_eq!(members.fate(&[0, 1], None), Fate::Right);
-        assert_eq!(members.fate(&[0, 1], Some(0)), Fate::Returned);
-        assert_eq!(members.fate(&[1], Some(0)), Fate::Forgotten);
+        let mut members = Members::after(&[(0, Op::Set)]);
+        members.history.accept(&mut members.known[1], 0, 0);
+        members.write(0, Op::Remove);
+        assert_eq!(members.outcome(&[0, 1], None), Outcome::Correct);
+        assert_eq!(members.outcome(&[0, 1], Some(0)), Outcome::Returned);
+        assert_eq!(members.outcome(&[1], Some(0)), Outcome::Forgotten);
         let [one, other] = &mut members.known;
-        members.ledger.agree(one, other, NOW, Duration::from_secs(1));
-        assert_eq!(members.fate(&[1], Some(0)), Fate::Returned, "it has the tombstone");
+        members.history.share_tombstones(one, other, NOW, Duration::from_secs(1));
+        assert_eq!(members.outcome(&[1], Some(0)), Outcome::Returned, "it has the tombstone");
     }
 
     #[test]
     fn any_write_wins_of_those_that_did_not_know_of_each_other() {
-        let members = Members::after(&[(0, Act::Set), (1, Act::Set)]);
-        assert_eq!([0, 1].map(|shown| members.fate(&[0, 1], Some(shown))), [Fate::Right; 2]);
-        assert_eq!(members.fate(&[0, 1], None), Fate::Lost);
-        let members = Members::after(&[(0, Act::Set), (1, Act::Remove)]);
-        assert_eq!([Some(0), None].map(|shown| members.fate(&[0, 1], shown)), [Fate::Right; 2]);
+        let members = Members::after(&[(0, Op::Set), (1, Op::Set)]);
+        assert_eq!(
+            [0, 1].map(|shown| members.outcome(&[0, 1], Some(shown))),
+            [Outcome::Correct; 2]
+        );
+        assert_eq!(members.outcome(&[0, 1], None), Outcome::Lost);
+        let members = Members::after(&[(0, Op::Set), (1, Op::Remove)]);
+        assert_eq!(
+            [Some(0), None].map(|shown| members.outcome(&[0, 1], shown)),
+            [Outcome::Correct; 2]
+        );
     }
 
     #[test]
     fn a_value_is_lost_unless_its_time_was_over_or_nobody_is_left_who_had_it() {
-        let members = Members::after(&[(0, Act::Remove), (0, Act::Set)]);
-        assert_eq!(members.fate(&[0, 1], None), Fate::Lost);
-        assert_eq!(members.fate(&[1], None), Fate::Right);
-        let members = Members::after(&[(0, Act::Lend)]);
-        assert_eq!(members.fate(&[0], None), Fate::Right);
-        assert_eq!(members.fate(&[0], Some(0)), Fate::Returned);
+        let members = Members::after(&[(0, Op::Remove), (0, Op::Set)]);
+        assert_eq!(members.outcome(&[0, 1], None), Outcome::Lost);
+        assert_eq!(members.outcome(&[1], None), Outcome::Correct);
+        let members = Members::after(&[(0, Op::SetWithTtl)]);
+        assert_eq!(members.outcome(&[0], None), Outcome::Correct);
+        assert_eq!(members.outcome(&[0], Some(0)), Outcome::Returned);
     }
 }

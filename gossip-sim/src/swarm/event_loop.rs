@@ -1,4 +1,4 @@
-//! The course of virtual time: datagrams, timers and events.
+//! The event loop of a swarm: datagrams, timers and events.
 
 use gossip_core::swarm::{Event, Verdict};
 
@@ -24,23 +24,23 @@ impl SwarmSim {
     pub(super) fn run_to(&mut self, end: u64) {
         while let Some((at, entry)) = self.timeline.pop(end) {
             self.now = at;
-            if let Some(member) = self.happen(entry) {
+            if let Some(member) = self.handle_entry(entry) {
                 self.drain(member);
             }
         }
         self.now = end;
     }
 
-    /// Gives an entry to its member, and returns that, unless the entry comes to nothing.
-    fn happen(&mut self, entry: Entry) -> Option<usize> {
+    /// Handles an entry. Returns the member that got input, if any.
+    fn handle_entry(&mut self, entry: Entry) -> Option<usize> {
         let now = self.now();
         match entry {
             Entry::Timer(member) => {
-                let running =
-                    self.members[member].as_mut().filter(|running| running.timer == self.now)?;
-                running.timer = u64::MAX;
-                running.swarm.handle_timeout(now);
-                let next = running.swarm.poll_timeout();
+                let process =
+                    self.members[member].as_mut().filter(|process| process.timer == self.now)?;
+                process.timer = u64::MAX;
+                process.swarm.handle_timeout(now);
+                let next = process.swarm.poll_timeout();
                 assert!(
                     next.is_none_or(|next| next > now),
                     "seed {}: member {member} is stuck at {now:?}",
@@ -51,7 +51,7 @@ impl SwarmSim {
             Entry::Datagram { from, to, mut bytes, passed } => {
                 let member = member_at(to);
                 if passed == Stage::Network {
-                    self.attachments
+                    self.interfaces
                         .get(member)?
                         .address_for(self.now, from)
                         .filter(|it| *it == to)?;
@@ -62,30 +62,30 @@ impl SwarmSim {
                         return None;
                     }
                 }
-                let running = self.members[member].as_mut()?;
-                if passed != Stage::Lag && !running.machine.lag.is_zero() {
+                let process = self.members[member].as_mut()?;
+                if passed != Stage::Lag && !process.machine.lag.is_zero() {
                     let late = Entry::Datagram { from, to, bytes, passed: Stage::Lag };
-                    self.timeline.push(self.now + micros(running.machine.lag), late);
+                    self.timeline.push(self.now + micros(process.machine.lag), late);
                     return None;
                 }
-                if let Some(suspension) = &mut running.suspension {
+                if let Some(suspension) = &mut process.suspension {
                     suspension.receive(from, bytes);
                     return None;
                 }
-                running.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| member)
+                process.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| member)
             }
         }
     }
 
     /// Takes the outputs of a member.
     pub(super) fn drain(&mut self, member: usize) {
-        self.take_events(member);
+        self.drain_events(member);
         let now = self.now();
-        while let Some(running) = &mut self.members[member]
-            && let Some(transmit) = running.swarm.poll_transmit(now, &mut self.buffer)
+        while let Some(process) = &mut self.members[member]
+            && let Some(transmit) = process.swarm.poll_transmit(now, &mut self.buffer)
         {
             let (to, bytes) = (transmit.to, transmit.bytes);
-            let from = self.attachments[member].send(self.now, to);
+            let from = self.interfaces[member].send(self.now, to);
             let is_absent = || {
                 let receiver = self.members.get(member_at(to)).and_then(Option::as_ref);
                 receiver.is_none_or(|it| matches!(it.suspension, Some(Suspension::Sleep)))
@@ -101,35 +101,37 @@ impl SwarmSim {
                 self.timeline.push(departure + delay, datagram);
             }
         }
-        let Some(running) = &mut self.members[member] else { return };
+        let Some(process) = &mut self.members[member] else { return };
         let deadline =
-            running.swarm.poll_timeout().map_or(u64::MAX, |at| at.as_micros().max(self.now));
-        if deadline < running.timer {
-            running.timer = deadline;
+            process.swarm.poll_timeout().map_or(u64::MAX, |at| at.as_micros().max(self.now));
+        if deadline < process.timer {
+            process.timer = deadline;
             self.timeline.push(deadline, Entry::Timer(member));
         }
     }
 
-    fn take_events(&mut self, member: usize) {
+    fn drain_events(&mut self, member: usize) {
         let now = self.now();
-        let Some(running) = &mut self.members[member] else { return };
-        while let Some(event) = running.swarm.poll_event() {
-            if running.machine.is_hostile {
+        let Some(process) = &mut self.members[member] else { return };
+        while let Some(event) = process.swarm.poll_event() {
+            if process.machine.is_hostile {
                 continue;
             }
-            if let Err(law) = self.ledger.on_event(self.now, member, &running.swarm, &event) {
+            if let Err(violation) =
+                self.deliveries.on_event(self.now, member, &process.swarm, &event)
+            {
                 panic!(
-                    "seed {}, after {} us: member {member} {law}: {event:?}",
+                    "seed {}, after {} us: member {member} {violation}: {event:?}",
                     self.seed, self.now
                 );
             }
             (self.listener)(member, &event);
             if let Event::Pending { ticket, message } = event {
-                let verdict = (self.judge)(member, &message);
+                let verdict = (self.validator)(member, &message);
                 if verdict != Verdict::Accept {
-                    self.ledger.on_refused(member, &message);
+                    self.deliveries.on_refused(member, &message);
                 }
-                running.swarm.judge(now, ticket, verdict);
+                process.swarm.judge(now, ticket, verdict);
             }
         }
     }

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::history::{Gap, History, Message, Process, SAMPLE};
-use super::{KEPT, WINDOW};
+use super::history::{Gap, History, Message, Process, SAMPLE_INTERVAL};
+use super::{MIN_RETENTION, WINDOW};
 
 /// The time in reach of a member with a message after which a subscriber must have fetched it.
-const FETCH: Duration = Duration::from_secs(10);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of false gaps that a run may have besides its 2 %, as it may have few gaps in all.
-const SPARE_GAPS: usize = 3;
+const TOLERATED_FALSE_GAPS: usize = 3;
 
 /// Fewer bytes than a fragment holds. On a node each fragment takes a sequence number.
 const FRAGMENT: usize = 800;
@@ -19,7 +19,7 @@ const FRAGMENT: usize = 800;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeliveryCounts {
-    /// Messages that were owed and reported.
+    /// Messages that were expected and reported.
     pub delivered: usize,
     /// Messages in whose place a gap was reported.
     pub in_gaps: usize,
@@ -34,45 +34,51 @@ pub struct DeliveryCounts {
 /// Checks a history in which members may have had to forget publishers, or not. The error counts each kind of
 /// violation, and describes its first case.
 pub(super) fn check(history: &History, may_forget: bool) -> Result<DeliveryCounts, String> {
-    let mut audit = Audit { history, counts: DeliveryCounts::default(), found: BTreeMap::new() };
+    let mut checker =
+        Checker { history, counts: DeliveryCounts::default(), violations: BTreeMap::new() };
     for process in &history.processes {
-        for &index in &process.disordered {
-            audit.note_message("twice or out of order", process, index);
+        for &index in &process.out_of_order {
+            checker.add_message_violation("twice or out of order", process, index);
         }
         if !may_forget && !process.forgot.is_empty() {
-            audit
-                .note("forgot publishers below the limit", || format!("member {}", process.member));
+            checker.add_violation("forgot publishers below the limit", || {
+                format!("member {}", process.member)
+            });
         }
         if process.ended.is_none() {
-            audit.check_survivor(process);
+            checker.check_survivor(process);
         }
     }
-    let Audit { counts, found, .. } = audit;
-    let found =
-        found.iter().map(|(kind, (count, first))| format!("{count} {kind} (first: {first})"));
-    let mut found: Vec<String> = found.collect();
-    if counts.false_gaps > SPARE_GAPS + counts.gaps / 50 {
-        found.push(format!("{} false gaps", counts.false_gaps));
+    let Checker { counts, violations, .. } = checker;
+    let violations =
+        violations.iter().map(|(kind, (count, first))| format!("{count} {kind} (first: {first})"));
+    let mut violations: Vec<String> = violations.collect();
+    if counts.false_gaps > TOLERATED_FALSE_GAPS + counts.gaps / 50 {
+        violations.push(format!("{} false gaps", counts.false_gaps));
     }
-    if found.is_empty() { Ok(counts) } else { Err(format!("{}; {counts:?}", found.join("; "))) }
+    if violations.is_empty() {
+        Ok(counts)
+    } else {
+        Err(format!("{}; {counts:?}", violations.join("; ")))
+    }
 }
 
-struct Audit<'a> {
+struct Checker<'a> {
     history: &'a History,
     counts: DeliveryCounts,
     /// By kind of violation: the number of cases, and the first one.
-    found: BTreeMap<&'static str, (usize, String)>,
+    violations: BTreeMap<&'static str, (usize, String)>,
 }
 
-impl Audit<'_> {
-    fn note(&mut self, kind: &'static str, describe: impl FnOnce() -> String) {
-        self.found.entry(kind).or_insert_with(|| (0, describe())).0 += 1;
+impl Checker<'_> {
+    fn add_violation(&mut self, kind: &'static str, describe: impl FnOnce() -> String) {
+        self.violations.entry(kind).or_insert_with(|| (0, describe())).0 += 1;
     }
 
-    fn note_message(&mut self, kind: &'static str, subscriber: &Process, index: usize) {
+    fn add_message_violation(&mut self, kind: &'static str, subscriber: &Process, index: usize) {
         let Message { process, topic, sequence, len, at } = self.history.messages[index];
         let Process { member, generation, .. } = self.history.processes[process];
-        self.note(kind, || {
+        self.add_violation(kind, || {
             format!(
                 "at member {}, generation {}: message {sequence} of member {member}, generation \
                  {generation}, of {len} bytes on topic {topic} at {at:?}",
@@ -83,20 +89,20 @@ impl Audit<'_> {
 
     fn check_survivor(&mut self, subscriber: &Process) {
         let history = self.history;
-        let owed = subscriber.first_owed..history.messages.len();
+        let expected = subscriber.first_expected..history.messages.len();
         let missed: Vec<usize> =
-            owed.clone().filter(|index| !subscriber.messages.contains_key(index)).collect();
-        self.counts.delivered += owed.len() - missed.len();
+            expected.clone().filter(|index| !subscriber.messages.contains_key(index)).collect();
+        self.counts.delivered += expected.len() - missed.len();
         let mut used = BTreeSet::new();
         for &index in &missed {
             if !history.is_known(index) {
                 self.counts.unknowable += 1;
             } else if !history.is_in_gap(subscriber, index, &mut used) {
-                self.note_message("lost without a gap", subscriber, index);
-            } else if history.was_in_reach(subscriber, index)
+                self.add_message_violation("lost without a gap", subscriber, index);
+            } else if history.was_reachable(subscriber, index)
                 && !history.was_overtaken(subscriber, index)
             {
-                self.note_message("not fetched", subscriber, index);
+                self.add_message_violation("not fetched", subscriber, index);
             } else {
                 self.counts.in_gaps += 1;
             }
@@ -104,7 +110,7 @@ impl Audit<'_> {
         // A restarted member cannot always tell which messages are older than itself.
         if subscriber.generation == 0 {
             let is_false =
-                |(at, gap): &&_| !missed.iter().any(|&it| history.concerns(*at, gap, it));
+                |(at, gap): &&_| !missed.iter().any(|&it| history.may_cover(*at, gap, it));
             self.counts.gaps += subscriber.gaps.len();
             self.counts.false_gaps += subscriber.gaps.iter().filter(is_false).count();
         }
@@ -125,7 +131,7 @@ impl History {
 
     /// Returns whether a gap that was reported at some time may name a message or one of its fragments. The topic does
     /// not count, since a node cannot know that of a message which it missed.
-    fn concerns(&self, reported: Duration, gap: &Gap, index: usize) -> bool {
+    fn may_cover(&self, reported: Duration, gap: &Gap, index: usize) -> bool {
         let Message { process, sequence, len, at, .. } = self.messages[index];
         let Process { member, generation, .. } = self.processes[process];
         let last = sequence + if self.are_nodes { (len / FRAGMENT) as u64 } else { 0 };
@@ -151,21 +157,22 @@ impl History {
         subscriber.gaps.iter().enumerate().any(|(place, (reported, gap))| {
             gap.topic == topic
                 && gap.numbers.contains(&sequence)
-                && self.concerns(*reported, gap, index)
+                && self.may_cover(*reported, gap, index)
                 && used.insert((place, sequence))
         })
     }
 
     /// Returns whether a process with a message was in reach of a subscriber for long enough, while it kept it.
-    fn was_in_reach(&self, subscriber: &Process, index: usize) -> bool {
-        let expiry = self.messages[index].at + KEPT;
-        let sample = |time: Duration| time.as_millis().div_ceil(SAMPLE.as_millis()) as usize;
+    fn was_reachable(&self, subscriber: &Process, index: usize) -> bool {
+        let expiry = self.messages[index].at + MIN_RETENTION;
+        let sample =
+            |time: Duration| time.as_millis().div_ceil(SAMPLE_INTERVAL.as_millis()) as usize;
         self.processes.iter().any(|holder| {
             let Some(&since) = holder.messages.get(&index) else { return false };
             let until = holder.ended.map_or(expiry, |ended| ended.min(expiry));
             let samples = self.samples.get(sample(since)..sample(until)).unwrap_or_default();
-            let mut spells = samples.split(|it| !it.can_fetch(subscriber.member, holder.member));
-            spells.any(|spell| SAMPLE * spell.len() as u32 > FETCH)
+            let mut periods = samples.split(|it| !it.can_fetch(subscriber.member, holder.member));
+            periods.any(|period| SAMPLE_INTERVAL * period.len() as u32 > FETCH_TIMEOUT)
         })
     }
 
@@ -190,9 +197,9 @@ mod tests {
     use super::*;
 
     /// Returns the history of two nodes, in reach or apart, in which node 0 has published and reported two messages.
-    fn history(is_in_reach: bool) -> History {
+    fn history(is_reachable: bool) -> History {
         let mut history = History::new(2, true);
-        let groups = vec![0, usize::from(!is_in_reach)];
+        let groups = vec![0, usize::from(!is_reachable)];
         history.samples = vec![Sample { groups, unreachable: None }; 200];
         (1..=2).for_each(|sequence| publish(&mut history, sequence));
         history
@@ -229,14 +236,14 @@ mod tests {
     #[test]
     fn forgetting_covers_earlier_messages_only() {
         let after = |now| outcome(History { now, ..history(false) }, [Report::Forgot { topic: 0 }]);
-        assert_eq!(after(SAMPLE), "");
+        assert_eq!(after(SAMPLE_INTERVAL), "");
         assert_eq!(after(Duration::ZERO), "2 lost without a gap");
     }
 
     #[test]
     fn restart_excuses_what_no_survivor_knows_and_what_is_overtaken() {
-        let restarted = |is_in_reach| {
-            let mut history = History { now: KEPT, ..history(is_in_reach) };
+        let restarted = |is_reachable| {
+            let mut history = History { now: MIN_RETENTION, ..history(is_reachable) };
             history.on_restart(0);
             publish(&mut history, 1);
             history

@@ -21,8 +21,8 @@ impl Sim {
                 let to = self.packets.get(slot).to as usize;
                 self.deliver(to, Input::Datagram(slot));
             }
-            Entry::Segments(connection) => self.segments(connection),
-            Entry::Deadline(connection) => self.expire(connection),
+            Entry::Segments(connection) => self.advance_connection(connection),
+            Entry::Deadline(connection) => self.handle_request_timeout(connection),
             Entry::Fault(fault) => {
                 let fault = self.scheduled[fault as usize].clone();
                 self.apply(&fault);
@@ -34,15 +34,15 @@ impl Sim {
 
     fn wake(&mut self, index: usize) {
         let host = &mut self.hosts[index];
-        if host.wake != self.now.as_micros() {
+        if host.wake_at != self.now.as_micros() {
             return;
         }
-        host.wake = NEVER;
-        let now = host.clock.shows(self.now);
+        host.wake_at = NEVER;
+        let now = host.clock.read(self.now);
         if !matches!(host.state, State::Running | State::Stalled) {
             return;
         }
-        self.tell_wall_clock(index);
+        self.sync_wall_clock(index);
         if let Some(node) = &mut self.hosts[index].node
             && node.poll_timeout().is_some_and(|timeout| timeout <= now)
         {
@@ -54,34 +54,34 @@ impl Sim {
             });
         }
         if self.hosts[index].app.as_ref().is_some_and(|app| app.is_due(now)) {
-            self.act(index, |app, cx| app.on_timeout(cx));
+            self.with_app(index, |app, cx| app.on_timeout(cx));
             self.drain(index);
             if self.hosts[index].app.as_ref().is_some_and(|app| app.is_due(now)) {
                 self.fail(index, "after its deadline its application wants to be woken again");
             }
         }
         self.hosts[index].save_keys(self.now);
-        self.read(index);
-        self.arm(index);
+        self.read_inbox(index);
+        self.arm_timer(index);
     }
 
     /// Lets a node read the input that waits, as long as its host has the time.
-    pub(super) fn read(&mut self, index: usize) {
+    pub(super) fn read_inbox(&mut self, index: usize) {
         while let Some(input) = self.hosts[index].next_input(self.now) {
-            self.handle(index, input);
+            self.handle_input(index, input);
         }
     }
 
     /// Schedules the next deadline of the node and its application. Moving a timer back is free: the
     /// earlier entry stays, and has no effect.
-    pub(super) fn arm(&mut self, index: usize) {
+    pub(super) fn arm_timer(&mut self, index: usize) {
         let host = &mut self.hosts[index];
         if matches!(host.state, State::Running | State::Stalled)
-            && let Some(due) = host.due()
+            && let Some(due) = host.next_deadline()
         {
             let at = due.max(self.now).as_micros();
-            if at < host.wake {
-                host.wake = at;
+            if at < host.wake_at {
+                host.wake_at = at;
                 self.timeline.push(at, Entry::Wake(index as u32));
             }
         }
@@ -93,7 +93,7 @@ impl Sim {
         match self.links.accesses.receive(now, to, packet.bytes().len()) {
             Some(at) if at == now => self.deliver(to, Input::Datagram(slot)),
             Some(at) => self.timeline.push(at, Entry::Received(slot)),
-            None => self.lose(slot),
+            None => self.drop_packet(slot),
         }
     }
 
@@ -103,49 +103,49 @@ impl Sim {
         if !host.state.has_process() {
             if let Input::Datagram(slot) = input {
                 let bytes = self.packets.get(slot).bytes();
-                self.log.passes(self.now, index, Place::NobodyThere, bytes);
+                self.log.tap_datagram(self.now, index, Place::NobodyThere, bytes);
             }
             return self.discard(input);
         }
-        if host.state == State::Running && host.inbox.is_empty() && host.is_free(self.now) {
-            return self.handle(index, input);
+        if host.state == State::Running && host.inbox.is_empty() && host.is_idle(self.now) {
+            return self.handle_input(index, input);
         }
         let has_room = host.state != State::Asleep && host.inbox.len() < self.config.backlog;
         if matches!(input, Input::Datagram(_)) && !has_room {
             return self.discard(input);
         }
         host.inbox.push_back(input);
-        self.arm(index);
+        self.arm_timer(index);
     }
 
     pub(super) fn discard(&mut self, input: Input) {
         match input {
-            Input::Datagram(slot) => self.lose(slot),
+            Input::Datagram(slot) => self.drop_packet(slot),
             Input::Request(connection) | Input::Reply(connection) | Input::Failed(connection) => {
                 self.connections.release(connection);
             }
         }
     }
 
-    fn lose(&mut self, slot: Slot) {
+    fn drop_packet(&mut self, slot: Slot) {
         self.log.lost += 1;
-        self.packets.give_back(slot);
+        self.packets.release(slot);
     }
 
     /// Lets a running node read its input. The node counts what it refuses.
-    pub(super) fn handle(&mut self, index: usize, input: Input) {
+    pub(super) fn handle_input(&mut self, index: usize, input: Input) {
         let host = &mut self.hosts[index];
-        let now = host.clock.shows(self.now);
+        let now = host.clock.read(self.now);
         let Some(node) = &mut host.node else { return self.discard(input) };
         match input {
             Input::Datagram(slot) => {
                 let packet = self.packets.get(slot);
                 let from = packet.from;
-                self.log.delivered(self.now, from, index, packet.bytes());
-                self.log.passes(self.now, index, Place::Arrival, packet.bytes());
+                self.log.record_delivery(self.now, from, index, packet.bytes());
+                self.log.tap_datagram(self.now, index, Place::Arrival, packet.bytes());
                 _ = node.handle_datagram(now, &from, packet.bytes());
-                self.packets.give_back(slot);
-                host.work(self.now);
+                self.packets.release(slot);
+                host.spend_datagram_time(self.now);
             }
             Input::Request(connection) => self.handle_request(index, connection),
             Input::Reply(connection) => self.handle_reply(index, connection),
@@ -167,7 +167,7 @@ impl Sim {
                 self.drain_requests(index);
             }
             if !self.drain_events(index) {
-                return self.arm(index);
+                return self.arm_timer(index);
             }
         }
     }
@@ -177,13 +177,13 @@ impl Sim {
         let (mut entries, mut last) = (0, None);
         loop {
             let host = &mut self.hosts[index];
-            let (now, source) = (host.clock.shows(self.now), host.source());
+            let (now, source) = (host.clock.read(self.now), host.source());
             let Some(node) = &mut host.node else { return };
             let budget = node.config().datagram_budget;
-            let slot = self.packets.take(budget);
+            let slot = self.packets.acquire(budget);
             let packet = self.packets.get(slot);
             let Some(transmit) = node.poll_transmit(now, &mut packet.buffer()[..budget]) else {
-                return self.packets.give_back(slot);
+                return self.packets.release(slot);
             };
             let (to, len) = (transmit.to, transmit.bytes.len());
             packet.set_len(len);
@@ -191,27 +191,27 @@ impl Sim {
             let limit = node.config().queues.max_transmits;
             self.check(index, (1..=budget).contains(&len), || format!("a datagram of {len} bytes"));
             entries += usize::from(last.replace(to) != Some(to));
-            // As many again may have waited for the pace of repair.
+            // As many again may have waited for the rate limit of anti-entropy.
             let limit = 2 * limit;
             self.check(index, entries <= limit, || format!("over {limit} queued messages at once"));
-            self.count(index, Traffic::datagram(len));
+            self.count_traffic(index, Traffic::datagram(len));
             let bytes = self.packets.get(slot).bytes();
-            self.log.passes(self.now, index, Place::Departure, bytes);
+            self.log.tap_datagram(self.now, index, Place::Departure, bytes);
             self.route(index, to, slot);
         }
     }
 
     /// Sends a datagram to an address, as soon as its host has the time.
     fn route(&mut self, from: usize, to: u32, slot: Slot) {
-        let ready = self.now.as_micros() + self.hosts[from].work(self.now);
+        let ready = self.now.as_micros() + self.hosts[from].spend_datagram_time(self.now);
         let to = self.resolve(to);
         let packet = self.packets.get(slot);
         let len = packet.bytes().len();
         let is_absent = || to.is_none_or(|to| !self.hosts[to].state.is_on());
         let departure = self.links.accesses.send(ready, from, len, is_absent);
-        let Some((to, departure)) = to.zip(departure) else { return self.lose(slot) };
+        let Some((to, departure)) = to.zip(departure) else { return self.drop_packet(slot) };
         packet.to = to as u32;
-        let Some(passage) = self.links.send(from, to, len) else { return self.lose(slot) };
+        let Some(passage) = self.links.send(from, to, len) else { return self.drop_packet(slot) };
         if let Some(delay) = passage.double {
             let copy = self.packets.copy(slot);
             self.timeline.push(departure + delay, Entry::Packet(copy));
@@ -224,9 +224,9 @@ impl Sim {
         self.routes.get(address as usize).copied().flatten()
     }
 
-    pub(super) fn count(&mut self, index: usize, traffic: Traffic) {
+    pub(super) fn count_traffic(&mut self, index: usize, traffic: Traffic) {
         self.hosts[index].traffic += traffic;
-        self.log.sent(self.now, traffic);
+        self.log.record_sent(self.now, traffic);
     }
 
     fn drain_requests(&mut self, index: usize) {
@@ -236,7 +236,7 @@ impl Sim {
         {
             let (len, limit) = (self.frame.len(), self.hosts[index].config.requests.max_frame);
             self.check(index, len <= limit, || format!("a request of {len} bytes"));
-            self.count(index, Traffic::frame(len));
+            self.count_traffic(index, Traffic::frame(len));
             self.connect(index, &request);
         }
     }

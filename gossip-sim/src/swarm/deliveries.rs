@@ -1,4 +1,4 @@
-//! What was published, what became of it at each member, and the laws of that.
+//! What was published, what became of it at each member, and the invariants of delivery.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 use gossip_core::swarm::{Event, Message};
 use gossip_core::{NodeId, Swarm};
 
-/// How far messages have come. Each is owed to the live, honest members that had started when it was published, besides
-/// its origin.
+/// How far messages have come. Each is expected at the live, honest members that had started when it was
+/// published, besides its origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Reach {
@@ -23,7 +23,7 @@ pub struct Reach {
 
 /// What became of a message at a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Fate {
+enum Outcome {
     #[default]
     Missing,
     Delivered {
@@ -40,10 +40,10 @@ struct Publication {
     by: usize,
     payload: Box<[u8]>,
     /// By member.
-    fates: Vec<Fate>,
+    outcomes: Vec<Outcome>,
 }
 
-/// The messages of one life of an origin.
+/// The messages of one generation of an origin.
 #[derive(Default)]
 struct Stream {
     publications: BTreeMap<u64, Publication>,
@@ -52,16 +52,16 @@ struct Stream {
 }
 
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct Deliveries {
     streams: BTreeMap<(NodeId, u32), Stream>,
     /// By member: the time of its last gap from 0 to 0, which covers all earlier messages, or zero.
     horizons: Vec<u64>,
 }
 
-/// A broken law, as the end of a sentence about a member.
+/// A violation, as the end of a sentence about a member.
 type Violation = &'static str;
 
-impl Ledger {
+impl Deliveries {
     pub(super) fn on_published(
         &mut self,
         at: u64,
@@ -70,17 +70,17 @@ impl Ledger {
         sequence: u64,
         payload: &[u8],
     ) {
-        let publication = Publication { at, by, payload: payload.into(), fates: Vec::new() };
+        let publication = Publication { at, by, payload: payload.into(), outcomes: Vec::new() };
         self.streams.entry(origin).or_default().publications.insert(sequence, publication);
     }
 
     /// Forgets what the earlier generation of a member reported.
     pub(super) fn on_restart(&mut self, member: usize) {
-        *of(&mut self.horizons, member) = 0;
+        *entry_mut(&mut self.horizons, member) = 0;
         for stream in self.streams.values_mut() {
-            *of(&mut stream.last, member) = 0;
+            *entry_mut(&mut stream.last, member) = 0;
             for publication in stream.publications.values_mut() {
-                *of(&mut publication.fates, member) = Fate::Missing;
+                *entry_mut(&mut publication.outcomes, member) = Outcome::Missing;
             }
         }
     }
@@ -90,7 +90,7 @@ impl Ledger {
         if let Some(publication) =
             stream.and_then(|stream| stream.publications.get_mut(&message.sequence))
         {
-            *of(&mut publication.fates, member) = Fate::Refused;
+            *entry_mut(&mut publication.outcomes, member) = Outcome::Refused;
         }
     }
 
@@ -101,7 +101,7 @@ impl Ledger {
         swarm: &Swarm<u32>,
         event: &Event<u32>,
     ) -> Result<(), Violation> {
-        let horizon = of(&mut self.horizons, member);
+        let horizon = entry_mut(&mut self.horizons, member);
         match *event {
             Event::Message(Message { origin, life, sequence, hops, ref payload, .. }) => {
                 let stream = self.streams.get_mut(&(origin, life));
@@ -130,21 +130,22 @@ impl Ledger {
         }
     }
 
-    /// Sums up for some members, each with the time from which on messages are owed to it.
-    pub(super) fn reach(&self, readers: &[(usize, u64)]) -> Reach {
+    /// Sums up for some members, each with the time from which on it must receive messages.
+    pub(super) fn reach(&self, subscribers: &[(usize, u64)]) -> Reach {
         let mut reach = Reach::default();
-        for Publication { at, by, fates, .. } in
+        for Publication { at, by, outcomes, .. } in
             self.streams.values().flat_map(|stream| stream.publications.values())
         {
-            for (member, _) in readers.iter().filter(|(member, since)| member != by && since <= at)
+            for (member, _) in
+                subscribers.iter().filter(|(member, since)| member != by && since <= at)
             {
                 let is_forgotten = self.horizons.get(*member).is_some_and(|horizon| at < horizon);
-                match fates.get(*member).copied().unwrap_or_default() {
-                    Fate::Missing if is_forgotten => reach.gaps += 1,
-                    Fate::Missing => reach.missing += 1,
-                    Fate::Gap => reach.gaps += 1,
-                    Fate::Refused => {}
-                    Fate::Delivered { micros, hops } => {
+                match outcomes.get(*member).copied().unwrap_or_default() {
+                    Outcome::Missing if is_forgotten => reach.gaps += 1,
+                    Outcome::Missing => reach.missing += 1,
+                    Outcome::Gap => reach.gaps += 1,
+                    Outcome::Refused => {}
+                    Outcome::Delivered { micros, hops } => {
                         reach.delays.push(Duration::from_micros(micros.into()));
                         reach.last_hop = reach.last_hop.max(hops);
                     }
@@ -169,14 +170,16 @@ impl Stream {
             return Err("reports another payload than was published");
         }
         let micros = (now - publication.at).try_into().unwrap_or(u32::MAX);
-        publication.settle(member, Fate::Delivered { micros, hops })?;
-        let last = std::mem::replace(of(&mut self.last, member), sequence);
+        publication.set_outcome(member, Outcome::Delivered { micros, hops })?;
+        let last = std::mem::replace(entry_mut(&mut self.last, member), sequence);
         if last > sequence {
             return Err("reports a message after a later one");
         }
         let between = self.publications.range_mut(last + 1..sequence);
         let mut between = between.filter(|(_, other)| other.at >= horizon);
-        if last > 0 && between.any(|(_, other)| *of(&mut other.fates, member) == Fate::Missing) {
+        if last > 0
+            && between.any(|(_, other)| *entry_mut(&mut other.outcomes, member) == Outcome::Missing)
+        {
             return Err("skips a message without a gap");
         }
         Ok(())
@@ -184,27 +187,28 @@ impl Stream {
 
     /// Returns the number after the last one of which a member has said anything.
     fn first_missing(&self, member: usize) -> u64 {
-        let is_told =
-            |it: &Publication| it.fates.get(member).is_some_and(|fate| *fate != Fate::Missing);
-        self.publications.iter().rfind(|(_, it)| is_told(it)).map_or(1, |(last, _)| last + 1)
+        let is_reported = |it: &Publication| {
+            it.outcomes.get(member).is_some_and(|outcome| *outcome != Outcome::Missing)
+        };
+        self.publications.iter().rfind(|(_, it)| is_reported(it)).map_or(1, |(last, _)| last + 1)
     }
 
     fn on_gap(&mut self, member: usize, first: u64, last: u64) -> Result<(), Violation> {
         self.publications
             .range_mut(first..=last)
-            .try_for_each(|(_, lost)| lost.settle(member, Fate::Gap))
+            .try_for_each(|(_, lost)| lost.set_outcome(member, Outcome::Gap))
     }
 }
 
 impl Publication {
-    fn settle(&mut self, member: usize, fate: Fate) -> Result<(), Violation> {
-        let before = std::mem::replace(of(&mut self.fates, member), fate);
-        if before == Fate::Missing { Ok(()) } else { Err("reports a number twice") }
+    fn set_outcome(&mut self, member: usize, outcome: Outcome) -> Result<(), Violation> {
+        let before = std::mem::replace(entry_mut(&mut self.outcomes, member), outcome);
+        if before == Outcome::Missing { Ok(()) } else { Err("reports a number twice") }
     }
 }
 
 /// Returns the value of a member in a list that grows as members come.
-fn of<T: Clone + Default>(values: &mut Vec<T>, member: usize) -> &mut T {
+fn entry_mut<T: Clone + Default>(values: &mut Vec<T>, member: usize) -> &mut T {
     values.resize(values.len().max(member + 1), T::default());
     &mut values[member]
 }
@@ -215,9 +219,9 @@ mod tests {
 
     /// Checks the reports of a member: messages, and with a minus gaps.
     fn check(reports: &[i8], payload: &[u8]) -> Result<(), Violation> {
-        let (mut ledger, origin) = (Ledger::default(), (NodeId::from_u128(0), 0));
-        (1..=4).for_each(|sequence| ledger.on_published(0, 0, origin, sequence, b"true"));
-        let stream = ledger.streams.get_mut(&origin).unwrap();
+        let (mut deliveries, origin) = (Deliveries::default(), (NodeId::from_u128(0), 0));
+        (1..=4).for_each(|sequence| deliveries.on_published(0, 0, origin, sequence, b"true"));
+        let stream = deliveries.streams.get_mut(&origin).unwrap();
         reports.iter().try_for_each(|report| match report.unsigned_abs().into() {
             number if *report < 0 => stream.on_gap(1, number, number),
             number => stream.on_message(0, (1, 0), (number, 1), payload),
@@ -225,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn each_law_can_be_broken() {
+    fn each_violation_is_found() {
         assert_eq!(check(&[2, -3, 4], b"true"), Ok(()));
         assert_eq!(check(&[1], b"false"), Err("reports another payload than was published"));
         assert_eq!(check(&[1, 1], b"true"), Err("reports a number twice"));
@@ -237,15 +241,15 @@ mod tests {
     #[test]
     fn own_gap_from_0_to_0_covers_earlier_messages() {
         const MINUTE: u64 = 60_000_000;
-        let (mut ledger, origin) = (Ledger::default(), (NodeId::from_u128(0), 0));
-        ledger.on_published(0, 0, origin, 1, b"old");
-        ledger.on_published(MINUTE, 0, origin, 2, b"later");
+        let (mut deliveries, origin) = (Deliveries::default(), (NodeId::from_u128(0), 0));
+        deliveries.on_published(0, 0, origin, 1, b"old");
+        deliveries.on_published(MINUTE, 0, origin, 2, b"later");
         let config = gossip_core::swarm::Config::default();
         let swarm =
             Swarm::new(Default::default(), crate::swarm::local(1), config, [1; 32]).unwrap();
         let gap = |origin| Event::Gap { origin, life: 0, first: 0, last: 0 };
-        assert!(ledger.on_event(MINUTE, 1, &swarm, &gap(origin.0)).is_err());
-        assert_eq!(ledger.on_event(MINUTE, 1, &swarm, &gap(swarm.id())), Ok(()));
-        assert_eq!(ledger.reach(&[(1, 0)]), Reach { gaps: 1, missing: 1, ..Reach::default() });
+        assert!(deliveries.on_event(MINUTE, 1, &swarm, &gap(origin.0)).is_err());
+        assert_eq!(deliveries.on_event(MINUTE, 1, &swarm, &gap(swarm.id())), Ok(()));
+        assert_eq!(deliveries.reach(&[(1, 0)]), Reach { gaps: 1, missing: 1, ..Reach::default() });
     }
 }

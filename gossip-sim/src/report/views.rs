@@ -1,12 +1,11 @@
-//! The knowledge of all nodes about each other, updated with every event. Queries take constant
-//! time.
+//! The membership views of all nodes, updated with every event. Queries take constant time.
 
-/// For each pair of nodes, whether one lists the other's present life as live.
+/// For each pair of nodes, whether one lists the other's current generation as live.
 ///
-/// A node is present while its process runs and has not stopped. The knowledge of an absent node
+/// A node is present while its process runs and has not stopped. The view of an absent node
 /// does not count.
 #[derive(Default)]
-pub(crate) struct Knowledge {
+pub(crate) struct Views {
     /// One bit per subject, by observer.
     rows: Vec<Vec<u64>>,
     present: Vec<bool>,
@@ -19,7 +18,7 @@ pub(crate) struct Knowledge {
     ghosts: usize,
 }
 
-impl Knowledge {
+impl Views {
     /// Adds a present node that knows no other.
     pub(crate) fn add(&mut self) {
         self.rows.push(Vec::new());
@@ -50,7 +49,7 @@ impl Knowledge {
     }
 
     /// Notes that a node is gone. Observers that list it list a ghost.
-    pub(crate) fn depart(&mut self, node: usize) {
+    pub(crate) fn on_stop(&mut self, node: usize) {
         if !std::mem::replace(&mut self.present[node], false) {
             return;
         }
@@ -60,9 +59,9 @@ impl Knowledge {
         self.ghosts += self.listed[node];
     }
 
-    /// Notes that a node begins a new life: it knows no other, and no other knows it.
-    pub(crate) fn arrive(&mut self, node: usize) {
-        self.depart(node);
+    /// Notes that a node begins a new generation: it knows no other, and no other knows it.
+    pub(crate) fn on_restart(&mut self, node: usize) {
+        self.on_stop(node);
         self.clear_column(node);
         self.present[node] = true;
         self.present_nodes += 1;
@@ -73,7 +72,7 @@ impl Knowledge {
         (0..self.rows.len()).for_each(|observer| self.set(observer, subject, false));
     }
 
-    /// Clears the knowledge of a node, which is then read anew.
+    /// Clears the view of a node, before it is rebuilt from its table.
     pub(crate) fn clear_row(&mut self, observer: usize) {
         for subject in 0..self.rows[observer].len() * 64 {
             if subject < self.present.len() {
@@ -112,29 +111,29 @@ impl Knowledge {
 mod tests {
     use super::*;
 
-    fn figures(k: &Knowledge) -> (usize, usize, usize) {
-        (k.present_nodes(), k.known(), k.ghosts())
+    fn counts(views: &Views) -> (usize, usize, usize) {
+        (views.present_nodes(), views.known(), views.ghosts())
     }
 
     #[test]
     fn counts_follow_crashes_and_returns() {
-        let mut knowledge = Knowledge::default();
-        (0..100).for_each(|_| knowledge.add());
+        let mut views = Views::default();
+        (0..100).for_each(|_| views.add());
         for observer in 0..100 {
-            (0..100).filter(|&s| s != observer).for_each(|s| knowledge.set(observer, s, true));
+            (0..100).filter(|&s| s != observer).for_each(|s| views.set(observer, s, true));
         }
-        assert_eq!(figures(&knowledge), (100, 9_900, 0));
+        assert_eq!(counts(&views), (100, 9_900, 0));
 
-        knowledge.depart(70);
-        assert_eq!((figures(&knowledge), knowledge.listed(70)), ((99, 9_702, 99), 99));
-        knowledge.set(3, 70, false);
-        knowledge.set(3, 70, false);
-        assert_eq!((figures(&knowledge), knowledge.listed(70)), ((99, 9_702, 98), 98));
-        assert!(!knowledge.knows(3, 70) && knowledge.knows(4, 70) && !knowledge.knows(70, 4));
+        views.on_stop(70);
+        assert_eq!((counts(&views), views.listed(70)), ((99, 9_702, 99), 99));
+        views.set(3, 70, false);
+        views.set(3, 70, false);
+        assert_eq!((counts(&views), views.listed(70)), ((99, 9_702, 98), 98));
+        assert!(!views.knows(3, 70) && views.knows(4, 70) && !views.knows(70, 4));
 
-        knowledge.arrive(70);
-        assert_eq!((figures(&knowledge), knowledge.listed(70)), ((100, 9_702, 0), 0));
-        knowledge.set(3, 70, true);
-        assert_eq!(figures(&knowledge), (100, 9_703, 0));
+        views.on_restart(70);
+        assert_eq!((counts(&views), views.listed(70)), ((100, 9_702, 0), 0));
+        views.set(3, 70, true);
+        assert_eq!(counts(&views), (100, 9_703, 0));
     }
 }
