@@ -6,6 +6,7 @@ use super::Sim;
 use crate::host::app::{App, Cx, HostedApp};
 use crate::random::Random;
 
+/// Applications: read and call the [`App`] on a node of [`with_apps`](Self::with_apps).
 impl Sim {
     /// Returns the application of a node. Returns `None` if the process is gone, or runs another
     /// application.

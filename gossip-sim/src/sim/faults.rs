@@ -19,6 +19,7 @@ pub struct DetectionTimes {
     pub last: Option<Duration>,
 }
 
+/// Faults as data: apply a [`Fault`] now or later, and end all faults.
 impl Sim {
     /// Brings about a fault now. Cuts add up until they heal.
     ///
@@ -99,6 +100,7 @@ impl Sim {
     }
 }
 
+/// Node faults: crash, restart, suspend or move a node.
 impl Sim {
     /// Takes the host of a node down, and the node with it.
     pub fn crash(&mut self, index: usize) {

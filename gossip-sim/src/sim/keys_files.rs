@@ -3,6 +3,7 @@
 use super::Sim;
 use crate::host::keys_file::KeysFile;
 
+/// Keys files: let shared keys outlive a restart.
 impl Sim {
     /// Lets each host keep a file with the shared keys of its node from now on, as drivers do with
     /// `keys_file`: it is written within five seconds of a change, and the next generation of the node begins

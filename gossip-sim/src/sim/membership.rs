@@ -5,6 +5,7 @@ use gossip_core::{Member, NodeId};
 use super::Sim;
 use crate::invariants::keys::check_store;
 
+/// Membership: ask which node knows which, and whether all have converged.
 impl Sim {
     /// Returns whether a node takes part: it runs, and has not stopped.
     #[must_use]

@@ -6,6 +6,7 @@ use super::Sim;
 use crate::invariants::deliveries::Message;
 use crate::network::PacketKind;
 
+/// Messages: publish to all members, and check the deliveries.
 impl Sim {
     /// Lets a node report the messages on a topic, which [`check_deliveries`](Self::check_deliveries)
     /// then expects from it.

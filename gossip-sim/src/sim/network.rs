@@ -6,6 +6,7 @@ use super::Sim;
 use crate::host::Input;
 use crate::network::{Access, AccessStats, Network, PacketKind, micros};
 
+/// Network: change latency, loss and bandwidth, cut links, and forge datagrams.
 impl Sim {
     /// Returns the network, without exceptions and cuts.
     #[must_use]

@@ -7,6 +7,7 @@ use gossip_core::{Instant, JoinId, Node, NodeId};
 use super::Sim;
 use crate::host::State;
 
+/// Nodes: read a node, and give it commands.
 impl Sim {
     /// Returns the number of nodes added.
     #[must_use]

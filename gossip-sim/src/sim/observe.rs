@@ -4,6 +4,7 @@ use super::Sim;
 use crate::network::traffic::Traffic;
 use crate::report::log::{LoggedEvent, PacketTap};
 
+/// Observation: record events, tap datagrams, and read counters.
 impl Sim {
     /// Logs the events that `filter` accepts, from now on. The filter sees all events, so it can
     /// count as well. Logged events take memory until [`Sim::take_log`].

@@ -20,6 +20,7 @@ pub(super) struct Property {
     failing_since: Option<Instant>,
 }
 
+/// Properties: check your own conditions throughout a run, and the last write of each key.
 impl Sim {
     /// Watches a property from now on: it must hold after every step of the run, or hold again
     /// within this time. With zero, it may never fail.

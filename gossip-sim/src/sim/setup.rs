@@ -59,6 +59,7 @@ const MAX_ADDRESS: u32 = 1 << 24;
 /// The random stream of the entropy that drivers give to running nodes.
 const ENTROPY: u64 = u64::MAX - 2;
 
+/// Setup: create a simulation, and add nodes to it.
 impl Sim {
     /// Creates a simulation without nodes, at the origin of time.
     ///

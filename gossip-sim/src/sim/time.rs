@@ -6,6 +6,7 @@ use gossip_core::Instant;
 
 use super::Sim;
 
+/// Time: run the simulation for a while, or until a condition holds.
 impl Sim {
     /// Returns the present virtual time.
     #[must_use]
