@@ -39,15 +39,15 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<(), Error> {
     match &options.scenario {
         Scenario::Soak(soak) => {
-            let run = |done: Done<'_>| soak.run(options.seed, cores(), done);
+            let run = |done: OnProgress<'_>| soak.run(options.seed, cores(), done);
             return run_seeds(options, soak.seeds, "soak --seeds 1", run);
         }
         Scenario::Liar(liar) => {
-            let run = |done: Done<'_>| liar.run(options.seed, cores(), done);
+            let run = |done: OnProgress<'_>| liar.run(options.seed, cores(), done);
             return run_seeds(options, liar.runs, "liar --runs 1", run);
         }
         Scenario::Links(scenario) => {
-            let run = |done: Done<'_>| {
+            let run = |done: OnProgress<'_>| {
                 let runs = scenario.run(options.seed, cores(), done);
                 if !options.json {
                     runs.iter().for_each(|run| println!("{run}"));
@@ -94,14 +94,14 @@ fn trials(options: &Options) -> Result<Vec<Outcome>, Error> {
 }
 
 /// What a scenario of many seeds calls after each.
-type Done<'a> = &'a (dyn Fn() + Sync);
+type OnProgress<'a> = &'a (dyn Fn() + Sync);
 
 /// Runs a scenario of many seeds. Fails if one of them does, with the arguments that show it again.
 fn run_seeds(
     options: &Options,
     seeds: u64,
     again: &str,
-    run: impl FnOnce(Done<'_>) -> Result<(Outcome, Option<Failure>), Error>,
+    run: impl FnOnce(OnProgress<'_>) -> Result<(Outcome, Option<Failure>), Error>,
 ) -> Result<(), Error> {
     if options.svg.is_some() || options.trials > 1 {
         return Err("it runs many seeds itself, and has no --trials and no --svg".into());

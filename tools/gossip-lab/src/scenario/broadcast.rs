@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::listener::{self, Sent};
+use super::listener::{self, Published};
 use super::meter::{Cost, Meter};
 use super::tally::{Span, Tally};
 use super::{Conditions, Error, Outcome, nodes, probability};
@@ -40,10 +40,10 @@ pub struct Broadcast {
 const STREAM: u64 = u64::MAX;
 
 /// Time for each message.
-const SPAN: Duration = Duration::from_secs(5);
+const MESSAGE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time in which all further nodes join.
-const JOINING: Duration = Duration::from_secs(1);
+const JOIN_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Serialize)]
 struct Figures {
@@ -83,20 +83,20 @@ impl Broadcast {
         } else {
             self.publish_all(&mut sim, &mut random)?
         };
-        sim.run_for(SPAN);
+        sim.run_for(MESSAGE_INTERVAL);
         let cost = meter.read(&mut sim);
-        let witnesses: Vec<usize> = sim.present().collect();
+        let survivors: Vec<usize> = sim.present().collect();
         let span = Span { begin, end: sim.now() };
-        let mut tally = Tally::new(&sim, &witnesses, &sent, span)?;
-        let figures = self.figures(&tally, cost, witnesses.len(), sent.len());
+        let mut tally = Tally::new(&sim, &survivors, &sent, span)?;
+        let figures = self.figures(&tally, cost, survivors.len(), sent.len());
         Outcome::new(figures, tally.curve())
     }
 
-    fn publish_all(&self, sim: &mut Sim, random: &mut Random) -> Result<Vec<Sent>, Error> {
+    fn publish_all(&self, sim: &mut Sim, random: &mut Random) -> Result<Vec<Published>, Error> {
         let mut sent = Vec::new();
         for number in 0..self.messages as usize {
             if number > 0 {
-                sim.run_for(SPAN);
+                sim.run_for(MESSAGE_INTERVAL);
             }
             let sender = listener::draw(sim, random);
             sent.push(listener::publish(sim, sender, number)?);
@@ -104,7 +104,7 @@ impl Broadcast {
         Ok(sent)
     }
 
-    fn publish_during_join(&self, sim: &mut Sim, random: &mut Random) -> Result<Sent, Error> {
+    fn publish_during_join(&self, sim: &mut Sim, random: &mut Random) -> Result<Published, Error> {
         let Self { nodes, join, conditions, .. } = *self;
         let (begin, sender) = (sim.now(), listener::draw(sim, random));
         for index in nodes..nodes + join {
@@ -112,7 +112,7 @@ impl Broadcast {
         }
         let mut sent = None;
         for number in 0..join {
-            sim.run_to(begin + JOINING * number as u32 / join as u32);
+            sim.run_to(begin + JOIN_PERIOD * number as u32 / join as u32);
             if number == join / 2 {
                 sent = Some(listener::publish(sim, sender, 0)?);
             }
@@ -131,7 +131,7 @@ impl Broadcast {
             copies: per_message(cost.copies),
             datagrams: per_message(cost.datagrams),
             bytes: per_message(cost.bytes),
-            summary_bytes_per_s: per_message(cost.summary_bytes) / SPAN.as_secs_f64(),
+            summary_bytes_per_s: per_message(cost.summary_bytes) / MESSAGE_INTERVAL.as_secs_f64(),
             last_hop_max: tally.last_hop,
             median_s: tally.delay(0.5),
             p99_s: tally.delay(0.99),

@@ -43,8 +43,8 @@ impl Churn {
         let mut sim = conditions.settled_cluster(seed, nodes, &config)?;
         let (begin, before) = (super::seconds(&sim), sim.total_traffic());
         let each = (nodes / 5).max(1);
-        let pace = Duration::from_secs(60) / each as u32;
-        let replaced = (2 * grace.as_micros() / pace.as_micros()) as usize;
+        let churn_interval = Duration::from_secs(60) / each as u32;
+        let replaced = (2 * grace.as_micros() / churn_interval.as_micros()) as usize;
         for gone in 0..replaced {
             if gone % 2 == 0 {
                 sim.leave(gone);
@@ -53,7 +53,7 @@ impl Churn {
             }
             let index = sim.add(local(sim.len()), config.clone());
             sim.join(index, [index - 1, index - 2]);
-            sim.run_for(pace);
+            sim.run_for(churn_interval);
         }
         let took = super::seconds(&sim) - begin;
         let sent = sim.total_traffic() - before;

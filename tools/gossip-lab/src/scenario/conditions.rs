@@ -7,7 +7,7 @@ use gossip_core::Config;
 
 use gossip_sim::{App, Cx, Latency, Network, Sim, SimConfig};
 
-use super::{Error, within};
+use super::{Error, seconds_or_timeout};
 
 /// The network of a scenario, and the configuration of its nodes.
 #[derive(Clone, Copy, Debug, Args)]
@@ -27,9 +27,9 @@ pub struct Conditions {
 }
 
 impl Conditions {
-    /// Number of nodes up to which the laws are checked at every event; that costs 24 bytes per
+    /// Number of nodes up to which the invariants are checked at every event; that costs 24 bytes per
     /// pair.
-    const CHECKED: usize = 2_000;
+    const MAX_CHECKED_NODES: usize = 2_000;
 
     /// Returns a healthy local network with this loss.
     #[must_use]
@@ -42,7 +42,7 @@ impl Conditions {
     }
 
     pub(super) fn sim(&self, seed: u64, nodes: usize) -> SimConfig {
-        let checks = nodes <= Self::CHECKED;
+        let checks = nodes <= Self::MAX_CHECKED_NODES;
         SimConfig { checks, ..SimConfig::new(seed).network(self.network()) }
     }
 
@@ -82,7 +82,10 @@ impl Conditions {
     /// Lets all nodes of a lossless simulation join, and settle. The loss begins then.
     pub(super) fn settle(&self, mut sim: Sim) -> Result<Sim, Error> {
         sim.join_all(Duration::ZERO);
-        within(sim.run_until(Duration::from_secs(300), Sim::all_know_all), "all know all")?;
+        seconds_or_timeout(
+            sim.run_until(Duration::from_secs(300), Sim::all_know_all),
+            "all know all",
+        )?;
         sim.run_for(Duration::from_secs(10));
         sim.set_network(self.network());
         Ok(sim)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::{Conditions, Curve, Error, Outcome, nodes, within};
+use super::{Conditions, Curve, Error, Outcome, nodes, seconds_or_timeout};
 use gossip_sim::LoggedEvent;
 
 /// Crashes one node of a settled cluster.
@@ -34,15 +34,15 @@ impl Crash {
         sim.run_for(Duration::from_millis(seed.wrapping_mul(37) % 4_000));
         let victim = (seed % (nodes as u64 - 1)) as usize + 1;
         let (begin, id) = (super::seconds(&sim), sim.id(victim));
-        sim.record(move |told| told.failed().is_some_and(|member| member.id() == id));
+        sim.record(move |logged| logged.failed().is_some_and(|member| member.id() == id));
         let notices = sim.crash_and_watch(victim, Duration::from_secs(300));
         let figures = Figures {
             nodes,
-            first_notice_s: within(notices.first, "the first notice")?,
-            last_notice_s: within(notices.last, "the last notice")?,
+            first_notice_s: seconds_or_timeout(notices.first, "the first notice")?,
+            last_notice_s: seconds_or_timeout(notices.last, "the last notice")?,
         };
-        let share = |(place, told): (usize, LoggedEvent)| {
-            let since = told.at.as_micros() as f64 / 1e6 - begin;
+        let share = |(place, logged): (usize, LoggedEvent)| {
+            let since = logged.at.as_micros() as f64 / 1e6 - begin;
             (since, 100.0 * (place + 1) as f64 / (nodes - 1) as f64)
         };
         let points = sim.take_log().into_iter().enumerate().map(share).collect();

@@ -9,7 +9,7 @@ use gossip_core::{Config, Epoch, Instant};
 use serde::Serialize;
 
 use super::statistics::{mean, quantile};
-use super::{Conditions, Curve, Error, Outcome, Samples, nodes, percent, within};
+use super::{Conditions, Curve, Error, Outcome, Samples, nodes, percent, seconds_or_timeout};
 use crate::wire::{self, kind};
 use gossip_sim::raw::Random;
 use gossip_sim::{LoggedEvent, PacketTap, Place, Sim, local};
@@ -85,7 +85,7 @@ impl Pooled {
 
 /// Observations on the wire.
 #[derive(Default)]
-struct Seen {
+struct WireStats {
     /// Nodes by short id.
     names: HashMap<[u8; 4], usize>,
     /// Pairs of nodes that pinged each other while there was no fault.
@@ -94,7 +94,7 @@ struct Seen {
     first: HashMap<usize, Instant>,
 }
 
-impl Seen {
+impl WireStats {
     fn datagram(&mut self, passing: PacketTap<'_>) {
         let PacketTap { at, node, place, bytes } = passing;
         let name = wire::sender(bytes).try_into().unwrap_or_default();
@@ -114,9 +114,9 @@ struct Run {
     sim: Sim,
     config: Config,
     random: Random,
-    seen: Arc<Mutex<Seen>>,
+    wire_stats: Arc<Mutex<WireStats>>,
     /// Time between two replacements, and time of the next.
-    pace: Option<Duration>,
+    churn_interval: Option<Duration>,
     next: Instant,
     replaced: usize,
 }
@@ -135,7 +135,7 @@ impl Detect {
             left -= victims.len();
             run.crash(&victims, &mut samples)?;
             for &victim in &victims {
-                let through = run.someone();
+                let through = run.draw_known_node();
                 run.sim.restart_with(victim, Epoch::new(round).unwrap_or_default());
                 run.sim.join(victim, [through]);
             }
@@ -159,19 +159,21 @@ impl Run {
         let Detect { nodes, churn, conditions, .. } = *detect;
         let config = conditions.config();
         let sim = conditions.settled_cluster(seed, nodes, &config)?;
-        let seen = Arc::new(Mutex::new(Seen::default()));
-        let pace = (churn > 0.0).then(|| Duration::from_secs_f64(6e3 / churn / nodes as f64));
-        let (random, next) = (Random::new(seed, STREAM), sim.now() + pace.unwrap_or_default());
-        let mut run = Self { sim, config, random, seen, pace, next, replaced: 0 };
-        let tap = Arc::clone(&run.seen);
+        let wire_stats = Arc::new(Mutex::new(WireStats::default()));
+        let churn_interval =
+            (churn > 0.0).then(|| Duration::from_secs_f64(6e3 / churn / nodes as f64));
+        let (random, next) =
+            (Random::new(seed, STREAM), sim.now() + churn_interval.unwrap_or_default());
+        let mut run = Self { sim, config, random, wire_stats, churn_interval, next, replaced: 0 };
+        let tap = Arc::clone(&run.wire_stats);
         run.sim.tap(move |passing| lock(&tap).datagram(passing));
-        run.sim.record(|told| told.failed().is_some());
+        run.sim.record(|logged| logged.failed().is_some());
         run.settle();
         Ok(run)
     }
 
     /// Returns a random node that nearly all know.
-    fn someone(&mut self) -> usize {
+    fn draw_known_node(&mut self) -> usize {
         let enough = self.sim.present().count() * 49 / 50;
         let known = self.sim.present().filter(|&index| self.sim.listed_by(index) >= enough);
         let known: Vec<usize> = known.collect();
@@ -181,11 +183,11 @@ impl Run {
 
     /// Returns at most this many nodes, of which none watches another.
     fn victims(&mut self, count: usize) -> Vec<usize> {
-        let mut victims = vec![self.someone()];
+        let mut victims = vec![self.draw_known_node()];
         for _ in 0..10 * count {
-            let other = self.someone();
-            let seen = lock(&self.seen);
-            let watches = |a, b| a == b || seen.pairs.contains(&(a, b));
+            let other = self.draw_known_node();
+            let wire_stats = lock(&self.wire_stats);
+            let watches = |a, b| a == b || wire_stats.pairs.contains(&(a, b));
             let apart = victims.iter().all(|&v| !watches(v, other) && !watches(other, v));
             if apart && victims.len() < count {
                 victims.push(other);
@@ -198,7 +200,7 @@ impl Run {
     fn crash(&mut self, victims: &[usize], samples: &mut Samples) -> Result<(), Error> {
         let phase = self.random.below(self.config.detector.probe_interval.as_micros() as u64);
         self.run_until(Duration::from_micros(phase), |_| false);
-        lock(&self.seen).first.clear();
+        lock(&self.wire_stats).first.clear();
         self.sim.take_log();
         let begin = self.sim.now();
         victims.iter().for_each(|&victim| self.sim.crash(victim));
@@ -212,14 +214,15 @@ impl Run {
             known.iter().all(Option::is_some)
         });
         let deaths = self.sim.take_log();
-        let seen = lock(&self.seen);
+        let wire_stats = lock(&self.wire_stats);
         for (known, &victim) in known.iter().zip(victims) {
             let id = self.sim.id(victim);
-            let told = |told: &&LoggedEvent| told.failed().is_some_and(|member| member.id() == id);
-            let death = deaths.iter().find(told).map(|told| told.at);
-            let ping = seen.first.get(&victim).copied();
+            let is_death =
+                |logged: &&LoggedEvent| logged.failed().is_some_and(|member| member.id() == id);
+            let death = deaths.iter().find(is_death).map(|logged| logged.at);
+            let ping = wire_stats.first.get(&victim).copied();
             let took = |at: Option<Instant>, what| {
-                within(at.map(|at| at.saturating_duration_since(begin)), what)
+                seconds_or_timeout(at.map(|at| at.saturating_duration_since(begin)), what)
             };
             let mut push = |name, number| samples.entry(name).or_default().push(number);
             push(PINGS, took(ping, PINGS)? / self.config.detector.probe_interval.as_secs_f64());
@@ -231,7 +234,7 @@ impl Run {
 
     /// Runs without faults, to learn which nodes watch which.
     fn settle(&mut self) {
-        lock(&self.seen).pairs.clear();
+        lock(&self.wire_stats).pairs.clear();
         self.run_until(SETTLE, |_| false);
     }
 
@@ -239,7 +242,7 @@ impl Run {
     fn run_until(&mut self, limit: Duration, mut condition: impl FnMut(&Sim) -> bool) {
         let end = self.sim.now() + limit;
         loop {
-            let until = if self.pace.is_some() { self.next.min(end) } else { end };
+            let until = if self.churn_interval.is_some() { self.next.min(end) } else { end };
             let pause = until.saturating_duration_since(self.sim.now());
             if self.sim.run_until(pause, &mut condition).is_some() || self.sim.now() >= end {
                 return;
@@ -250,20 +253,20 @@ impl Run {
 
     /// Replaces a node by a new one.
     fn replace(&mut self) {
-        let gone = self.someone();
+        let gone = self.draw_known_node();
         if self.replaced.is_multiple_of(2) {
             self.sim.leave(gone);
         } else {
             self.sim.crash(gone);
         }
         self.replaced += 1;
-        self.next = self.next + self.pace.unwrap_or_default();
+        self.next = self.next + self.churn_interval.unwrap_or_default();
         let index = self.sim.add(local(self.sim.len()), self.config.clone());
-        let through = [self.someone(), self.someone()];
+        let through = [self.draw_known_node(), self.draw_known_node()];
         self.sim.join(index, through);
     }
 }
 
-fn lock(seen: &Mutex<Seen>) -> MutexGuard<'_, Seen> {
-    seen.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(wire_stats: &Mutex<WireStats>) -> MutexGuard<'_, WireStats> {
+    wire_stats.lock().unwrap_or_else(PoisonError::into_inner)
 }

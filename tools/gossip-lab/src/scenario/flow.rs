@@ -49,12 +49,12 @@ pub struct Flow {
 /// The time that a host takes for a datagram, and the number that wait in its socket, as measured on
 /// Linux.
 const DATAGRAM_TIME: Duration = Duration::from_micros(3);
-const SOCKET: usize = 277;
+const SOCKET_BACKLOG: usize = 277;
 
 /// Time between two small messages, their size, and the least time for which they are published.
 const SMALL_PERIOD: Duration = Duration::from_millis(10);
-const SMALL: usize = 50;
-const LEAST: Duration = Duration::from_millis(300);
+const SMALL_BYTES: usize = 50;
+const MIN_SMALL_DURATION: Duration = Duration::from_millis(300);
 
 #[derive(Serialize)]
 struct Figures {
@@ -168,8 +168,8 @@ impl Flow {
         let plan = self.plan();
         plan.check()?;
         let lossless = Conditions { loss: 0.0, ..conditions };
-        let set_up = SimConfig { backlog: SOCKET, ..lossless.sim(seed, nodes) };
-        let sim = Sim::with_apps(nodes, set_up, &conditions.config(), Counter::new);
+        let sim_config = SimConfig { backlog: SOCKET_BACKLOG, ..lossless.sim(seed, nodes) };
+        let sim = Sim::with_apps(nodes, sim_config, &conditions.config(), Counter::new);
         let mut sim = conditions.settle(sim)?;
         (0..nodes).for_each(|node| sim.set_datagram_time(node, DATAGRAM_TIME));
         plan.accesses().for_each(|(node, access)| sim.set_access(node, access));
@@ -216,7 +216,7 @@ impl Running {
                 let stop = now.saturating_duration_since(last_taken);
                 self.longest_stop = self.longest_stop.max(stop);
             }
-            if !is_done || now < begin + LEAST {
+            if !is_done || now < begin + MIN_SMALL_DURATION {
                 self.publish_small()?;
             } else if self.heard() == self.owed() {
                 break;
@@ -237,7 +237,7 @@ impl Running {
             return Ok(());
         }
         let number = (self.small_taken + self.small_refused) as usize;
-        let mut payload = [0; SMALL];
+        let mut payload = [0; SMALL_BYTES];
         stamp(&mut payload, now);
         match publish(&mut self.sim, number % self.transfer.plan.publishers, small(), &payload)? {
             true => self.small_taken += 1,

@@ -6,7 +6,7 @@ use clap::Args;
 use gossip_core::{KeyRing, SealKey, Suite};
 use serde::Serialize;
 
-use super::{Conditions, Error, Outcome, follow, known_share, nodes, within};
+use super::{Conditions, Error, Outcome, known_share, nodes, run_and_sample, seconds_or_timeout};
 use gossip_sim::{Sim, local};
 
 /// All nodes join at once through one.
@@ -48,11 +48,11 @@ impl Join {
         sim.join_all(Duration::ZERO);
         let limit = Duration::from_secs(300);
         let label = "pairs that know each other, %";
-        let (took, curve) = follow(&mut sim, limit, label, known_share, Sim::all_know_all);
+        let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);
         let all = sim.total_traffic();
         let figures = Figures {
             nodes,
-            all_know_s: within(took, "all know all")?,
+            all_know_s: seconds_or_timeout(took, "all know all")?,
             packets_per_node: (all.datagrams + all.frames) as f64 / nodes as f64,
             bytes_per_node: all.bytes() as f64 / nodes as f64,
             seed_bytes: sim.traffic(0).bytes(),

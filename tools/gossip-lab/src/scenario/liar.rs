@@ -3,7 +3,7 @@
 use clap::{Args, value_parser};
 use serde::Serialize;
 
-use super::parallel::{Finally, in_parallel};
+use super::parallel::{CallOnDrop, in_parallel};
 use super::soak::Failure;
 use super::statistics::mean;
 use super::{Curve, Error, Outcome};
@@ -23,7 +23,7 @@ pub struct Liar {
 const STREAM: u64 = u64::MAX - 3;
 
 /// Number of failures that are named.
-const NAMED: usize = 5;
+const MAX_LISTED_FAILURES: usize = 5;
 
 #[derive(Default, Serialize)]
 struct Figures {
@@ -53,7 +53,7 @@ impl Liar {
         done: impl Fn() + Sync,
     ) -> Result<(Outcome, Option<Failure>), Error> {
         let results = in_parallel(self.runs, threads, |number| {
-            let _done = Finally(&done);
+            let _done = CallOnDrop(&done);
             Ok(liar::liar(&input(first.wrapping_add(number))).0)
         });
         let mut figures = Figures { runs: self.runs, ..Figures::default() };
@@ -79,7 +79,7 @@ impl Liar {
                 }
             };
             let seed = first.wrapping_add(number);
-            if figures.failures.len() < NAMED {
+            if figures.failures.len() < MAX_LISTED_FAILURES {
                 figures.failures.push(seed);
             }
             failure.get_or_insert(Failure { seed, what });

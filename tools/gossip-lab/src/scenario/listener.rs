@@ -16,7 +16,7 @@ pub(super) fn topic() -> Topic {
 
 /// A message that a node reported.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Heard {
+pub(super) struct Received {
     /// The number of the message.
     pub(super) number: u32,
     pub(super) hops: u8,
@@ -37,7 +37,7 @@ pub(super) struct Gap {
 #[derive(Default)]
 pub(super) struct Listener {
     /// All messages in the order of the reports.
-    pub(super) heard: Vec<Heard>,
+    pub(super) received: Vec<Received>,
     pub(super) gaps: Vec<Gap>,
 }
 
@@ -53,10 +53,10 @@ impl App for Listener {
         match event {
             Event::Topic(TopicEvent::Published { hops, payload, .. }) => {
                 let Some(number) = number(payload) else { return };
-                self.heard.push(Heard { number, hops: *hops, at: cx.now() });
+                self.received.push(Received { number, hops: *hops, at: cx.now() });
             }
             &Event::Topic(TopicEvent::Gap { origin, first, last, .. }) => {
-                self.gaps.push(Gap { origin, first, last, after: self.heard.len() });
+                self.gaps.push(Gap { origin, first, last, after: self.received.len() });
             }
             _ => {}
         }
@@ -106,19 +106,19 @@ pub(super) fn draw(sim: &Sim, random: &mut Random) -> usize {
 
 /// A message that was published.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sent {
+pub(super) struct Published {
     pub(super) sender: usize,
     pub(super) sequence: u64,
     pub(super) at: Instant,
 }
 
 /// Lets a node publish the message with this number.
-pub(super) fn publish(sim: &mut Sim, sender: usize, number: usize) -> Result<Sent, Error> {
+pub(super) fn publish(sim: &mut Sim, sender: usize, number: usize) -> Result<Published, Error> {
     let mut payload = [0; PAYLOAD];
     payload[..4].copy_from_slice(&(number as u32).to_le_bytes());
     let at = sim.now();
     sim.command(sender, |node, now| node.publish(now, topic(), &payload, Order::Fifo))
-        .map(|sequence| Sent { sender, sequence, at })
+        .map(|sequence| Published { sender, sequence, at })
         .map_err(|error| format!("node {sender}, message {number}: {error}"))
 }
 

@@ -70,9 +70,9 @@ impl Loss {
         let suspicions = |sim: &Sim| {
             (0..nodes).map(|i| sim.node(i).stats().detector.suspicions_raised).sum::<u64>()
         };
-        let (raised, told) = (suspicions(&sim), sim.false_deaths());
+        let (raised, deaths_before) = (suspicions(&sim), sim.false_deaths());
         let (begin, before) = (super::seconds(&sim), sim.total_traffic());
-        sim.record(|told| told.failed().is_some());
+        sim.record(|logged| logged.failed().is_some());
         let (mut points, mut known) = (Vec::new(), raised);
         for minute in 1..=minutes {
             sim.run_for(Duration::from_secs(60));
@@ -99,7 +99,7 @@ impl Loss {
             hours,
             pooled: Pooled::new(&samples),
             false_deaths: victims.len(),
-            false_deaths_told: sim.false_deaths() - told,
+            false_deaths_told: sim.false_deaths() - deaths_before,
             suspicions: known - raised,
             datagrams_per_node_and_second: rate(sent.datagrams),
             bytes_per_node_and_second: rate(sent.bytes()),

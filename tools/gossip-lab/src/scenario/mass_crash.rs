@@ -6,7 +6,7 @@ use clap::Args;
 use gossip_core::Config;
 use serde::Serialize;
 
-use super::{Conditions, Error, Outcome, follow, nodes};
+use super::{Conditions, Error, Outcome, nodes, run_and_sample};
 use gossip_sim::Sim;
 
 /// Crashes all nodes of a cluster but a few, in one moment.
@@ -43,7 +43,7 @@ impl MassCrash {
         (left..nodes).for_each(|victim| sim.crash(victim));
         let label = "dead members that a survivor lists as live";
         let listed = |sim: &Sim| sim.ghosts() as f64 / left as f64;
-        let (took, curve) = follow(&mut sim, LIMIT, label, listed, Sim::all_know_all);
+        let (took, curve) = run_and_sample(&mut sim, LIMIT, label, listed, Sim::all_know_all);
         let clean_s = took.map(|took| took.as_secs_f64());
         Outcome::new(Figures { nodes, left, clean_s }, curve)
     }

@@ -170,7 +170,7 @@ impl Scenario {
     ///
     /// # Panics
     ///
-    /// Panics if the run breaks a law of the protocol.
+    /// Panics if the run breaks an invariant of the protocol.
     pub fn run(&self, seed: u64) -> Result<Outcome, Error> {
         match self {
             Self::Join(scenario) => scenario.run(seed),
@@ -231,12 +231,12 @@ fn seconds(sim: &Sim) -> f64 {
 }
 
 /// Converts the time of an event to seconds, or fails if it did not happen in time.
-fn within(took: Option<Duration>, what: &str) -> Result<f64, Error> {
+fn seconds_or_timeout(took: Option<Duration>, what: &str) -> Result<f64, Error> {
     took.map(|took| took.as_secs_f64()).ok_or_else(|| format!("{what}: not in time"))
 }
 
 /// Runs until a condition holds, and samples a quantity 50 times per second.
-fn follow(
+fn run_and_sample(
     sim: &mut Sim,
     limit: Duration,
     label: &'static str,

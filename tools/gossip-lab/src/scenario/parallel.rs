@@ -31,9 +31,9 @@ pub fn in_parallel<T: Send>(
 }
 
 /// A call at the end of a run, also after a panic.
-pub(super) struct Finally<'a, F: Fn()>(pub(super) &'a F);
+pub(super) struct CallOnDrop<'a, F: Fn()>(pub(super) &'a F);
 
-impl<F: Fn()> Drop for Finally<'_, F> {
+impl<F: Fn()> Drop for CallOnDrop<'_, F> {
     fn drop(&mut self) {
         (self.0)();
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::{Conditions, Error, Outcome, follow, known_share, nodes, within};
+use super::{Conditions, Error, Outcome, known_share, nodes, run_and_sample, seconds_or_timeout};
 use gossip_sim::Sim;
 
 /// Two halves are separated, and meet again.
@@ -44,8 +44,8 @@ impl Partition {
         let (begin, before) = (super::seconds(&sim), sim.total_traffic());
         let limit = Duration::from_secs(600);
         let label = "pairs that know each other, %";
-        let (took, curve) = follow(&mut sim, limit, label, known_share, Sim::all_know_all);
-        let all_know_s = within(took, "all know all")?;
+        let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);
+        let all_know_s = seconds_or_timeout(took, "all know all")?;
         while sim.converged().is_err() && super::seconds(&sim) < begin + 1_200.0 {
             sim.run_for(Duration::from_millis(100));
         }

@@ -7,7 +7,7 @@ use clap::Args;
 use gossip_core::{Config, Instant, NodeId};
 use serde::Serialize;
 
-use super::{Curve, Error, Outcome, probability, within};
+use super::{Curve, Error, Outcome, probability, seconds_or_timeout};
 use crate::wire::{self, kind};
 use gossip_sim::{Latency, Network, PacketTap, Place, Sim, SimConfig};
 use testkit::forge::{Forge, LEFT, NOT_A_RUMOR, Record};
@@ -46,7 +46,7 @@ struct Figures {
 }
 
 #[derive(Default)]
-struct Seen {
+struct WireStats {
     noticed: bool,
     bytes: u64,
     datagrams: u64,
@@ -55,7 +55,7 @@ struct Seen {
     curve: Vec<(Instant, u64)>,
 }
 
-impl Seen {
+impl WireStats {
     fn datagram(&mut self, passing: PacketTap<'_>) {
         if passing.place != Place::Departure {
             return;
@@ -82,8 +82,8 @@ impl Reconcile {
         let set_up = SimConfig { checks: false, ..SimConfig::new(seed).network(network) };
         let config = Config::lan().with(|config| config.requests.enabled = false);
         let mut sim = Sim::cluster(2, set_up, &config);
-        let seen = Arc::new(Mutex::new(Seen::default()));
-        let tap = Arc::clone(&seen);
+        let wire_stats = Arc::new(Mutex::new(WireStats::default()));
+        let tap = Arc::clone(&wire_stats);
         sim.tap(move |passing| {
             tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(passing);
         });
@@ -111,7 +111,7 @@ impl Reconcile {
         }
         // Some time later, so that the next comparison sees the new tables.
         sim.run_for(Duration::from_secs(3) + Duration::from_millis(seed % 1_000));
-        *seen.lock().unwrap_or_else(PoisonError::into_inner) = Seen::default();
+        *wire_stats.lock().unwrap_or_else(PoisonError::into_inner) = WireStats::default();
         let stride = records / different.max(1);
         let newer = |number: u32| number.is_multiple_of(stride) && number / stride < different;
         for node in 0..2 {
@@ -124,22 +124,23 @@ impl Reconcile {
         let limit = Duration::from_secs(600);
         let noticed = sim.run_until(limit, |sim| equal(sim) || syncs(sim) > before);
         let took = sim.run_until(limit, equal);
-        let (noticed, took) = (within(noticed, "noticing")?, within(took, "equality")?);
+        let (noticed, took) =
+            (seconds_or_timeout(noticed, "noticing")?, seconds_or_timeout(took, "equality")?);
 
-        let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let wire_stats = wire_stats.lock().unwrap_or_else(PoisonError::into_inner);
         let figures = Figures {
             records,
             different,
-            bytes: seen.bytes,
-            datagrams: seen.datagrams,
+            bytes: wire_stats.bytes,
+            datagrams: wire_stats.datagrams,
             round_trips: took / (2.0 * LATENCY.as_secs_f64()),
-            record_bytes: seen.record_bytes,
+            record_bytes: wire_stats.record_bytes,
             equal_s: noticed + took,
         };
         let point = |(at, bytes): &(Instant, u64)| {
             (at.saturating_duration_since(begin).as_secs_f64(), *bytes as f64)
         };
-        let points = seen.curve.iter().map(point).collect();
+        let points = wire_stats.curve.iter().map(point).collect();
         Outcome::new(figures, Curve { label: "bytes without records", points })
     }
 }

@@ -8,7 +8,7 @@ use gossip_core::{Config, Delivery, KeyRing, Node, SealKey, Suite};
 use gossip_sim::{Sim, SimConfig, local};
 use serde::Serialize;
 
-use super::{Curve, Error, Outcome, within};
+use super::{Curve, Error, Outcome, seconds_or_timeout};
 
 /// Writes datagrams without a seal and with both ciphers, in turns, and refuses changed ones. Measures
 /// the time of each.
@@ -49,12 +49,12 @@ impl Seal {
         let mut best = [f64::MAX; 5];
         for _ in 0..BATCHES {
             for (best, pair) in best.iter_mut().zip(&mut pairs) {
-                *best = best.min(timed(|| pair.send()));
+                *best = best.min(time_batch(|| pair.send()));
             }
             let sealed = &mut pairs[1];
-            let (forged, foreign) = (sealed.changed(-1), sealed.changed(1));
-            best[3] = best[3].min(timed(|| sealed.refuse(&forged)));
-            best[4] = best[4].min(timed(|| sealed.refuse(&foreign)));
+            let (forged, foreign) = (sealed.corrupted(-1), sealed.corrupted(1));
+            best[3] = best[3].min(time_batch(|| sealed.refuse(&forged)));
+            best[4] = best[4].min(time_batch(|| sealed.refuse(&foreign)));
         }
         let [plain_ns, suite1, suite2, refuse_ns, foreign_ns] = best;
         let figures = Figures {
@@ -70,7 +70,7 @@ impl Seal {
 }
 
 /// Returns the mean time of a call in a batch, in nanoseconds.
-fn timed(mut call: impl FnMut()) -> f64 {
+fn time_batch(mut call: impl FnMut()) -> f64 {
     let begin = Clock::now();
     (0..BATCH).for_each(|_| call());
     begin.elapsed().as_secs_f64() * 1e9 / f64::from(BATCH)
@@ -94,7 +94,7 @@ impl Pair {
         }
         sim.join(1, [0]);
         let limit = std::time::Duration::from_secs(10);
-        within(sim.run_until(limit, Sim::all_know_all), "both know each other")?;
+        seconds_or_timeout(sim.run_until(limit, Sim::all_know_all), "both know each other")?;
         sim.run_for(limit);
         let (sender, receiver) = (sim.node(0).clone(), sim.node(1).clone());
         let mut pair =
@@ -113,7 +113,7 @@ impl Pair {
     }
 
     /// Returns the last datagram with a changed byte, counted from its end if the index is negative.
-    fn changed(&mut self, index: isize) -> Vec<u8> {
+    fn corrupted(&mut self, index: isize) -> Vec<u8> {
         self.send();
         let mut bytes = self.buf[..self.len].to_vec();
         let index = index.rem_euclid(self.len as isize) as usize;

@@ -1,10 +1,10 @@
-//! Many seeds of random faults, absences, churn and load, with all laws checked.
+//! Many seeds of random faults, absences, churn and load, with all invariants checked.
 
 use clap::Args;
 use gossip_core::{Identity, Local};
 use serde::Serialize;
 
-use super::parallel::{Finally, in_parallel};
+use super::parallel::{CallOnDrop, in_parallel};
 use super::{Curve, Error, Outcome};
 use gossip_sim::{
     local, random_absences, random_churn, random_deliveries, random_faults, random_messages, swarm,
@@ -55,7 +55,7 @@ impl Soak {
         done: impl Fn() + Sync,
     ) -> Result<(Outcome, Option<Failure>), Error> {
         let results = in_parallel(self.seeds, threads, |number| {
-            let _done = Finally(&done);
+            let _done = CallOnDrop(&done);
             let seed = first.wrapping_add(number);
             random_faults(seed);
             let is_signed = seed.is_multiple_of(SIGNED);

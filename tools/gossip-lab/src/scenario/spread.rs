@@ -27,7 +27,7 @@ const META: &[u8] = b"spread me";
 
 /// Probe intervals after the change until repair has reached all nodes: the rumour is over after
 /// two or three, and every node compares its table about twice in each.
-const REPAIRED: u32 = 8;
+const REPAIR_INTERVALS: u32 = 8;
 
 #[derive(Serialize)]
 struct Figures {
@@ -52,12 +52,12 @@ struct Figures {
 
 /// Observations on the wire.
 #[derive(Default)]
-struct Seen {
-    teller: usize,
+struct WireStats {
+    origin: usize,
     /// The short id of the changed node, once it has sent a datagram.
     name: [u8; 4],
     /// Age and time at which the change came, by node.
-    learnt: Vec<Option<(u8, f64)>>,
+    arrivals: Vec<Option<(u8, f64)>>,
     copies: u64,
     ids: u64,
     datagrams: u64,
@@ -65,11 +65,11 @@ struct Seen {
 }
 
 /// Returns whether a record is that of the change.
-fn tells(record: &[u8]) -> bool {
+fn is_the_change(record: &[u8]) -> bool {
     record.windows(META.len()).any(|part| part == META)
 }
 
-impl Seen {
+impl WireStats {
     /// Returns how often adverts name the changed node's record.
     fn mentions(&self, adverts: &[u8]) -> u64 {
         wire::names(adverts).filter(|name| *name == self.name).count() as u64
@@ -80,14 +80,14 @@ impl Seen {
             self.arrival(passing);
             return;
         }
-        if passing.node == self.teller {
+        if passing.node == self.origin {
             self.name.copy_from_slice(wire::sender(passing.bytes));
         }
         let mut spreads = false;
         for message in wire::messages(passing.bytes) {
             match message.kind {
                 kind::PING | kind::ACK => return,
-                kind::RECORD => spreads |= tells(message.body),
+                kind::RECORD => spreads |= is_the_change(message.body),
                 kind::ADVERTS => spreads |= self.mentions(message.body) > 0,
                 kind::WANT => {
                     spreads |= wire::wanted(message.body).any(|name| name == self.name);
@@ -102,10 +102,10 @@ impl Seen {
     fn arrival(&mut self, passing: PacketTap<'_>) {
         for message in wire::messages(passing.bytes) {
             match message.kind {
-                kind::RECORD if tells(message.body) => {
+                kind::RECORD if is_the_change(message.body) => {
                     self.copies += 1;
                     let at = passing.at.as_micros() as f64 / 1e6;
-                    self.learnt[passing.node].get_or_insert((message.body[0], at));
+                    self.arrivals[passing.node].get_or_insert((message.body[0], at));
                 }
                 kind::ADVERTS => self.ids += self.mentions(message.body),
                 _ => {}
@@ -119,25 +119,27 @@ impl Spread {
         let Self { nodes, conditions } = *self;
         let config = conditions.config();
         let mut sim = conditions.settled_cluster(seed, nodes, &config)?;
-        let teller = (seed % nodes as u64) as usize;
-        let seen = Seen { teller, learnt: vec![None; nodes], ..Seen::default() };
-        let seen = Arc::new(Mutex::new(seen));
-        let tap = Arc::clone(&seen);
+        let origin = (seed % nodes as u64) as usize;
+        let wire_stats = WireStats { origin, arrivals: vec![None; nodes], ..WireStats::default() };
+        let wire_stats = Arc::new(Mutex::new(wire_stats));
+        let tap = Arc::clone(&wire_stats);
         sim.tap(move |passing| {
             tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(passing);
         });
         let begin = super::seconds(&sim);
-        let told = sim.command(teller, |node, now| node.set_meta(now, META));
-        told.map_err(|error| error.to_string())?;
-        let (known, residue) = watch(&mut sim, teller, config.detector.probe_interval * REPAIRED)?;
+        let changed = sim.command(origin, |node, now| node.set_meta(now, META));
+        changed.map_err(|error| error.to_string())?;
+        let (known, residue) =
+            watch(&mut sim, origin, config.detector.probe_interval * REPAIR_INTERVALS)?;
         sim.untap();
 
-        let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let rumoured = |index: &usize| seen.learnt[*index].filter(|(age, _)| *age != NOT_A_RUMOR);
-        let everywhere = (0..nodes).filter(|&index| index != teller);
+        let wire_stats = wire_stats.lock().unwrap_or_else(PoisonError::into_inner);
+        let rumoured =
+            |index: &usize| wire_stats.arrivals[*index].filter(|(age, _)| *age != NOT_A_RUMOR);
+        let everywhere = (0..nodes).filter(|&index| index != origin);
         let mut times: Vec<f64> = everywhere
             .clone()
-            .map(|index| seen.learnt[index].map_or(known[index], |(_, at)| at) - begin)
+            .map(|index| wire_stats.arrivals[index].map_or(known[index], |(_, at)| at) - begin)
             .collect();
         times.sort_unstable_by(f64::total_cmp);
         let figures = Figures {
@@ -149,10 +151,10 @@ impl Spread {
                 .map(|(age, _)| age + 1)
                 .max()
                 .unwrap_or(0),
-            copies_per_node: seen.copies as f64 / nodes as f64,
-            ids_per_node: seen.ids as f64 / nodes as f64,
-            datagrams_per_node: seen.datagrams as f64 / nodes as f64,
-            bytes_per_node: seen.bytes as f64 / nodes as f64,
+            copies_per_node: wire_stats.copies as f64 / nodes as f64,
+            ids_per_node: wire_stats.ids as f64 / nodes as f64,
+            datagrams_per_node: wire_stats.datagrams as f64 / nodes as f64,
+            bytes_per_node: wire_stats.bytes as f64 / nodes as f64,
             missed: everywhere.filter(|index| rumoured(index).is_none()).count(),
             residue,
         };
@@ -164,17 +166,18 @@ impl Spread {
 
 /// Runs for some time and until all nodes know. Returns the approximate time of each, and the
 /// number that did not know when the time was over. A request brings the change unseen on the wire.
-fn watch(sim: &mut Sim, teller: usize, time: Duration) -> Result<(Vec<f64>, usize), Error> {
+fn watch(sim: &mut Sim, origin: usize, time: Duration) -> Result<(Vec<f64>, usize), Error> {
     const STEP: Duration = Duration::from_millis(20);
     const LIMIT: Duration = Duration::from_secs(60);
-    let (id, begin) = (sim.id(teller), sim.now());
+    let (id, begin) = (sim.id(origin), sim.now());
     let mut known = vec![f64::INFINITY; sim.len()];
     let mut residue = 0;
     loop {
         let now = super::seconds(sim);
         for (index, since) in known.iter_mut().enumerate() {
-            let told = |sim: &Sim| sim.node(index).member(&id).is_some_and(|m| m.meta() == META);
-            if *since > now && told(sim) {
+            let has_change =
+                |sim: &Sim| sim.node(index).member(&id).is_some_and(|m| m.meta() == META);
+            if *since > now && has_change(sim) {
                 *since = now;
             }
         }

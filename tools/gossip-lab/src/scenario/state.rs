@@ -36,8 +36,8 @@ const SPAN: Duration = Duration::from_secs(60);
 /// Bytes of a value.
 const VALUE: usize = 64;
 
-/// Number of pairs of a node and a key up to which the laws are checked.
-const CHECKED: usize = 4_000_000;
+/// Number of pairs of a node and a key up to which the invariants are checked.
+const MAX_CHECKED_PAIRS: usize = 4_000_000;
 
 #[derive(Serialize)]
 struct Figures {
@@ -89,13 +89,13 @@ impl State {
         let config = conditions.config();
         let owned = self.owned();
         let mut set_up = lossless.sim(seed, nodes);
-        set_up.checks &= nodes * owned <= CHECKED;
+        set_up.checks &= nodes * owned <= MAX_CHECKED_PAIRS;
         let reader = move |_: &mut Cx<'_>| Reader { owned, read: Vec::new() };
         let made = Sim::with_apps(nodes, set_up, &config, reader);
         let mut sim = lossless.settle(made)?;
         let pause = Duration::from_secs(1) / (nodes as u32 * keys);
         for number in 0..nodes * keys as usize {
-            set(&mut sim, number % nodes, number / nodes, FIRST)?;
+            set(&mut sim, number % nodes, number / nodes, INITIAL_NUMBER)?;
             sim.run_for(pause);
         }
         wait_until_equal(&mut sim)?;
@@ -135,7 +135,7 @@ impl State {
 }
 
 /// The number in the first value of each key.
-const FIRST: u32 = u32::MAX;
+const INITIAL_NUMBER: u32 = u32::MAX;
 
 /// Sets a key to a value with this number.
 fn set(sim: &mut Sim, owner: usize, key: usize, number: u32) -> Result<(), Error> {
@@ -187,7 +187,7 @@ impl App for Reader {
         let Some(value) = cx.node().keys().get(owner, key) else { return };
         let Some(&number) = value.value.first_chunk() else { return };
         let number = u32::from_le_bytes(number);
-        if number == FIRST {
+        if number == INITIAL_NUMBER {
             return;
         }
         let number = number as usize;

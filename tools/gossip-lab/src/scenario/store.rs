@@ -7,7 +7,7 @@ use gossip_core::{Config, Scope};
 use serde::Serialize;
 
 use super::statistics::quantile;
-use super::{Conditions, Curve, Error, Outcome, follow, within};
+use super::{Conditions, Curve, Error, Outcome, run_and_sample, seconds_or_timeout};
 use gossip_sim::{Sim, SimConfig, local};
 
 /// Lets one node set very many keys, and another one join and copy them. Measures the time of the node's
@@ -26,10 +26,10 @@ pub struct Store {
 const MAX_KEYS: i64 = 1 << 20;
 
 /// Time between two keys.
-const PAUSE: Duration = Duration::from_micros(3);
+const WRITE_INTERVAL: Duration = Duration::from_micros(3);
 
 /// Number of keys, the last ones, that tell the time of one more.
-const LAST: usize = 1_000;
+const TIMED_KEYS: usize = 1_000;
 
 /// The figures. The times of calls are wall time, and the joiner's is virtual.
 #[derive(Serialize)]
@@ -66,7 +66,7 @@ impl Store {
         let fill_s = begin.elapsed().as_secs_f64();
         let (joined_s, longest_input, curve) = join(&mut sim, config)?;
         let longest = calls.iter().copied().fold(longest_input, f64::max);
-        let mut last = calls[calls.len().saturating_sub(LAST)..].to_vec();
+        let mut last = calls[calls.len().saturating_sub(TIMED_KEYS)..].to_vec();
         last.sort_by(f64::total_cmp);
         let stats = [0, 1].map(|node| sim.node(node).stats().detector);
         let figures = Figures {
@@ -95,7 +95,7 @@ impl Store {
                 set
             });
             set.map_err(|error| error.to_string())?;
-            sim.run_for(PAUSE);
+            sim.run_for(WRITE_INTERVAL);
         }
         Ok(calls)
     }
@@ -110,10 +110,10 @@ fn join(sim: &mut Sim, config: Config) -> Result<(f64, f64, Curve), Error> {
     let limit = Duration::from_secs(600);
     let label = "keys of the joiner";
     let held = |sim: &Sim| sim.node(joiner).stats().keys.learned as f64;
-    let (took, curve) = follow(sim, limit, label, held, |sim| {
+    let (took, curve) = run_and_sample(sim, limit, label, held, |sim| {
         longest = f64::max(longest, last.elapsed().as_secs_f64());
         last = Clock::now();
         sim.node(joiner).keys().fingerprint() == sim.node(0).keys().fingerprint()
     });
-    Ok((within(took, "the joiner has all keys")?, longest, curve))
+    Ok((seconds_or_timeout(took, "the joiner has all keys")?, longest, curve))
 }

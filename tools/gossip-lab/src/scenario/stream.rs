@@ -6,7 +6,7 @@ use clap::Args;
 use gossip_core::Instant;
 use serde::Serialize;
 
-use super::listener::{self, Listener, Sent};
+use super::listener::{self, Listener, Published};
 use super::meter::{Cost, Meter};
 use super::statistics::quantile;
 use super::tally::{Span, Tally};
@@ -45,7 +45,7 @@ pub struct Stream {
 const STREAM: u64 = u64::MAX;
 
 /// Time for the last messages.
-const REST: Duration = Duration::from_secs(10);
+const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Serialize)]
 struct Figures {
@@ -84,8 +84,8 @@ struct Running<'a> {
     /// The only sender, which is spared. With random senders it is spared, too.
     sender: usize,
     /// The nodes that have lived since the first message.
-    witnesses: Vec<usize>,
-    sent: Vec<Sent>,
+    survivors: Vec<usize>,
+    sent: Vec<Published>,
     /// The number of present nodes, added up over all messages.
     receivers: usize,
 }
@@ -96,9 +96,9 @@ impl Stream {
         let sim = listener::cluster(conditions, seed, nodes, &conditions.config())?;
         let mut random = Random::new(seed, STREAM);
         let sender = listener::draw(&sim, &mut random);
-        let witnesses = (0..nodes).collect();
+        let survivors = (0..nodes).collect();
         let (sent, receivers) = (Vec::new(), 0);
-        Running { options: self, sim, random, sender, witnesses, sent, receivers }.run()
+        Running { options: self, sim, random, sender, survivors, sent, receivers }.run()
     }
 
     fn span(&self) -> Duration {
@@ -112,12 +112,12 @@ impl Running<'_> {
         let meter = Meter::set(&mut self.sim);
         let crash = self.publish_all(begin)?;
         let end = self.sim.now();
-        self.sim.run_for(REST);
+        self.sim.run_for(DRAIN_TIME);
         let cost = meter.read(&mut self.sim);
         let lived = |node: &usize| self.sim.app::<Listener>(*node).is_some();
-        self.witnesses.retain(lived);
+        self.survivors.retain(lived);
         let span = Span { begin: crash, end };
-        let mut tally = Tally::new(&self.sim, &self.witnesses, &self.sent, span)?;
+        let mut tally = Tally::new(&self.sim, &self.survivors, &self.sent, span)?;
         let figures = self.figures(&tally, cost);
         Outcome::new(figures, tally.curve())
     }
@@ -127,7 +127,7 @@ impl Running<'_> {
         let Stream { rate, seconds, nodes, crash, churn, .. } = *self.options;
         let count = (rate * seconds) as usize;
         let (mut crashed, mut replaced) = (begin, 0);
-        let pace = 60.0 / (churn * nodes as f64);
+        let churn_interval = 60.0 / (churn * nodes as f64);
         for number in 0..count {
             self.sim.run_to(begin + self.options.span() * number as u32 / count as u32);
             if crash > 0.0 && number == count / 2 {
@@ -135,7 +135,7 @@ impl Running<'_> {
                 crashed = self.sim.now();
             }
             let passed = self.sim.now().saturating_duration_since(begin).as_secs_f64();
-            if passed > pace * f64::from(replaced + 1) {
+            if passed > churn_interval * f64::from(replaced + 1) {
                 self.replace()?;
                 replaced += 1;
             }
@@ -180,7 +180,7 @@ impl Running<'_> {
             copies: per_message(cost.copies),
             datagrams: per_message(cost.datagrams),
             bytes: per_message(cost.bytes),
-            summary_bytes_per_s: per_node / (self.options.span() + REST).as_secs_f64(),
+            summary_bytes_per_s: per_node / (self.options.span() + DRAIN_TIME).as_secs_f64(),
         }
     }
 }

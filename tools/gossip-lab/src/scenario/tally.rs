@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use gossip_core::{Instant, NodeId};
 
-use super::listener::{Gap, Heard, Listener, Sent};
+use super::listener::{Gap, Listener, Published, Received};
 use super::statistics::quantile;
 use super::{Curve, Error};
 use gossip_sim::Sim;
@@ -41,19 +41,19 @@ impl Tally {
     /// those within the span.
     pub(super) fn new(
         sim: &Sim,
-        witnesses: &[usize],
-        sent: &[Sent],
+        survivors: &[usize],
+        sent: &[Published],
         span: Span,
     ) -> Result<Self, Error> {
         let mut tally = Self::default();
         let mut holders = vec![0; sent.len()];
-        for &node in witnesses {
+        for &node in survivors {
             let listener = sim.app(node).ok_or_else(|| format!("node {node} does not listen"))?;
             tally.add(sim, node, listener, sent, &mut holders);
-            tally.pauses.push(longest_pause(&listener.heard, span));
+            tally.pauses.push(longest_pause(&listener.received, span));
         }
         let of_some = holders.iter().filter(|&&holders| holders > 0);
-        tally.missed = of_some.map(|holders| witnesses.len() - holders).sum();
+        tally.missed = of_some.map(|holders| survivors.len() - holders).sum();
         Ok(tally)
     }
 
@@ -62,39 +62,45 @@ impl Tally {
         sim: &Sim,
         node: usize,
         listener: &Listener,
-        sent: &[Sent],
+        sent: &[Published],
         holders: &mut [usize],
     ) {
         let mut has = vec![false; sent.len()];
-        let mut told = HashMap::new();
+        let mut last_reported = HashMap::new();
         let mut gaps = listener.gaps.iter().peekable();
-        for (place, heard) in listener.heard.iter().enumerate() {
+        for (place, received) in listener.received.iter().enumerate() {
             while let Some(gap) = gaps.next_if(|gap| gap.after <= place) {
-                self.add_gap(gap, &mut told);
+                self.add_gap(gap, &mut last_reported);
             }
-            let Sent { sender, sequence, at } = sent[heard.number as usize];
-            if std::mem::replace(&mut has[heard.number as usize], true) {
+            let Published { sender, sequence, at } = sent[received.number as usize];
+            if std::mem::replace(&mut has[received.number as usize], true) {
                 self.duplicates += 1;
                 continue;
             }
-            holders[heard.number as usize] += 1;
+            holders[received.number as usize] += 1;
             if sender != node {
-                self.delays.push(heard.at.saturating_duration_since(at).as_secs_f64());
+                self.delays.push(received.at.saturating_duration_since(at).as_secs_f64());
             }
-            self.last_hop = self.last_hop.max(heard.hops);
-            self.advance(sim.id(sender), sequence, sequence, &mut told);
+            self.last_hop = self.last_hop.max(received.hops);
+            self.advance(sim.id(sender), sequence, sequence, &mut last_reported);
         }
-        gaps.for_each(|gap| self.add_gap(gap, &mut told));
+        gaps.for_each(|gap| self.add_gap(gap, &mut last_reported));
     }
 
-    fn add_gap(&mut self, gap: &Gap, told: &mut HashMap<NodeId, u64>) {
+    fn add_gap(&mut self, gap: &Gap, last_reported: &mut HashMap<NodeId, u64>) {
         self.gaps += 1;
-        self.advance(gap.origin, gap.first, gap.last, told);
+        self.advance(gap.origin, gap.first, gap.last, last_reported);
     }
 
-    /// Counts the report of some numbers. The last number reported of each origin is in `told`.
-    fn advance(&mut self, origin: NodeId, first: u64, last: u64, told: &mut HashMap<NodeId, u64>) {
-        let before = told.entry(origin).or_insert(first - 1);
+    /// Counts the report of some numbers. The last number reported of each origin is in `last_reported`.
+    fn advance(
+        &mut self,
+        origin: NodeId,
+        first: u64,
+        last: u64,
+        last_reported: &mut HashMap<NodeId, u64>,
+    ) {
+        let before = last_reported.entry(origin).or_insert(first - 1);
         if first <= *before {
             self.out_of_order += 1;
         } else {
@@ -120,8 +126,8 @@ impl Tally {
 }
 
 /// Returns the longest time between two reports, or between one and the end, in seconds.
-fn longest_pause(heard: &[Heard], span: Span) -> f64 {
-    let times = heard.iter().map(|heard| heard.at).filter(|at| *at <= span.end);
+fn longest_pause(received: &[Received], span: Span) -> f64 {
+    let times = received.iter().map(|received| received.at).filter(|at| *at <= span.end);
     let (mut longest, mut before) = (0.0_f64, span.begin);
     for at in times.chain([span.end]) {
         if at > span.begin {
@@ -142,20 +148,20 @@ mod tests {
     use super::super::listener;
     use super::*;
 
-    fn heard(number: u32) -> Heard {
+    fn received(number: u32) -> Received {
         let at = Instant::ORIGIN + Duration::from_secs(number.into());
-        Heard { number, hops: 1, at }
+        Received { number, hops: 1, at }
     }
 
     /// Returns the count for a node that reports these messages of node 0, of which there are eight.
     fn tally(numbers: &[u32], gaps: &[(u64, u64, usize)]) -> Tally {
         let sim = listener::cluster(Conditions::lan(0.0), 1, 2, &Config::lan()).unwrap();
         let at = Instant::ORIGIN;
-        let sent: Vec<_> = (1..=8).map(|sequence| Sent { sender: 0, sequence, at }).collect();
+        let sent: Vec<_> = (1..=8).map(|sequence| Published { sender: 0, sequence, at }).collect();
         let origin = sim.id(0);
         let gap = |&(first, last, after)| Gap { origin, first, last, after };
         let listener = Listener {
-            heard: numbers.iter().copied().map(heard).collect(),
+            received: numbers.iter().copied().map(received).collect(),
             gaps: gaps.iter().map(gap).collect(),
         };
         let mut tally = Tally::default();
@@ -181,7 +187,7 @@ mod tests {
     #[test]
     fn pauses_end_with_the_span() {
         let at = |seconds| Instant::ORIGIN + Duration::from_secs(seconds);
-        let all = [0, 1, 4, 6].map(heard);
+        let all = [0, 1, 4, 6].map(received);
         let pause = |begin, end| longest_pause(&all, Span { begin: at(begin), end: at(end) });
         assert_eq!([pause(0, 6), pause(5, 6), pause(4, 20), pause(2, 3)], [3.0, 2.0, 14.0, 2.0]);
     }

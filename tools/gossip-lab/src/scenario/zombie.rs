@@ -33,7 +33,7 @@ const KEY: &[u8] = b"zombie";
 const OWNED: usize = 10;
 
 /// Time between two replacements.
-const PACE: Duration = Duration::from_secs(5);
+const CHURN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The replicas that miss the removal.
 const EARLY: usize = 0;
@@ -59,19 +59,19 @@ struct Figures {
 
 impl Zombie {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
-        let mut ordeal = Ordeal::new(self, seed)?;
-        ordeal.begin()?;
-        while ordeal.elapsed() < 2 * ordeal.grace + 3 * ordeal.linger() {
-            ordeal.step();
+        let mut run = Run::new(self, seed)?;
+        run.begin()?;
+        while run.elapsed() < 2 * run.grace + 3 * run.linger() {
+            run.step();
         }
-        let Ordeal { sim, ghost, kept, left, .. } = &mut ordeal;
+        let Run { sim, zombie_time, kept, left, .. } = &mut run;
         let shown_anew =
             |event: &Event<u32>| matches!(event, Event::Key(KeyEvent::Changed { owner: None, .. }));
         let log = sim.take_log();
         let figures = Figures {
             replicas: self.replicas,
             replaced: sim.len() - self.replicas,
-            gone_s_after_delete: ghost.as_secs_f64(),
+            gone_s_after_delete: zombie_time.as_secs_f64(),
             returns: log.iter().filter(|logged| shown_anew(&logged.event)).count(),
             owner_keys_kept_percent: *kept,
             owner_keys_left_after_forget: left.ok_or("a node never forgot the owner")?,
@@ -82,7 +82,7 @@ impl Zombie {
 }
 
 /// A run and the figures so far.
-struct Ordeal {
+struct Run {
     sim: Sim,
     config: gossip_core::Config,
     grace: Duration,
@@ -93,14 +93,14 @@ struct Ordeal {
     replicas: VecDeque<(usize, Instant)>,
     next_replacement: Instant,
     /// Time from the removal until the last node that showed the key.
-    ghost: Duration,
+    zombie_time: Duration,
     kept: f64,
     /// When all nodes had forgotten the owner.
     forgotten: Option<Instant>,
     left: Option<usize>,
 }
 
-impl Ordeal {
+impl Run {
     fn new(zombie: &Zombie, seed: u64) -> Result<Self, Error> {
         let Zombie { replicas, grace, conditions } = *zombie;
         let grace = Duration::from_secs(grace);
@@ -117,7 +117,7 @@ impl Ordeal {
             begin: now,
             replicas: (OWNER + 1..replicas).map(|node| (node, now)).collect(),
             next_replacement: now,
-            ghost: Duration::ZERO,
+            zombie_time: Duration::ZERO,
             kept: 100.0,
             forgotten: None,
             left: None,
@@ -145,7 +145,7 @@ impl Ordeal {
         sim.command(writer, |node, now| node.remove_key(now, Scope::Shared, KEY))
             .map_err(refused)?;
         self.begin = sim.now();
-        self.next_replacement = self.begin + PACE;
+        self.next_replacement = self.begin + CHURN_INTERVAL;
         Ok(())
     }
 
@@ -171,11 +171,11 @@ impl Ordeal {
             }
         }
         if self.sim.now() >= self.next_replacement {
-            self.next_replacement = self.next_replacement + PACE;
+            self.next_replacement = self.next_replacement + CHURN_INTERVAL;
             self.replace();
         }
         self.sim.run_for(STEP);
-        self.look();
+        self.observe_keys();
     }
 
     fn replace(&mut self) {
@@ -198,15 +198,15 @@ impl Ordeal {
     }
 
     /// Notes how many nodes show the removed key, and the keys of the crashed owner.
-    fn look(&mut self) {
+    fn observe_keys(&mut self) {
         let (sim, now) = (&self.sim, self.sim.now());
         if sim.present().any(|node| sim.node(node).keys().get_shared(KEY).is_some()) {
-            self.ghost = self.elapsed();
+            self.zombie_time = self.elapsed();
         }
         let owned = |node: usize| sim.node(node).keys().of(&self.owner).count();
         let remembers = |node: usize| sim.node(node).member(&self.owner).is_some();
         // A newcomer has to catch up first.
-        let is_old = |&(_, joined): &(usize, Instant)| now >= joined + PACE;
+        let is_old = |&(_, joined): &(usize, Instant)| now >= joined + CHURN_INTERVAL;
         let old = self.replicas.iter().filter(|replica| is_old(replica)).map(|&(node, _)| node);
         let counts: Vec<usize> = old.filter(|&node| remembers(node)).map(owned).collect();
         if !counts.is_empty() {

@@ -141,8 +141,8 @@ impl Zones {
             sim.run_for(Duration::from_millis(self.pause));
         }
         sim.run_for(Duration::from_secs(5));
-        let witnesses: Vec<usize> = sim.present().collect();
-        let tally = Tally::new(sim, &witnesses, &sent, Span { begin, end: sim.now() })?;
+        let survivors: Vec<usize> = sim.present().collect();
+        let tally = Tally::new(sim, &survivors, &sent, Span { begin, end: sim.now() })?;
         Ok((crossing.load(Ordering::Relaxed) as f64 / f64::from(self.messages), tally))
     }
 

@@ -8,7 +8,7 @@ use gossip_core::{Event, NodeId, Order, Topic, TopicEvent, swarm};
 use gossip_sim::swarm::{Machine, SwarmSim};
 use gossip_sim::{Fault, Sim};
 
-use crate::scenario::{Conditions, Error, within};
+use crate::scenario::{Conditions, Error, seconds_or_timeout};
 
 const TOPIC: &str = "news";
 
@@ -42,7 +42,10 @@ impl Members {
             sim.start(Machine::default());
             sim.run_for(Duration::from_millis(10));
         }
-        within(sim.run_until(Duration::from_secs(120), |sim| sim.blind_spots() == 0), "forming")?;
+        seconds_or_timeout(
+            sim.run_until(Duration::from_secs(120), |sim| sim.blind_spots() == 0),
+            "forming",
+        )?;
         sim.set_network(network);
         let (sender, reports) = channel();
         sim.on_event(move |member, event| {
@@ -111,7 +114,7 @@ impl Members {
     }
 
     /// Returns whether one of the first `side` members counts one of the others as a live peer.
-    pub(super) fn have_met(&self, side: usize) -> bool {
+    pub(super) fn are_sides_connected(&self, side: usize) -> bool {
         match self {
             Self::Cluster(sim) => {
                 (0..side).any(|one| (side..sim.len()).any(|other| sim.knows(one, other)))

@@ -13,7 +13,7 @@ use run::Run;
 use serde_json::{Value, json};
 
 use super::statistics::quantile;
-use super::{Conditions, Curve, Error, Outcome, nodes, object, within};
+use super::{Conditions, Curve, Error, Outcome, nodes, object, seconds_or_timeout};
 
 /// Lets a cluster or a swarm form and rest, and publishes messages in order, to which all members subscribe.
 #[derive(Clone, Copy, Debug, Args)]
@@ -68,7 +68,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const WINDOW: Duration = Duration::from_secs(30);
 
 /// The time after which members have nothing more to report.
-const CALM: Duration = Duration::from_secs(90);
+const QUIET_PERIOD: Duration = Duration::from_secs(90);
 
 const SPLIT: Duration = Duration::from_secs(100);
 
@@ -85,11 +85,11 @@ impl Delivery {
             Case::Fetch => self.fetch(&mut run, &mut random),
             Case::Outage => self.outage(&mut run),
         };
-        if run.fates.messages == 0 {
+        if run.outcomes.messages == 0 {
             return Err("no member can publish: lower --bytes".into());
         }
         let mut all = object(figures)?;
-        all.extend(object(run.fates)?);
+        all.extend(object(run.outcomes)?);
         Outcome::new(all, Curve::default())
     }
 
@@ -109,8 +109,8 @@ impl Delivery {
             self.stream(run, random, 0..self.nodes, self.messages);
             run.run_for(WINDOW);
         });
-        let period = (run.now - begin).as_secs_f64() / run.fates.messages as f64;
-        run.run_for(CALM - WINDOW);
+        let period = (run.now - begin).as_secs_f64() / run.outcomes.messages as f64;
+        run.run_for(QUIET_PERIOD - WINDOW);
         json!({
             "datagrams": (busy[0] - before[0]) * period,
             "bytes": (busy[1] - before[1]) * period,
@@ -128,9 +128,9 @@ impl Delivery {
         self.stream(run, random, 0..self.nodes, self.messages.min(most));
         run.run_for(end - run.now);
         run.members.heal();
-        let met = run.run_until(600 * SECOND, |run| run.members.have_met(half));
-        let met_s = within(met, "the halves meet")?;
-        let gaps = run.run_until(CALM, |run| run.fates.silent == 0);
+        let met = run.run_until(600 * SECOND, |run| run.members.are_sides_connected(half));
+        let met_s = seconds_or_timeout(met, "the halves meet")?;
+        let gaps = run.run_until(QUIET_PERIOD, |run| run.outcomes.silent == 0);
         Ok(json!({ "met_s": met_s, "gaps_s": gaps.map(|took| took.as_secs_f64()) }))
     }
 
@@ -140,7 +140,7 @@ impl Delivery {
         run.run_for(15 * SECOND);
         self.stream(run, random, 1..2, self.messages);
         run.members.heal();
-        run.run_until(CALM, |run| run.fates.silent == 0);
+        run.run_until(QUIET_PERIOD, |run| run.outcomes.silent == 0);
         json!({ "fetch_s": run.arrivals.map(|(first, last)| (last - first).as_secs_f64()) })
     }
 
@@ -159,7 +159,7 @@ impl Delivery {
         away.clone().for_each(|member| run.members.cut(member..member + 1));
         all_publish(run, SECOND);
         run.members.heal();
-        let recovered = run.run_until(CALM, |run| run.fates.silent == 0);
+        let recovered = run.run_until(QUIET_PERIOD, |run| run.outcomes.silent == 0);
         json!({ "away": away.len(), "recovered_s": recovered.map(|took| took.as_secs_f64()) })
     }
 }

@@ -13,7 +13,7 @@ const STEP: Duration = Duration::from_millis(1);
 
 /// What became of the messages, added up over all members but their publishers.
 #[derive(Clone, Copy, Default, Serialize)]
-pub(super) struct Fates {
+pub(super) struct Outcomes {
     pub(super) messages: usize,
     pub(super) delivered: usize,
     pub(super) in_gaps: usize,
@@ -28,7 +28,7 @@ pub(super) struct Run {
     pub(super) now: Duration,
     /// The time of each message, and by member whether that has yet to report it.
     messages: BTreeMap<(NodeId, u64), (Duration, Vec<bool>)>,
-    pub(super) fates: Fates,
+    pub(super) outcomes: Outcomes,
     /// The seconds that each delivery took.
     pub(super) delays: Vec<f64>,
     /// When member 0 first reported a message of another member, and when last.
@@ -43,7 +43,7 @@ impl Run {
             payload: vec![7; bytes],
             now: Duration::ZERO,
             messages: BTreeMap::new(),
-            fates: Fates::default(),
+            outcomes: Outcomes::default(),
             delays: Vec::new(),
             arrivals: None,
         }
@@ -53,8 +53,8 @@ impl Run {
     pub(super) fn publish(&mut self, member: usize) {
         let Some(name) = self.members.publish(member, &self.payload) else { return };
         self.messages.insert(name, (self.now, (0..self.nodes).map(|it| it != member).collect()));
-        self.fates.messages += 1;
-        self.fates.silent += self.nodes - 1;
+        self.outcomes.messages += 1;
+        self.outcomes.silent += self.nodes - 1;
     }
 
     pub(super) fn run_for(&mut self, time: Duration) {
@@ -73,23 +73,23 @@ impl Run {
                 return None;
             }
             self.now += STEP;
-            self.members.run_for(STEP).into_iter().for_each(|report| self.note(report));
+            self.members.run_for(STEP).into_iter().for_each(|report| self.record_report(report));
         }
         Some(self.now - begin)
     }
 
-    fn note(&mut self, Report { member, origin, numbers, is_gap }: Report) {
+    fn record_report(&mut self, Report { member, origin, numbers, is_gap }: Report) {
         let names = (origin, *numbers.start())..=(origin, *numbers.end());
         for (_, (at, owed)) in self.messages.range_mut(names) {
             if !std::mem::take(&mut owed[member]) {
                 continue;
             }
-            self.fates.silent -= 1;
+            self.outcomes.silent -= 1;
             if is_gap {
-                self.fates.in_gaps += 1;
+                self.outcomes.in_gaps += 1;
                 continue;
             }
-            self.fates.delivered += 1;
+            self.outcomes.delivered += 1;
             self.delays.push((self.now - *at).as_secs_f64());
             if member == 0 {
                 self.arrivals.get_or_insert((self.now, self.now)).1 = self.now;

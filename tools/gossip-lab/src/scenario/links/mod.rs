@@ -7,7 +7,7 @@ use std::fmt::{self, Display, Formatter};
 use clap::{Args, Parser, value_parser};
 use serde::{Deserialize, Serialize};
 
-use super::parallel::{Finally, in_parallel};
+use super::parallel::{CallOnDrop, in_parallel};
 use super::soak::Failure;
 use super::statistics::quantile;
 use super::{Curve, Error, Outcome, Scenario};
@@ -66,7 +66,7 @@ impl Links {
     /// Runs all seeds from `first` on in several threads. Calls `done` after each.
     pub fn run(&self, first: u64, threads: usize, done: impl Fn() + Sync) -> Vec<Run> {
         let results = in_parallel(self.runs, threads, |number| {
-            let _done = Finally(&done);
+            let _done = CallOnDrop(&done);
             measure(first.wrapping_add(number))
         });
         let run = |(number, result)| Run { seed: first.wrapping_add(number), result };

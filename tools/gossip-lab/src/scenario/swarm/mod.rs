@@ -84,7 +84,7 @@ const SECOND: Duration = Duration::from_secs(1);
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
-    /// From the start of the last member until each has a contact in each subtree with members.
+    /// From the start of the last member until each has a peer in each subtree with members.
     formed_s: Option<f64>,
     #[serde(flatten)]
     idle: Idle,
@@ -164,7 +164,7 @@ struct Run {
     sim: SwarmSim,
     random: Random,
     /// The live members but the seeds, which are healthy and stay.
-    mortals: Vec<(usize, Machine)>,
+    crashable: Vec<(usize, Machine)>,
     /// The members that churn has yet to replace.
     due: f64,
 }
@@ -179,17 +179,17 @@ impl Swarm {
             options: *self,
             sim,
             random: Random::new(seed, 9),
-            mortals: Vec::new(),
+            crashable: Vec::new(),
             due: 0.0,
         };
         let formed_s = run.form();
-        let idle = run.rest();
+        let idle = run.measure_idle();
         run.sim.set_network(network.loss(self.loss));
         let reunited_s = if self.split > 0 { run.split() } else { None };
         if self.churn > 0.0 {
-            run.pass(60 * SECOND);
+            run.run_for(60 * SECOND);
         }
-        (0..(self.crash * run.mortals.len() as f64) as usize).for_each(|_| run.crash());
+        (0..(self.crash * run.crashable.len() as f64) as usize).for_each(|_| run.crash());
 
         let (cost, transfer) = match plan {
             Some(plan) => run.transfer(plan, &idle).map(|(cost, figures)| (cost, Some(figures)))?,
@@ -252,10 +252,10 @@ impl Run {
                 self.join();
             }
         }
-        self.until_whole()
+        self.run_until_connected()
     }
 
-    fn until_whole(&mut self) -> Option<f64> {
+    fn run_until_connected(&mut self) -> Option<f64> {
         self.sim
             .run_until(120 * SECOND, |sim| sim.blind_spots() == 0)
             .map(|time| time.as_secs_f64())
@@ -271,15 +271,15 @@ impl Run {
             true => self.sim.start_behind(Nat::SYMMETRIC, machine),
             false => self.sim.start(machine),
         };
-        self.mortals.push((member, machine));
+        self.crashable.push((member, machine));
     }
 
     fn crash(&mut self) {
-        let place = self.random.below(self.mortals.len() as u64);
-        self.sim.crash(self.mortals.swap_remove(place as usize).0);
+        let place = self.random.below(self.crashable.len() as u64);
+        self.sim.crash(self.crashable.swap_remove(place as usize).0);
     }
 
-    fn rest(&mut self) -> Idle {
+    fn measure_idle(&mut self) -> Idle {
         // Several keep-alives.
         const SPAN: u32 = 60;
         self.sim.run_for(self.options.idle.saturating_sub(SPAN) * SECOND);
@@ -308,9 +308,9 @@ impl Run {
 
     fn split(&mut self) -> Option<f64> {
         self.sim.split(|member| member % 2 == 0);
-        self.pass(self.options.split * SECOND);
+        self.run_for(self.options.split * SECOND);
         self.sim.heal();
-        self.until_whole()
+        self.run_until_connected()
     }
 
     /// Publishes the messages, and waits until all members have them.
@@ -327,7 +327,7 @@ impl Run {
         };
         for _ in 0..messages {
             self.publish()?;
-            self.pass(SECOND.div_f64(rate.unwrap_or(RATE)));
+            self.run_for(SECOND.div_f64(rate.unwrap_or(RATE)));
             is_repaired(&self.sim);
         }
         self.sim.run_until(60 * SECOND, |sim| sim.reach().missing == 0);
@@ -350,12 +350,13 @@ impl Run {
     }
 
     /// Lets time pass, with churn.
-    fn pass(&mut self, mut time: Duration) {
+    fn run_for(&mut self, mut time: Duration) {
         while !time.is_zero() {
             let step = time.min(SECOND / 100);
             self.sim.run_for(step);
             time -= step;
-            self.due += self.options.churn * self.mortals.len() as f64 * step.as_secs_f64() / 60.0;
+            self.due +=
+                self.options.churn * self.crashable.len() as f64 * step.as_secs_f64() / 60.0;
             while self.due >= 1.0 {
                 self.due -= 1.0;
                 self.crash();
@@ -364,11 +365,11 @@ impl Run {
         }
     }
 
-    /// Lets a random member publish that is honest and not slow, and has a contact.
+    /// Lets a random member publish that is honest and not slow, and has a peer.
     fn publish(&mut self) -> Result<(), Error> {
         let payload = vec![7; self.options.bytes as usize];
         let (before, behind) =
-            self.mortals.split_at(self.random.below(self.mortals.len() as u64) as usize);
+            self.crashable.split_at(self.random.below(self.crashable.len() as u64) as usize);
         let fit = behind
             .iter()
             .chain(before)
