@@ -6,7 +6,7 @@ use std::time::Duration;
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use gossip_core::{Config, Instant, Node};
 use testkit::forge::{CHECK, Forge};
-use testkit::teach::{NOW, address, deliver, discard, newcomer, teach};
+use testkit::populate::{NOW, address, deliver, discard, new_node, populate};
 
 /// Length of a ping that carries nothing else.
 const PING: usize = 24 + CHECK;
@@ -30,9 +30,9 @@ fn setup(count: u32) -> Bench {
     config.queues.max_events = 16;
     // No other member answers a probe.
     config.detector.probe_interval = Duration::from_secs(30);
-    let mut node = newcomer(0, &config);
-    teach(&mut node, count, &config);
-    let mut peer = newcomer(1, &config);
+    let mut node = new_node(0, &config);
+    populate(&mut node, count, &config);
+    let mut peer = new_node(1, &config);
     peer.join(NOW, [address(0)]);
     deliver(&mut peer, &mut node);
     deliver(&mut node, &mut peer);
@@ -78,7 +78,7 @@ fn setup(count: u32) -> Bench {
 /// Returns a ping from member 1 to node 0 with equal tables.
 fn ping(config: &Config, fingerprint: u64) -> Vec<u8> {
     // The same two nodes, before they knew others, ping each other.
-    let [mut node, mut peer] = [0, 1].map(|index| newcomer(index, config));
+    let [mut node, mut peer] = [0, 1].map(|index| new_node(index, config));
     peer.join(NOW, [address(0)]);
     deliver(&mut peer, &mut node);
     deliver(&mut node, &mut peer);
@@ -129,9 +129,9 @@ fn packets(c: &mut Criterion) {
 
 /// Three of the hundred caches among a thousand members, each in another zone.
 fn owners(c: &mut Criterion) {
-    let mut node = newcomer(0, &Config::lan());
+    let mut node = new_node(0, &Config::lan());
     for index in 1..1_000 {
-        let mut member = newcomer(index, &Config::lan());
+        let mut member = new_node(index, &Config::lan());
         let role = if index % 10 == 1 { "cache" } else { "client" };
         for (key, value) in [("role", role), ("zone", ["a", "b", "c"][index as usize % 3])] {
             member.set_tag(NOW, key, value).unwrap();

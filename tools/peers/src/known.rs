@@ -6,14 +6,14 @@ use foca::{AccumulatingRuntime, Member, PostcardCodec};
 use gossip_core::{Config, Node};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use testkit::teach;
+use testkit::populate;
 
 use crate::{Foca, Id};
 
 /// Returns our node after `count` - 1 others joined through it.
 pub(crate) fn gossip(count: u32, config: &Config) -> Node {
-    let mut node = teach::newcomer(0, config);
-    teach::teach(&mut node, count, config);
+    let mut node = populate::new_node(0, config);
+    populate::populate(&mut node, count, config);
     node
 }
 
@@ -37,5 +37,5 @@ pub(crate) fn foca_config(count: u32) -> foca::Config {
 
 /// Returns the identity of a foca node at the address of our node of this index.
 pub(crate) fn id(index: u32) -> Id {
-    Id { addr: teach::address(index), bump: 1_700_000_000 }
+    Id { addr: populate::address(index), bump: 1_700_000_000 }
 }

@@ -17,16 +17,16 @@ const CHECK: usize = 4;
 const ENVELOPE: usize = 9;
 
 /// Number of outputs of one call that counts as endless.
-const ENDLESS: usize = 200_000;
+const MAX_OUTPUTS: usize = 200_000;
 
 /// Length of the shortest message that earns a datagram.
-const SHORTEST: usize = 6;
+const MIN_MESSAGE_LEN: usize = 6;
 
 /// Maximum number of hot records of a node.
-const HOT: usize = 48;
+const MAX_HOT_RECORDS: usize = 48;
 
 /// Number of datagrams that one call may earn besides rumours, bulk and answers.
-const OTHERS: usize = 24;
+const MAX_OTHER_DATAGRAMS: usize = 24;
 
 /// A call of a node.
 #[derive(Clone, Debug)]
@@ -114,7 +114,7 @@ impl<A: Address> Driven<A> {
 
     /// Makes a call without draining the outputs, which stay in the node.
     pub fn hold(&mut self, now: Instant, input: &Input<A>) {
-        self.note(now, input);
+        self.record_call(now, input);
         self.held = true;
         // The result and the reply do not matter here.
         let _ = self.call(now, input, &mut Vec::new());
@@ -137,7 +137,7 @@ impl<A: Address> Driven<A> {
         if let Some(log) = &mut self.log {
             log.push((now, input.clone()));
         }
-        self.note(now, input);
+        self.record_call(now, input);
         let mut reply = Vec::new();
         let result = self.call(now, input, &mut reply);
         let outputs = self.drain(now, result, reply);
@@ -146,7 +146,7 @@ impl<A: Address> Driven<A> {
     }
 
     /// Notes the time of a call, and whether it is later than the node asked for.
-    fn note(&mut self, now: Instant, input: &Input<A>) {
+    fn record_call(&mut self, now: Instant, input: &Input<A>) {
         let due = self.node.poll_timeout().map(|due| due.max(self.now));
         self.late |= due.is_some_and(|due| due < now);
         self.now = now;
@@ -203,17 +203,17 @@ impl<A: Address> Driven<A> {
         let (mut transmits, mut requests, mut events) = (Vec::new(), Vec::new(), Vec::new());
         while let Some(transmit) = node.poll_transmit(now, buf) {
             transmits.push((transmit.to, transmit.bytes.to_vec()));
-            assert!(transmits.len() < ENDLESS, "endless datagrams");
+            assert!(transmits.len() < MAX_OUTPUTS, "endless datagrams");
         }
         let mut frame = Vec::new();
         while let Some(request) = node.poll_request(now, &mut frame) {
             in_flight.push(request.id);
             requests.push((request, core::mem::take(&mut frame)));
-            assert!(requests.len() < ENDLESS, "endless requests");
+            assert!(requests.len() < MAX_OUTPUTS, "endless requests");
         }
         while let Some(event) = node.poll_event() {
             events.push(event);
-            assert!(events.len() < ENDLESS, "endless events");
+            assert!(events.len() < MAX_OUTPUTS, "endless events");
         }
         assert!(node.poll_transmit(now, buf).is_none(), "a drained node has no datagram");
         // The corpus has no use for requests that are no longer in flight.
@@ -246,8 +246,8 @@ impl<A: Address> Driven<A> {
     /// call, an answer to each message, and the burst of bulk.
     fn check_work(&mut self, outputs: &Outputs<A>) {
         let config = self.node.config();
-        let each = usize::from(config.rumors.fanout) * HOT + OTHERS;
-        let earned = self.calls * each + self.received / SHORTEST;
+        let each = usize::from(config.rumors.fanout) * MAX_HOT_RECORDS + MAX_OTHER_DATAGRAMS;
+        let earned = self.calls * each + self.received / MIN_MESSAGE_LEN;
         let burst = config.repair.bytes_per_second as usize / 4;
         let datagrams = outputs.transmits.len();
         assert!(datagrams <= earned + burst / ENVELOPE, "{datagrams} datagrams");

@@ -254,7 +254,7 @@ impl KeyRecord {
 
 /// A copy of a message to all members, on a topic that hashes to `topic`.
 #[derive(Clone, Copy, Debug)]
-pub struct Copy<'a> {
+pub struct MessageCopy<'a> {
     /// The short id of the origin, and the tag of its life.
     pub origin: (u32, u32),
     pub sequence: u64,
@@ -265,7 +265,7 @@ pub struct Copy<'a> {
     pub payload: &'a [u8],
 }
 
-impl Copy<'_> {
+impl MessageCopy<'_> {
     /// Appends the copy as a message.
     pub fn put(&self, messages: &mut Vec<u8>) {
         const PUSHED_WITH_RANGE: u8 = 12;

@@ -17,6 +17,6 @@ pub mod forge;
 pub mod fuzz;
 pub mod liar;
 pub mod net;
+pub mod populate;
 #[cfg(feature = "fuzz")]
 pub mod swarm;
-pub mod teach;

@@ -1,4 +1,4 @@
-//! A network of a few driven nodes, with the datagrams and requests under way.
+//! A network of a few driven nodes, with the datagrams and requests in flight.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use super::driven::{Driven, Input, Outputs};
 pub const CLUSTER: &str = "fuzz";
 
 /// Number of datagrams in a second that counts as endless. The verdicts on a crowd take up to half as many.
-const ENDLESS: u32 = 45_000;
+const STORM_THRESHOLD: u32 = 45_000;
 
 /// The travel time of a datagram.
 const LATENCY: Duration = Duration::from_millis(1);
 
 /// The round-trip time of a request.
-const ROUND_TRIP: Duration = Duration::from_millis(300);
+const REQUEST_RTT: Duration = Duration::from_millis(300);
 
-/// Maximum number of datagrams under way, and of requests. The network loses more.
-const MAX_UNDER_WAY: usize = 256;
+/// Maximum number of datagrams in flight, and of requests. The network loses more.
+const MAX_IN_FLIGHT: usize = 256;
 
 /// A host: a node in the network.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ pub struct Host {
     epoch: u64,
 }
 
-/// A datagram under way.
+/// A datagram in flight.
 #[derive(Clone, Debug)]
 pub struct Packet {
     due: Instant,
@@ -45,9 +45,9 @@ pub struct Packet {
     pub bytes: Vec<u8>,
 }
 
-/// A request under way.
+/// A request in flight.
 #[derive(Clone)]
-pub struct Call {
+pub struct PendingRequest {
     due: Instant,
     host: usize,
     /// The life of the host that sent the request.
@@ -77,20 +77,20 @@ impl Loss {
     }
 }
 
-impl Call {
+impl PendingRequest {
     /// Returns the address to which the request goes.
     pub fn to(&self) -> u32 {
         self.request.to
     }
 }
 
-/// The network: hosts, the time, and all that is under way.
+/// The network: hosts, the time, and all that is in flight.
 #[derive(Clone)]
 pub struct Net {
     pub hosts: Vec<Host>,
     pub now: Instant,
     pub packets: VecDeque<Packet>,
-    pub calls: VecDeque<Call>,
+    pub requests: VecDeque<PendingRequest>,
     /// Pairs of addresses that cannot reach each other by datagram.
     pub cut: Vec<(u32, u32)>,
     /// Addresses that can reach no other by datagram or request.
@@ -107,7 +107,7 @@ pub struct Net {
     /// Number of datagrams sent since a time, for at most a second.
     sent: (Instant, u32),
     config: Config,
-    ring: KeyRing,
+    keyring: KeyRing,
 }
 
 /// Returns the id of a host.
@@ -125,10 +125,10 @@ fn node_with_keys(
     id: NodeId,
     epoch: u64,
     address: u32,
-    (config, ring): (&Config, &KeyRing),
+    (config, keyring): (&Config, &KeyRing),
 ) -> Driven {
     let local = Local::new(id, Epoch::new(epoch).unwrap(), address).cluster(CLUSTER);
-    let local = local.key_ring(ring.clone());
+    let local = local.key_ring(keyring.clone());
     let mut seed = [epoch as u8; 32];
     seed[..4].copy_from_slice(&address.to_le_bytes());
     Driven::new(now, Node::new(now, local, config.clone(), seed).unwrap())
@@ -141,10 +141,10 @@ impl Net {
     }
 
     /// Returns such a network of hosts with keys.
-    pub fn sealed(ids: &[NodeId], epoch: u64, config: &Config, ring: KeyRing) -> Self {
+    pub fn sealed(ids: &[NodeId], epoch: u64, config: &Config, keyring: KeyRing) -> Self {
         let now = Instant::from_micros(1_000_000_000);
         let hosts = ids.iter().zip(0..).map(|(&id, address)| Host {
-            driven: node_with_keys(now, id, epoch, address, (config, &ring)),
+            driven: node_with_keys(now, id, epoch, address, (config, &keyring)),
             up: true,
             events: Vec::new(),
             life: 0,
@@ -154,7 +154,7 @@ impl Net {
             hosts: hosts.collect(),
             now,
             packets: VecDeque::new(),
-            calls: VecDeque::new(),
+            requests: VecDeque::new(),
             cut: Vec::new(),
             isolated: Vec::new(),
             loss: Loss::new(0, 0),
@@ -164,7 +164,7 @@ impl Net {
             rewrite: |_, _| (),
             sent: (now, 0),
             config: config.clone(),
-            ring,
+            keyring,
         }
     }
 
@@ -219,17 +219,17 @@ impl Net {
         if self.keeps_events {
             at.events.append(&mut outputs.events);
         }
-        let (due, life) = (self.now + ROUND_TRIP, at.life);
+        let (due, life) = (self.now + REQUEST_RTT, at.life);
         for (to, mut bytes) in outputs.transmits.drain(..) {
             (self.rewrite)(from, &mut bytes);
             self.send(from, to, bytes);
         }
         for (request, mut frame) in outputs.requests.drain(..) {
             (self.rewrite)(from, &mut frame);
-            self.calls.push_back(Call { due, host, life, request, frame });
+            self.requests.push_back(PendingRequest { due, host, life, request, frame });
         }
-        self.packets.drain(..self.packets.len().saturating_sub(MAX_UNDER_WAY));
-        self.calls.drain(..self.calls.len().saturating_sub(MAX_UNDER_WAY));
+        self.packets.drain(..self.packets.len().saturating_sub(MAX_IN_FLIGHT));
+        self.requests.drain(..self.requests.len().saturating_sub(MAX_IN_FLIGHT));
         Some(outputs)
     }
 
@@ -240,7 +240,7 @@ impl Net {
             self.sent = (self.now, 0);
         }
         self.sent.1 += 1;
-        assert!(self.sent.1 < ENDLESS, "a storm of datagrams from {from} to {to}");
+        assert!(self.sent.1 < STORM_THRESHOLD, "a storm of datagrams from {from} to {to}");
         if let Some(tapped) = &mut self.tapped {
             tapped.push(packet.clone());
         }
@@ -267,7 +267,7 @@ impl Net {
         at.epoch = (at.epoch + 1).min(Epoch::MAX.get());
         at.up = true;
         let id = at.driven.node.local().id();
-        at.driven = node_with_keys(self.now, id, at.epoch, address, (&self.config, &self.ring));
+        at.driven = node_with_keys(self.now, id, at.epoch, address, (&self.config, &self.keyring));
     }
 
     /// Cuts a host from all others.
@@ -286,7 +286,7 @@ impl Net {
     }
 
     /// Advances the time. All timeouts are on time.
-    pub fn pass(&mut self, time: Duration, deliver: bool) {
+    pub fn run_for(&mut self, time: Duration, deliver: bool) {
         let end = self.now + time;
         while self.next(deliver).is_some_and(|next| next <= end) {
             self.step(deliver);
@@ -300,7 +300,7 @@ impl Net {
         let timeouts = up.filter_map(|host| host.driven.node.poll_timeout());
         let arrivals = [
             self.packets.iter().map(|packet| packet.due).min(),
-            self.calls.iter().map(|call| call.due).min(),
+            self.requests.iter().map(|pending| pending.due).min(),
         ];
         let arrivals = arrivals.into_iter().flatten().filter(|_| deliver);
         timeouts.chain(arrivals).min()
@@ -327,9 +327,9 @@ impl Net {
                 self.deliver(packet);
             }
         }
-        while let Some(index) = self.calls.iter().position(|call| call.due <= self.now) {
-            if let Some(call) = self.calls.remove(index) {
-                self.answer(call);
+        while let Some(index) = self.requests.iter().position(|pending| pending.due <= self.now) {
+            if let Some(pending) = self.requests.remove(index) {
+                self.deliver_request(pending);
             }
         }
     }
@@ -342,19 +342,22 @@ impl Net {
 
     pub fn deliver(&mut self, Packet { from, to, bytes, .. }: Packet) {
         let cut = self.cut.contains(&(from, to)) || self.cut.contains(&(to, from));
-        if let Some(host) = self.at(to).filter(|_| !cut && !self.is_isolated(from, to)) {
+        if let Some(host) = self.host_at(to).filter(|_| !cut && !self.is_isolated(from, to)) {
             self.apply(host, &Input::Datagram { from, bytes });
         }
     }
 
     /// Delivers a request and its reply.
-    pub fn answer(&mut self, Call { host, life, request, frame, .. }: Call) {
+    pub fn deliver_request(
+        &mut self,
+        PendingRequest { host, life, request, frame, .. }: PendingRequest,
+    ) {
         if self.hosts[host].life != life {
             return;
         }
         let from = *self.hosts[host].driven.node.local().address();
         let Request { id, to, .. } = request;
-        let receiver = self.at(to).filter(|_| !self.is_isolated(from, to));
+        let receiver = self.host_at(to).filter(|_| !self.is_isolated(from, to));
         let answer = receiver.and_then(|host| self.apply(host, &Input::Request { from, frame }));
         let input = match answer.filter(|answer| answer.result.is_ok()) {
             Some(Outputs { reply: mut frame, .. }) => {
@@ -367,13 +370,17 @@ impl Net {
     }
 
     /// Replies to a request in place of its receiver.
-    pub fn reply(&mut self, Call { host, life, request, .. }: Call, frame: Vec<u8>) {
+    pub fn reply(
+        &mut self,
+        PendingRequest { host, life, request, .. }: PendingRequest,
+        frame: Vec<u8>,
+    ) {
         if self.hosts[host].life == life {
             self.apply(host, &Input::Reply { id: request.id, frame });
         }
     }
 
-    pub fn fail(&mut self, Call { host, life, request, .. }: Call) {
+    pub fn fail(&mut self, PendingRequest { host, life, request, .. }: PendingRequest) {
         if self.hosts[host].life == life {
             self.apply(host, &Input::Failed { id: request.id });
         }
@@ -385,7 +392,7 @@ impl Net {
     }
 
     /// Returns the running host at an address.
-    fn at(&self, address: u32) -> Option<usize> {
+    fn host_at(&self, address: u32) -> Option<usize> {
         let here = |host: &Host| host.up && *host.driven.node.local().address() == address;
         self.hosts.iter().position(here)
     }

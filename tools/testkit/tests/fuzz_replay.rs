@@ -26,7 +26,7 @@ use testkit::swarm::forge::kind;
 static HEAP: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// Lets one test run at a time, because the targets count allocations.
-fn alone() -> MutexGuard<'static, ()> {
+fn lock_heap() -> MutexGuard<'static, ()> {
     static RUNNING: Mutex<()> = Mutex::new(());
     RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -67,19 +67,19 @@ fn check_reached(total: &Counts, except: &[&str]) {
 
 #[test]
 fn stored_datagrams_reach_every_kind() {
-    let _alone = alone();
+    let _guard = lock_heap();
     check_reached(&sum(corpus("datagram").iter().map(|bytes| datagram(bytes))), &[]);
 }
 
 #[test]
 fn recorded_datagrams_reach_every_kind() {
-    let _alone = alone();
+    let _guard = lock_heap();
     check_reached(&sum(seeds().map(|bytes| datagram(&bytes))), &[]);
 }
 
 #[test]
 fn stored_operations_reach_counters_of_rare_events() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let stats: Vec<_> =
         plans("node_ops").flat_map(|plan: node_ops::Plan| node_ops(&plan)).collect();
     // A few nodes need no digests, synchronise by datagrams, and know all kinds. None has several addresses.
@@ -107,7 +107,7 @@ fn stored_operations_reach_counters_of_rare_events() {
 
 #[test]
 fn stored_differences_are_repaired_in_every_way() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> = plans("reconcile").map(|plan: reconcile::Plan| reconcile(&plan)).collect();
     let stats: Vec<_> = runs.iter().flat_map(|run| run.stats).collect();
     let total = sum(stats.iter().map(|stats| counts(&stats.sent)));
@@ -121,7 +121,7 @@ fn stored_differences_are_repaired_in_every_way() {
 
 #[test]
 fn stored_lies_do_no_lasting_harm() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut stats = Vec::new();
     for (number, input) in corpus("liar").iter().enumerate() {
         let (outcome, mut counters) = liar(input);
@@ -142,7 +142,7 @@ fn stored_lies_do_no_lasting_harm() {
 
 #[test]
 fn stored_attempts_of_outsiders_are_refused() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let stats: Vec<_> = corpus("sealed").iter().flat_map(|input| sealed(input)).collect();
     let mut refused = Counts::new();
     for stats in &stats {
@@ -154,7 +154,7 @@ fn stored_attempts_of_outsiders_are_refused() {
 
 #[test]
 fn stored_signed_lies_speak_for_no_honest_member() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> = corpus("signed").iter().map(|input| signed(input)).collect();
     let reached = |count: fn(&signed::Run) -> u32| runs.iter().any(|run| count(run) > 0);
     assert!(reached(|run| run.zones));
@@ -167,7 +167,7 @@ fn stored_signed_lies_speak_for_no_honest_member() {
 
 #[test]
 fn stored_keys_become_equal() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let stats: Vec<_> = plans("store").flat_map(|plan: store::Plan| store(&plan)).collect();
     let total = sum(stats.iter().map(|stats| counts(&stats.sent)));
     let mut kinds = total.iter().filter(|(kind, _)| kind.starts_with("key"));
@@ -183,7 +183,7 @@ fn stored_keys_become_equal() {
 
 #[test]
 fn stored_messages_reach_all_or_leave_gaps() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> = plans("cluster").map(|plan: cluster::Plan| cluster(&plan)).collect();
     let sum = |count: fn(&cluster::Outcome) -> usize| runs.iter().map(count).sum::<usize>();
     let reached = [sum(|run| run.reported), sum(|run| run.gaps), sum(|run| run.large)];
@@ -199,7 +199,7 @@ fn stored_messages_reach_all_or_leave_gaps() {
 
 #[test]
 fn stored_swarms_keep_their_laws() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
     for kind in kind::PING..=kind::HEADS {
         assert!(runs.iter().any(|run| run.believed.contains(&kind)), "no lie of kind {kind:#x}");
@@ -220,7 +220,7 @@ fn stored_swarms_keep_their_laws() {
 
 #[test]
 fn stored_packets_bring_addresses_of_all_forms() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> =
         plans("socket_addr").map(|plan: socket_addr::Plan| socket_addr(&plan)).collect();
     let reached = |count: fn(&socket_addr::Run) -> u32| runs.iter().any(|run| count(run) > 0);
@@ -234,7 +234,7 @@ fn stored_packets_bring_addresses_of_all_forms() {
 
 #[test]
 fn stored_streams_end_in_every_way() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let runs: Vec<_> = corpus("frames").iter().map(|bytes| frames(bytes)).collect();
     let reached = |count: fn(&frames::Run) -> u32| runs.iter().any(|run| count(run) > 0);
     assert!(reached(|run| run.answered));
@@ -247,7 +247,7 @@ fn stored_streams_end_in_every_way() {
 
 #[test]
 fn stored_snapshot_files_are_intact_or_damaged() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let files: Vec<_> = corpus("snapshot").iter().map(|bytes| snapshot(bytes)).collect();
     let intact: Vec<_> = files.iter().flatten().collect();
     assert!(intact.len() < files.len(), "some are damaged");

@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use gossip_core::{Config, Instant};
-use testkit::teach::{NOW, address, newcomer};
+use testkit::populate::{NOW, address, new_node};
 
 use super::run::{self, Input, Outputs};
 
@@ -18,7 +18,7 @@ impl Node {
     pub(super) fn new(number: u32, _: u32) -> Self {
         // Idle nodes make no requests.
         let config = Config::lan().with(|config| config.requests.enabled = false);
-        let mut node = newcomer(number, &config);
+        let mut node = new_node(number, &config);
         if number > 0 {
             node.join(NOW, [address(0)]);
         }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use gossip_sim::Network;
-use testkit::teach::address;
+use testkit::populate::address;
 
 use crate::Error;
 use crate::simulated::Air;

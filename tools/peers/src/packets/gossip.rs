@@ -4,7 +4,7 @@ use std::hint::black_box;
 use std::net::SocketAddr;
 
 use gossip_core::{Config, Instant};
-use testkit::teach::{NOW, address, deliver, discard, newcomer};
+use testkit::populate::{NOW, address, deliver, discard, new_node};
 
 use super::{BUDGET, Packet, RECORDS, Receiver};
 use crate::known;
@@ -59,9 +59,9 @@ impl Node {
     /// the node then sends: all, since the member knows no other.
     fn meet(&mut self, sender: u32) -> (Packet, Vec<Packet>) {
         let here = address(sender);
-        let mut peer = newcomer(sender, &self.config);
+        let mut peer = new_node(sender, &self.config);
         // The same node, before it knew many.
-        let mut twin = newcomer(0, &self.config);
+        let mut twin = new_node(0, &self.config);
         peer.join(NOW, [address(0)]);
         deliver(&mut peer, &mut twin);
         deliver(&mut twin, &mut peer);

@@ -9,7 +9,8 @@ use super::bounds;
 use super::life::{CHOICES, HOSTS, Life, NEWCOMER, STRANGER};
 use crate::driven::{Driven, Input, Outputs};
 use crate::forge::{
-    Copy, Forge, Point, contents, put_ask, put_have, put_heads, put_received, put_stability_check,
+    Forge, MessageCopy, Point, contents, put_ask, put_have, put_heads, put_received,
+    put_stability_check,
 };
 use crate::net::{CLUSTER, id};
 
@@ -39,7 +40,7 @@ const AMPLIFICATION: usize = 3;
 const DATAGRAM: u8 = 0;
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
-const WAYS: u8 = 3;
+const TRANSPORTS: u8 = 3;
 
 /// A flag of the way: the packet has no valid envelope.
 const RAW: u8 = 0x80;
@@ -80,7 +81,7 @@ pub fn datagram(bytes: &[u8]) -> Counts {
         timeouts -= waits;
         now = wait(&mut host, now, waits);
         if let Input::Datagram { from, bytes } = &input {
-            strangers.note(*from, bytes.len());
+            strangers.record_received(*from, bytes.len());
         }
         if way & HOLD != 0 {
             host.hold(now, &input);
@@ -113,7 +114,7 @@ impl Unverified {
         address == NEWCOMER as u32 || address == STRANGER
     }
 
-    fn note(&mut self, from: u32, len: usize) {
+    fn record_received(&mut self, from: u32, len: usize) {
         self.mixed |= !Self::are_at(from);
         self.received += len;
     }
@@ -136,7 +137,7 @@ fn packet(bytes: &mut Unstructured<'_>, life: &Life, host: &Driven) -> Result<(u
     let envelope = if way & RAW == 0 { &life.envelopes[sender][..] } else { &[] };
     let frame = [envelope, body].concat();
     let frame = if envelope.is_empty() { frame } else { Forge::new(CLUSTER).checked(frame) };
-    let input = match (way & !(RAW | HOLD)) % WAYS {
+    let input = match (way & !(RAW | HOLD)) % TRANSPORTS {
         REQUEST => Input::Request { from, frame },
         REPLY => match host.in_flight.get(sender % host.in_flight.len().max(1)) {
             Some(&id) => Input::Reply { id, frame },
@@ -162,7 +163,9 @@ fn wait(host: &mut Driven, mut now: Instant, count: u8) -> Instant {
 pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
     // The steps are odd, so that they reach every life.
     let genuine = CHOICES.step_by(3).map(genuine);
-    genuine.chain(CHOICES.step_by(17).map(strange)).chain(CHOICES.step_by(29).map(published))
+    genuine
+        .chain(CHOICES.step_by(17).map(from_unknown_node))
+        .chain(CHOICES.step_by(29).map(published))
 }
 
 fn genuine(choice: u8) -> Vec<u8> {
@@ -186,7 +189,7 @@ fn genuine(choice: u8) -> Vec<u8> {
 }
 
 /// Returns an input in which an unknown node joins, pings, and sends unsolicited messages.
-fn strange(choice: u8) -> Vec<u8> {
+fn from_unknown_node(choice: u8) -> Vec<u8> {
     let (life, _) = Life::choose(choice);
     let from = NEWCOMER as u8;
     let newcomer = encode(DATAGRAM, from, 0, &life.introduction);
@@ -219,10 +222,10 @@ fn published(choice: u8) -> Vec<u8> {
     let point = known.map(Point::from).unwrap_or_default();
     let origin = (forge.short(member), forge.target_tag(member, point));
     let range = Some((0, u32::MAX));
-    let first = Copy { origin, sequence: 1, recent: 0, topic: 1, range, payload: b"news" };
+    let first = MessageCopy { origin, sequence: 1, recent: 0, topic: 1, range, payload: b"news" };
     let mut messages = Vec::new();
     first.put(&mut messages);
-    Copy { sequence: 4, recent: 3, ..first }.put(&mut messages);
+    MessageCopy { sequence: 4, recent: 3, ..first }.put(&mut messages);
     put_have(&mut messages, &[(origin, 9, 9)]);
     put_ask(&mut messages, &[(origin, 1, 9)]);
     put_stability_check(&mut messages, origin, 4);

@@ -107,7 +107,7 @@ impl Life {
         if number & CROWDED != 0 {
             introduce_crowd(&mut net, &config);
         }
-        pass(&mut net, 5);
+        run_for(&mut net, 5);
 
         net.restart(0, 0);
         let start = net.now;
@@ -121,7 +121,7 @@ impl Life {
     fn everything_happens(net: &mut Net) {
         let send = |to, delivery| Input::Send { to: id(to), payload: b"hello".to_vec(), delivery };
         net.apply(0, &Input::Join { seeds: vec![1, STRANGER] });
-        pass(net, 2);
+        run_for(net, 2);
 
         net.restart(19, 19);
         net.apply(19, &Input::Join { seeds: vec![0] });
@@ -129,7 +129,7 @@ impl Life {
         net.apply(1, &send(0, Delivery::Request));
         net.apply(0, &send(2, Delivery::Request));
         net.apply(0, &Input::SetMeta { meta: b"new".to_vec() });
-        pass(net, 2);
+        run_for(net, 2);
 
         net.cut.extend([(0, 8), (0, 9), (0, 10)]);
         for dead in 5..8 {
@@ -138,17 +138,17 @@ impl Life {
         net.apply(0, &send(5, Delivery::Request));
         for _ in 0..15 {
             net.apply(2, &send(0, Delivery::Datagram));
-            pass(net, 1);
+            run_for(net, 1);
         }
 
         net.cut.clear();
         net.restart(5, 50);
         net.apply(5, &Input::Join { seeds: vec![3] });
         net.apply(11, &Input::Leave);
-        pass(net, 3);
+        run_for(net, 3);
 
         net.apply(0, &Input::Leave);
-        pass(net, 3);
+        run_for(net, 3);
     }
 
     /// Returns a ping for host 0.
@@ -207,6 +207,6 @@ fn introduce_crowd(net: &mut Net, config: &Config) {
     }
 }
 
-fn pass(net: &mut Net, seconds: u64) {
-    net.pass(Duration::from_secs(seconds), true);
+fn run_for(net: &mut Net, seconds: u64) {
+    net.run_for(Duration::from_secs(seconds), true);
 }

@@ -11,7 +11,7 @@ use super::bounds;
 use super::prepared::Prepared;
 use crate::driven::Input;
 use crate::forge::{CHECK, Forge};
-use crate::net::{CLUSTER, Call, Net, Packet, id};
+use crate::net::{CLUSTER, Net, Packet, PendingRequest, id};
 
 /// Number of hosts.
 const HOSTS: usize = 4;
@@ -33,25 +33,25 @@ const MAX_BURST: u8 = 24;
 const HISTORY: [fn(&mut Net); 7] = [
     |net| {
         (0..3).for_each(|host| join(net, host, 0));
-        pass(net, 3_000);
+        run_for(net, 3_000);
     },
     |net| {
         net.hosts[2].up = false;
-        pass(net, 2_000);
+        run_for(net, 2_000);
     },
-    |net| pass(net, 20_000),
+    |net| run_for(net, 20_000),
     |net| {
         net.restart(2, 4);
         join(net, 2, 1);
-        pass(net, 1_000);
+        run_for(net, 1_000);
     },
     |net| {
         net.restart(3, 3);
         join(net, 3, 1);
-        pass(net, 1_000);
+        run_for(net, 1_000);
     },
     |net| _ = net.apply(1, &Input::Leave),
-    |net| pass(net, 6_000),
+    |net| run_for(net, 6_000),
 ];
 
 /// Number of moments at which a run can begin.
@@ -70,11 +70,11 @@ pub struct Plan {
 struct Setup {
     requests: bool,
     /// Set if tables and queues have their minimum size.
-    narrow: bool,
+    min_sizes: bool,
     /// Set if all options that may be zero are zero.
-    hasty: bool,
+    zero_options: bool,
     /// Set if the epochs are near their maximum.
-    late: bool,
+    high_epochs: bool,
     /// Its upper two bits count.
     budget: u8,
 }
@@ -95,11 +95,11 @@ enum Step {
     },
     Packet {
         index: u8,
-        fate: Fate,
+        transit: Transit,
     },
     Request {
         index: u8,
-        fate: Fate,
+        transit: Transit,
     },
     Command {
         host: u8,
@@ -122,9 +122,9 @@ enum Step {
     },
 }
 
-/// The fate of a packet or request under way.
+/// What happens to a packet or request in flight.
 #[derive(Arbitrary, Clone, Copy, Debug)]
-enum Fate {
+enum Transit {
     Arrives,
     Twice,
     Lost,
@@ -159,14 +159,14 @@ fn config(setup: Setup) -> Config {
     config.members.retention = Duration::from_secs(30);
     config.broadcast.window_bytes = 16 << 10;
     config.broadcast.max_payload = 4 << 10;
-    if setup.narrow {
+    if setup.min_sizes {
         config.members.max = 3;
         config.queues.max_events = 16;
         config.queues.max_transmits = 16;
         config.requests.max_in_flight = 1;
         config.requests.max_frame = 4_096;
     }
-    if setup.hasty {
+    if setup.zero_options {
         config.rumors.coalesce_delay = Duration::ZERO;
         config.leave_timeout = Duration::ZERO;
         config.detector.max_local_health = 0;
@@ -195,7 +195,7 @@ fn moments(setup: Setup) -> &'static [Net; MOMENTS] {
     let setup = Setup { budget: setup.budget / 64 * 64, ..setup };
     ALL.get(setup, || {
         let ids = IDS.map(|host| id(usize::from(host)));
-        let epoch = if setup.late { Epoch::MAX.get() - 1 } else { 1 };
+        let epoch = if setup.high_epochs { Epoch::MAX.get() - 1 } else { 1 };
         let mut net = Net::new(&ids, epoch, &config(setup));
         net.hosts[HOSTS - 1].up = false;
         std::array::from_fn(|moment| {
@@ -211,8 +211,8 @@ fn join(net: &mut Net, host: usize, seed: u32) {
     net.apply(host, &Input::Join { seeds: vec![seed] });
 }
 
-fn pass(net: &mut Net, millis: u64) {
-    net.pass(Duration::from_millis(millis), true);
+fn run_for(net: &mut Net, millis: u64) {
+    net.run_for(Duration::from_millis(millis), true);
 }
 
 fn advance(net: &mut Net, deliver: bool, moves: u8) {
@@ -227,16 +227,16 @@ fn run(net: &mut Net, step: &Step, moves: &mut u8) {
             advance(net, matches!(step, Step::Flow { .. }), steps);
         }
         Step::Sleep { millis } => net.now = net.now + Duration::from_millis(millis.into()),
-        Step::Packet { index, fate } => {
+        Step::Packet { index, transit } => {
             let index = usize::from(index) % net.packets.len().max(1);
             if let Some(packet) = net.packets.remove(index) {
-                deliver(net, packet, fate);
+                deliver(net, packet, transit);
             }
         }
-        Step::Request { index, fate } => {
-            let index = usize::from(index) % net.calls.len().max(1);
-            if let Some(call) = net.calls.remove(index) {
-                answer(net, call, fate);
+        Step::Request { index, transit } => {
+            let index = usize::from(index) % net.requests.len().max(1);
+            if let Some(call) = net.requests.remove(index) {
+                deliver_request(net, call, transit);
             }
         }
         Step::Command { host, ref command } => {
@@ -252,12 +252,12 @@ fn run(net: &mut Net, step: &Step, moves: &mut u8) {
     }
 }
 
-fn deliver(net: &mut Net, mut packet: Packet, fate: Fate) {
-    match fate {
-        Fate::Arrives => net.deliver(packet),
-        Fate::Twice => net.deliver_twice(packet),
-        Fate::Lost => {}
-        Fate::Changed { index, byte } => {
+fn deliver(net: &mut Net, mut packet: Packet, transit: Transit) {
+    match transit {
+        Transit::Arrives => net.deliver(packet),
+        Transit::Twice => net.deliver_twice(packet),
+        Transit::Lost => {}
+        Transit::Changed { index, byte } => {
             let index = usize::from(index) % packet.bytes.len();
             packet.bytes[index] = byte;
             // A sender that knows the cluster's name, except where the check itself is changed.
@@ -267,17 +267,17 @@ fn deliver(net: &mut Net, mut packet: Packet, fate: Fate) {
             }
             net.deliver(packet);
         }
-        Fate::Moved { from } => {
+        Transit::Moved { from } => {
             packet.from = address_of(from);
             net.deliver(packet);
         }
     }
 }
 
-fn answer(net: &mut Net, call: Call, fate: Fate) {
-    match fate {
-        Fate::Lost => net.fail(call),
-        _ => net.answer(call),
+fn deliver_request(net: &mut Net, call: PendingRequest, transit: Transit) {
+    match transit {
+        Transit::Lost => net.fail(call),
+        _ => net.deliver_request(call),
     }
 }
 

@@ -19,7 +19,7 @@ use crate::net::{CLUSTER, Net, id, node};
 const HOSTS: usize = 2;
 
 /// The address from which the hosts learn of other members. No host has it, nor do these members.
-const TEACHER: u32 = 1_000;
+const SOURCE: u32 = 1_000;
 
 /// Number of members that the hosts learn of one by one.
 const MEMBERS: u8 = 32;
@@ -86,15 +86,15 @@ enum Step {
     Teach { to: [bool; HOSTS], record: Record },
     /// A host changes its metadata.
     Change { host: u8, meta: u8 },
-    /// A datagram or request that is under way meets its fate, in any order. Time passes if there is
+    /// A datagram or request that is in flight is delivered or lost, in any order. Time passes if there is
     /// none.
-    Deliver { index: u8, fate: Fate },
+    Deliver { index: u8, transit: Transit },
     /// Time passes, and nothing arrives.
     Wait { pauses: u8 },
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug)]
-enum Fate {
+enum Transit {
     Arrives,
     Twice,
     Lost,
@@ -112,11 +112,11 @@ pub struct Run {
 /// Runs the target: takes all steps, then delivers everything until the two tables are equal.
 pub fn reconcile(plan: &Plan) -> Run {
     let mut pair = Pair::new(plan);
-    pair.meet_each_other();
+    pair.join_each_other();
     for step in plan.steps.iter().take(MAX_STEPS) {
         pair.take(step);
     }
-    pair.settle();
+    pair.heal_and_check();
     Run { stats: pair.stats(), lost: pair.lost, twice: pair.twice }
 }
 
@@ -138,29 +138,29 @@ fn config(setup: Setup) -> Config {
 
 /// A node that knows a crowd except for the members in all its gaps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Student {
+struct PartialTable {
     host: usize,
     setup: Setup,
     crowd: Choice<16>,
     gaps: [Choice<4>; HOSTS],
 }
 
-impl Student {
+impl PartialTable {
     /// Returns a clone of the node with this knowledge.
     fn prepared(self) -> Driven {
-        static ALL: Prepared<Student, Driven> = Prepared::new();
+        static ALL: Prepared<PartialTable, Driven> = Prepared::new();
         ALL.get(self, || self.prepare()).clone()
     }
 
     fn prepare(self) -> Driven {
-        let address = if self.host < HOSTS { self.host as u32 } else { TEACHER };
+        let address = if self.host < HOSTS { self.host as u32 } else { SOURCE };
         let mut driven = node(START, id(self.host), 1, address, &config(self.setup));
         let first = HOSTS + 1 + usize::from(MEMBERS);
         let crowd = (0..CROWDS[self.crowd.0]).filter(|&index| self.knows(index));
         let records = crowd.flat_map(|index| Record::departed().encode(id(first + index), 0));
-        let bytes = ENVELOPE_OF_TEACHER.iter().copied().chain(records).collect();
+        let bytes = SOURCE_ENVELOPE.iter().copied().chain(records).collect();
         let bytes = Forge::new(CLUSTER).checked(bytes);
-        let outputs = driven.apply_unchecked(START, &Input::Datagram { from: TEACHER, bytes });
+        let outputs = driven.apply_unchecked(START, &Input::Datagram { from: SOURCE, bytes });
         assert_eq!(outputs.result, Ok(()));
         driven
     }
@@ -170,9 +170,9 @@ impl Student {
     }
 }
 
-/// The envelope of the teacher's datagrams.
-static ENVELOPE_OF_TEACHER: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    let mut teacher = node(START, id(HOSTS), 1, TEACHER, &config(Setup::default()));
+/// The envelope of the datagrams from `SOURCE`.
+static SOURCE_ENVELOPE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let mut teacher = node(START, id(HOSTS), 1, SOURCE, &config(Setup::default()));
     let joining = teacher.apply_unchecked(START, &Input::Join { seeds: vec![0] });
     joining.transmits[0].1[..ENVELOPE].to_vec()
 });
@@ -180,7 +180,7 @@ static ENVELOPE_OF_TEACHER: LazyLock<Vec<u8>> = LazyLock::new(|| {
 struct Pair {
     net: Net,
     /// A node that learns at once all that either host learns.
-    witness: Driven,
+    reference: Driven,
     /// Maximum length of metadata.
     max_meta: usize,
     lost: u32,
@@ -193,7 +193,7 @@ impl Pair {
         let mut net = Net::new(&[id(0), id(1)], 1, &config(setup));
         for host in 0..HOSTS {
             let gaps = [gaps[host]; HOSTS];
-            net.hosts[host].driven = Student { host, setup, crowd, gaps }.prepared();
+            net.hosts[host].driven = PartialTable { host, setup, crowd, gaps }.prepared();
         }
         net.now = START;
         // The checks take too long with a large crowd.
@@ -202,22 +202,23 @@ impl Pair {
         let Err(CommandError::TooLarge { limit }) = node.set_meta(START, &[0; 1_024]) else {
             unreachable!("the metadata is too long")
         };
-        let witness = Student { host: HOSTS, setup: Setup::default(), crowd, gaps }.prepared();
-        Self { net, witness, max_meta: limit, lost: 0, twice: 0 }
+        let reference =
+            PartialTable { host: HOSTS, setup: Setup::default(), crowd, gaps }.prepared();
+        Self { net, reference, max_meta: limit, lost: 0, twice: 0 }
     }
 
-    /// Teaches a host, or the witness, the records in a datagram.
-    fn teach(&mut self, student: usize, bytes: Vec<u8>) {
-        let input = Input::Datagram { from: TEACHER, bytes };
+    /// Gives the records in a datagram to a host, or to the reference node.
+    fn inject_records(&mut self, student: usize, bytes: Vec<u8>) {
+        let input = Input::Datagram { from: SOURCE, bytes };
         let outputs = if student < HOSTS {
             self.net.apply(student, &input).expect("it is up")
         } else {
-            self.witness.apply_unchecked(self.net.now, &input)
+            self.reference.apply_unchecked(self.net.now, &input)
         };
         assert_eq!(outputs.result, Ok(()));
     }
 
-    fn meet_each_other(&mut self) {
+    fn join_each_other(&mut self) {
         for host in 0..HOSTS {
             self.net.apply(host, &Input::Join { seeds: vec![1 - host as u32] });
         }
@@ -229,53 +230,53 @@ impl Pair {
             Step::Teach { to, ref record } => {
                 let member = id(HOSTS + 1 + usize::from(record.member % MEMBERS));
                 let record = record.encode(member, self.max_meta);
-                let bytes = [&ENVELOPE_OF_TEACHER[..], &record].concat();
+                let bytes = [&SOURCE_ENVELOPE[..], &record].concat();
                 let bytes = Forge::new(CLUSTER).checked(bytes);
-                // The witness learns the record if a host does.
+                // The reference node learns the record if a host does.
                 let students = [to[0], to[1], to[0] || to[1]];
                 for (host, _) in students.iter().enumerate().filter(|(_, learns)| **learns) {
-                    self.teach(host, bytes.clone());
+                    self.inject_records(host, bytes.clone());
                 }
             }
             Step::Change { host, meta } => {
                 let meta = vec![meta; self.max_meta.min(meta.into())];
                 net.apply(usize::from(host) % HOSTS, &Input::SetMeta { meta });
             }
-            Step::Deliver { index, fate } => self.deliver(index.into(), fate),
-            Step::Wait { pauses } => net.pass(u32::from(pauses % MAX_PAUSES) * PAUSE, false),
+            Step::Deliver { index, transit } => self.deliver(index.into(), transit),
+            Step::Wait { pauses } => net.run_for(u32::from(pauses % MAX_PAUSES) * PAUSE, false),
         }
     }
 
-    /// Delivers a datagram or request that is under way between the two, or loses it.
-    fn deliver(&mut self, index: usize, fate: Fate) {
+    /// Delivers a datagram or request that is in flight between the two, or loses it.
+    fn deliver(&mut self, index: usize, transit: Transit) {
         let net = &mut self.net;
         net.packets.retain(|packet| (packet.to as usize) < HOSTS);
-        if net.packets.is_empty() && net.calls.is_empty() {
-            return net.pass(PAUSE, false);
+        if net.packets.is_empty() && net.requests.is_empty() {
+            return net.run_for(PAUSE, false);
         }
-        self.lost += u32::from(matches!(fate, Fate::Lost));
-        self.twice += u32::from(matches!(fate, Fate::Twice));
-        let index = index % (net.packets.len() + net.calls.len());
+        self.lost += u32::from(matches!(transit, Transit::Lost));
+        self.twice += u32::from(matches!(transit, Transit::Twice));
+        let index = index % (net.packets.len() + net.requests.len());
         if let Some(packet) = net.packets.remove(index) {
-            match fate {
-                Fate::Arrives => net.deliver(packet),
-                Fate::Twice => net.deliver_twice(packet),
-                Fate::Lost => {}
+            match transit {
+                Transit::Arrives => net.deliver(packet),
+                Transit::Twice => net.deliver_twice(packet),
+                Transit::Lost => {}
             }
-        } else if let Some(call) = net.calls.remove(index - net.packets.len()) {
-            match fate {
-                Fate::Lost => net.fail(call),
-                Fate::Arrives | Fate::Twice => net.answer(call),
+        } else if let Some(call) = net.requests.remove(index - net.packets.len()) {
+            match transit {
+                Transit::Lost => net.fail(call),
+                Transit::Arrives | Transit::Twice => net.deliver_request(call),
             }
         }
     }
 
     /// Loses no more datagrams, and checks that the tables become equal and then stay silent.
-    fn settle(&mut self) {
+    fn heal_and_check(&mut self) {
         let start = self.net.now;
         let under_way = self.net.packets.len() as u64;
         let [syncs, received] = self.work();
-        self.meet_each_other();
+        self.join_each_other();
         while !self.is_equal() {
             assert!(self.net.now < start + MAX_TIME, "not equal after {MAX_TIME:?}");
             self.net.step(true);
@@ -283,7 +284,7 @@ impl Pair {
         let seconds = 1 + self.net.now.saturating_duration_since(start).as_secs();
         let [syncs, received] = [self.work()[0] - syncs, self.work()[1] - received];
         assert!(syncs <= MAX_SYNCS, "{syncs} synchronisations");
-        // In each synchronisation, either host may send all records. A datagram that was under way
+        // In each synchronisation, either host may send all records. A datagram that was in flight
         // may cause an answer, and that a further one.
         let members = self.net.hosts[0].driven.node.members().count() as u64;
         let limit = 3 * under_way + MAX_DATAGRAMS * seconds + 2 * members * (2 + syncs);
@@ -293,9 +294,9 @@ impl Pair {
         );
         self.check_members();
         // Repairs in progress end. After that, no host has a reason for another.
-        self.net.pass(Duration::from_secs(1), true);
+        self.net.run_for(Duration::from_secs(1), true);
         let sent = self.sent();
-        self.net.pass(Duration::from_millis(500), true);
+        self.net.run_for(Duration::from_millis(500), true);
         assert!(self.is_equal(), "equal, but not for long");
         assert_eq!(self.sent(), sent, "equal tables, but still a repair");
         self.net.hosts.iter().for_each(|host| bounds::check_drained(&host.driven));
@@ -326,15 +327,15 @@ impl Pair {
         one == other
     }
 
-    /// Checks that both hosts know exactly the members of the witness, in the same versions.
+    /// Checks that both hosts know exactly the members of the reference node, in the same versions.
     fn check_members(&self) {
         for host in &self.net.hosts {
             let node = &host.driven.node;
-            let taught = self.witness.node.members().filter(|member| member.id() != id(HOSTS));
+            let taught = self.reference.node.members().filter(|member| member.id() != id(HOSTS));
             let mut count = HOSTS;
             for member in taught {
-                let known = node.member(&member.id()).map(essence);
-                assert_eq!(known, Some(essence(member)), "{}", member.id());
+                let known = node.member(&member.id()).map(convergent_fields);
+                assert_eq!(known, Some(convergent_fields(member)), "{}", member.id());
                 count += 1;
             }
             assert_eq!(node.members().count(), count, "no other member");
@@ -343,7 +344,7 @@ impl Pair {
 }
 
 /// Returns the parts of a record that become equal on all nodes: all except suspicions.
-fn essence(member: &Member<u32>) -> impl PartialEq + core::fmt::Debug + use<> {
+fn convergent_fields(member: &Member<u32>) -> impl PartialEq + core::fmt::Debug + use<> {
     let departed = Some(member.status()).filter(|status| !status.is_live());
     (member.incarnation(), *member.address(), member.meta().to_vec(), departed)
 }

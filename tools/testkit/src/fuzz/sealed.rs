@@ -46,9 +46,9 @@ pub fn sealed(input: &[u8]) -> Vec<Stats> {
         } else {
             net.apply(host, &Input::Datagram { from, bytes });
         }
-        net.pass(Duration::from_millis(choices.pick(&[0, 0, 1, 50])), true);
+        net.run_for(Duration::from_millis(choices.pick(&[0, 0, 1, 50])), true);
     }
-    net.pass(Duration::from_secs(12), true);
+    net.run_for(Duration::from_secs(12), true);
     let after: Vec<_> = net.nodes().map(|node| node.fingerprint()).collect();
     assert_eq!(before, after, "an outsider changed a table");
     assert!(net.hosts.iter().all(|host| host.events.is_empty()), "an outsider caused an event");

@@ -79,7 +79,7 @@ pub fn signed(input: &[u8]) -> Run {
             14 => world.accuse(host, choices),
             _ => world.restart(host, choices),
         }
-        world.net.pass(Duration::from_millis(choices.pick(&[0, 0, 5, 100, 1_500])), true);
+        world.net.run_for(Duration::from_millis(choices.pick(&[0, 0, 5, 100, 1_500])), true);
         world.check_keys();
     }
     world.finish()
@@ -252,7 +252,7 @@ impl World {
     /// Checks that all honest members come to see each other as they are.
     fn finish(mut self) -> Run {
         self.net.tapped = None;
-        self.net.pass(Duration::from_secs(20), true);
+        self.net.run_for(Duration::from_secs(20), true);
         self.check_keys();
         for (node, other) in self.pairs() {
             let truth = other.local();

@@ -12,7 +12,7 @@ use super::bounds;
 const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
 /// Length of the shortest encoded address: family, IPv4 address and port.
-const SHORTEST: usize = 6;
+const MIN_ADDRESS_LEN: usize = 6;
 
 /// Bytes that a decoder may reserve for the members that a file announces.
 const RESERVED: usize = 1 << 20;
@@ -30,7 +30,10 @@ pub fn snapshot(bytes: &[u8]) -> Option<Snapshot> {
         contents.extend(CHECKSUM.checksum(&contents).to_le_bytes());
     }
     let snapshot = load(&contents)?;
-    assert!(snapshot.members.len() <= contents.len() / SHORTEST, "each member has its bytes");
+    assert!(
+        snapshot.members.len() <= contents.len() / MIN_ADDRESS_LEN,
+        "each member has its bytes"
+    );
     let encoded = save(&snapshot);
     assert!(encoded.len() <= contents.len(), "no shorter form");
     assert_eq!(load(&encoded).as_ref(), Some(&snapshot));

@@ -35,11 +35,11 @@ const LENGTHS: [usize; 4] = [0, 3, 200, 2_000];
 const WALL: u64 = 1_700_000_000_000;
 const SKEW: u64 = 20_000;
 
-/// Time within which the keys must be equal after the last fault. The longest time to live and the grace
+/// Time within which the keys must be equal after the last fault. The longest TTL and the grace
 /// are shorter.
-const PATIENCE: u64 = 300;
+const CONVERGENCE_TIMEOUT: u64 = 300;
 
-/// Time after which no tombstone is left, nor a key with a time to live.
+/// Time after which no tombstone is left, nor a key with a TTL.
 const LAST_GRACE: Duration = Duration::from_secs(150);
 
 /// The plan of a run.
@@ -54,9 +54,9 @@ pub struct Plan {
 struct Setup {
     requests: bool,
     /// Set if the quotas are small. Lies can then make the nodes differ.
-    narrow: bool,
+    small_quotas: bool,
     /// Set if the nodes have wall clocks.
-    timed: bool,
+    has_wall_clocks: bool,
 }
 
 #[derive(Arbitrary, Clone, Debug)]
@@ -85,7 +85,7 @@ enum Step {
     Flow {
         millis: u16,
     },
-    /// All that is under way is lost.
+    /// All that is in flight is lost.
     Drop,
     Loss {
         percent: u8,
@@ -158,7 +158,7 @@ pub fn store(plan: &Plan) -> [Stats; HOSTS] {
             run.check();
         }
     }
-    run.settle();
+    run.heal_and_check();
     run.stats()
 }
 
@@ -167,7 +167,7 @@ fn config(setup: Setup) -> Config {
     config.requests.enabled = setup.requests;
     config.datagram_budget = 600;
     config.keys.grace = Duration::from_secs(60);
-    if setup.narrow {
+    if setup.small_quotas {
         config.keys.max = 6;
         config.keys.max_per_member = 3;
         config.keys.max_bytes = 3_000;
@@ -198,7 +198,7 @@ impl Run {
     }
 
     fn set_clock(&mut self, host: usize) {
-        if self.setup.timed {
+        if self.setup.has_wall_clocks {
             let now = self.net.now;
             self.node(host).set_wall_clock(now, wall(now) + SKEW * host as u64);
         }
@@ -220,10 +220,10 @@ impl Run {
             Step::Lie { to, from, by_request, ref records } => {
                 self.lie(host_of(to), host_of(from), by_request, records);
             }
-            Step::Flow { millis } => self.net.pass(Duration::from_millis(millis.into()), true),
+            Step::Flow { millis } => self.net.run_for(Duration::from_millis(millis.into()), true),
             Step::Drop => {
                 self.net.packets.clear();
-                while let Some(call) = self.net.calls.pop_front() {
+                while let Some(call) = self.net.requests.pop_front() {
                     self.net.fail(call);
                 }
             }
@@ -331,11 +331,11 @@ impl Run {
     }
 
     /// Ends all faults and lies, and checks that the keys become equal.
-    fn settle(&mut self) {
+    fn heal_and_check(&mut self) {
         self.net.isolated.clear();
         self.net.loss = Loss::new(0, 0);
         // A node that leaves stops.
-        self.net.pass(Duration::from_secs(10), true);
+        self.net.run_for(Duration::from_secs(10), true);
         for host in 0..HOSTS {
             if self.node(host).is_stopped() {
                 self.restart(host);
@@ -343,12 +343,12 @@ impl Run {
             let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
             self.net.apply(host, &Input::Join { seeds });
         }
-        if self.setup.narrow {
-            self.net.pass(Duration::from_secs(30), true);
+        if self.setup.small_quotas {
+            self.net.run_for(Duration::from_secs(30), true);
         } else {
-            self.net.run_until(PATIENCE, |net| net.all_see(HOSTS - 1) && agree(net));
+            self.net.run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1) && agree(net));
             self.check();
-            self.net.pass(LAST_GRACE, true);
+            self.net.run_for(LAST_GRACE, true);
             assert!(agree(&self.net), "equal, but not for long");
             self.net.nodes().for_each(check_nothing_lingers);
         }

@@ -19,7 +19,7 @@ const LIAR: usize = 100;
 pub(crate) const LIARS: [u32; 2] = [100, 101];
 
 /// An address without a host.
-const NOBODY: u32 = 200;
+const UNUSED_ADDRESS: u32 = 200;
 
 /// The last epoch with which a node can start.
 const LAST: u64 = (1 << 43) - 1;
@@ -45,7 +45,7 @@ impl Truth<'_> {
     pub(crate) fn address(&self, choices: &mut Choices<'_>) -> u32 {
         match choices.below(4) {
             0 => choices.pick(&LIARS),
-            1 => NOBODY + choices.below(2) as u32,
+            1 => UNUSED_ADDRESS + choices.below(2) as u32,
             _ => self.host_address(choices.below(self.net.hosts.len())),
         }
     }
@@ -60,7 +60,7 @@ impl Truth<'_> {
         let mut nodes = self.net.hosts.iter().map(|host| &host.driven.node);
         let own = nodes.find(|node| node.local().id() == member).map(|node| node.local());
         let known = if choices.below(2) == 0 { own } else { observer.member(&member) };
-        let mut record = Record::new(member, NOBODY);
+        let mut record = Record::new(member, UNUSED_ADDRESS);
         if let Some(known) = known.or(own) {
             record.point = known.incarnation().into();
             record.address = *known.address();

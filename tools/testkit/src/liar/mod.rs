@@ -10,14 +10,14 @@ use gossip_core::{Config, Epoch, Member, NodeId, Stats};
 use crate::choices::Choices;
 use crate::driven::Input;
 use crate::forge::{Forge, kind, messages, put_message};
-use crate::net::{CLUSTER, Call, Loss, Net, Packet, id};
+use crate::net::{CLUSTER, Loss, Net, Packet, PendingRequest, id};
 use lie::{LIARS, Truth};
 
 /// Number of datagrams that the liar remembers.
-const MEMORY: usize = 32;
+const MAX_REMEMBERED: usize = 32;
 
 /// Time within which the honest nodes must agree after the last lie.
-const PATIENCE: Duration = Duration::from_secs(1_200);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(1_200);
 
 /// Number of bytes of an input that suffice for every run.
 pub const ENOUGH: usize = 1 << 15;
@@ -43,7 +43,7 @@ pub fn liar(input: &[u8]) -> (Outcome, Vec<Stats>) {
         }
         run.round(&mut choices);
     }
-    let outcome = run.fall_silent();
+    let outcome = run.await_convergence();
     (outcome, run.net.hosts.iter().map(|host| *host.driven.node.stats()).collect())
 }
 
@@ -73,13 +73,13 @@ impl Run {
             seen: Vec::new(),
             max_meta,
         };
-        (0..hosts).for_each(|host| run.enter(host));
-        run.pass(Duration::from_secs(3), None);
+        (0..hosts).for_each(|host| run.join_host(host));
+        run.run_for(Duration::from_secs(3), None);
         run
     }
 
     /// Lets a host join, with all others as its seeds.
-    fn enter(&mut self, host: usize) {
+    fn join_host(&mut self, host: usize) {
         let seeds: Vec<u32> = (0..self.net.hosts.len() as u32).collect();
         self.net.apply(host, &Input::SetSeeds { seeds: seeds.clone() });
         self.net.apply(host, &Input::Join { seeds });
@@ -93,9 +93,9 @@ impl Run {
     fn round(&mut self, choices: &mut Choices<'_>) {
         let millis = choices.pick(&[0, 1, 20, 100, 500, 1_000, 2_000, 4_000]);
         let answers = choices.below(2) == 0;
-        self.pass(Duration::from_millis(millis), answers.then_some(&mut *choices));
+        self.run_for(Duration::from_millis(millis), answers.then_some(&mut *choices));
         if choices.below(8) == 0 {
-            self.happen(choices);
+            self.act_honestly(choices);
         }
         let host = choices.below(self.net.hosts.len());
         let truth = self.truth();
@@ -113,7 +113,7 @@ impl Run {
     }
 
     /// Lets time pass. The liar remembers datagrams. Given choices, it answers at its addresses.
-    fn pass(&mut self, time: Duration, mut answers: Option<&mut Choices<'_>>) {
+    fn run_for(&mut self, time: Duration, mut answers: Option<&mut Choices<'_>>) {
         let end = self.net.now + time;
         while self.net.next(true).is_some_and(|next| next <= end) {
             self.net.step(true);
@@ -127,17 +127,17 @@ impl Run {
                 }
                 self.seen.push(packet);
             }
-            self.seen.drain(..self.seen.len().saturating_sub(MEMORY));
+            self.seen.drain(..self.seen.len().saturating_sub(MAX_REMEMBERED));
         }
         self.net.now = end;
     }
 
     /// Replies to the requests that are made to the liar.
     fn reply(&mut self, choices: &mut Choices<'_>) {
-        let is_asked = |call: &Call| LIARS.contains(&call.to());
-        while let Some(index) = self.net.calls.iter().position(is_asked) {
+        let is_asked = |call: &PendingRequest| LIARS.contains(&call.to());
+        while let Some(index) = self.net.requests.iter().position(is_asked) {
             let frame = self.truth().compose(choices, self.max_meta);
-            if let Some(call) = self.net.calls.remove(index) {
+            if let Some(call) = self.net.requests.remove(index) {
                 self.net.reply(call, frame);
             }
         }
@@ -157,7 +157,7 @@ impl Run {
     }
 
     /// Lets an honest host do something. Two always stay.
-    fn happen(&mut self, choices: &mut Choices<'_>) {
+    fn act_honestly(&mut self, choices: &mut Choices<'_>) {
         let host = choices.below(self.net.hosts.len());
         let running = self.running();
         let may_go = running.len() > 2 && running.contains(&host);
@@ -169,7 +169,7 @@ impl Run {
             }
             2 if !self.leavers.contains(&host) => {
                 self.net.restart(host, host as u32);
-                self.enter(host);
+                self.join_host(host);
             }
             3 => {
                 let meta = vec![7; choices.below(64).min(self.max_meta)];
@@ -188,7 +188,7 @@ impl Run {
         hosts.filter(|host| self.net.hosts[*host].up && !self.leavers.contains(host)).collect()
     }
 
-    fn fall_silent(&mut self) -> Outcome {
+    fn await_convergence(&mut self) -> Outcome {
         const STEP: Duration = Duration::from_secs(1);
         self.net.tapped = None;
         let running = self.running();
@@ -201,10 +201,10 @@ impl Run {
             let silence = self.net.now.saturating_duration_since(begin);
             match self.difference(&running) {
                 None => return Outcome::Agreement(silence),
-                Some(difference) if silence >= PATIENCE => {
+                Some(difference) if silence >= CONVERGENCE_TIMEOUT => {
                     return Outcome::Disagreement(difference);
                 }
-                Some(_) => self.net.pass(STEP, true),
+                Some(_) => self.net.run_for(STEP, true),
             }
         }
     }

@@ -141,7 +141,7 @@ impl Author {
 
 /// A copy, which may be implausible.
 #[derive(Clone, Copy, Debug)]
-pub struct Copy<'a> {
+pub struct MessageCopy<'a> {
     pub author: &'a Author,
     pub origin: u64,
     /// The level of the duty, if it is pushed.
@@ -158,7 +158,7 @@ pub struct Copy<'a> {
     pub surplus: Option<[u64; 2]>,
 }
 
-impl<'a> Copy<'a> {
+impl<'a> MessageCopy<'a> {
     /// Returns an ordered message without a duty, whose origin still has all earlier ones.
     pub fn new(author: &'a Author, sequence: u64) -> Self {
         Self {

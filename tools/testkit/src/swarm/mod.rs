@@ -1,7 +1,7 @@
 //! Members of a swarm on a test network, which checks their contract after every call.
 
 pub mod forge;
-pub mod trust;
+pub mod security;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use std::time::Duration;
 use forge::{NEEDS, ack, ping, token, with_tail};
 use gossip_core::swarm::{Config, Event, Swarm};
 use gossip_core::{Instant, Reject};
-use trust::Trust;
+use security::Security;
 
 use crate::forge::messages;
 
 const SWARM: &str = "test";
 
-/// Number of contacts in one subtree: six, and 24 guests.
+/// Number of peers in one subtree: six, and 24 guests.
 pub const PER_SUBTREE: usize = 30;
 
 /// Number of datagrams at one instant beyond which members answer each other for ever.
-const STORM: usize = 100_000;
+const STORM_THRESHOLD: usize = 100_000;
 
 #[derive(Clone, Debug)]
 pub struct Packet {
@@ -30,14 +30,14 @@ pub struct Packet {
 
 /// The name and the address under which a test talks to members.
 #[derive(Clone, Copy, Debug)]
-pub struct Mask {
+pub struct FakePeer {
     pub name: u64,
     pub address: u32,
 }
 
 pub struct Net {
     pub now: Instant,
-    pub trust: Trust,
+    pub security: Security,
     /// The members, by address.
     pub members: Vec<Swarm<u32>>,
     /// The datagrams on their way to members.
@@ -46,23 +46,33 @@ pub struct Net {
     pub outside: Vec<Packet>,
     pub events: Vec<(usize, Event<u32>)>,
     /// A bit for each member that hears nothing.
-    pub deaf: u8,
+    pub blackholed: u8,
     /// A bit for each of the next datagrams that is lost. The pattern repeats.
-    pub losses: u32,
+    pub loss_pattern: u32,
     forged: u64,
 }
 
 impl Net {
     /// Returns members that have joined the first one.
-    pub fn joined(count: u8, trust: Trust, config: &Config) -> Self {
+    pub fn joined(count: u8, security: Security, config: &Config) -> Self {
         let now = Instant::ORIGIN;
-        let member = |number| Swarm::new(now, trust.local(number), config.clone(), [number; 32]);
+        let member = |number| Swarm::new(now, security.local(number), config.clone(), [number; 32]);
         let members = (0..count).map(|number| member(number).unwrap()).collect();
-        let (packets, outside, events, deaf, losses, forged) = Default::default();
-        let mut net = Self { now, trust, members, packets, outside, events, deaf, losses, forged };
+        let (packets, outside, events, blackholed, loss_pattern, forged) = Default::default();
+        let mut net = Self {
+            now,
+            security,
+            members,
+            packets,
+            outside,
+            events,
+            blackholed,
+            loss_pattern,
+            forged,
+        };
         for member in 0..count.into() {
             net.call(member, |swarm, now| swarm.set_seeds(now, [0]));
-            net.settle();
+            net.deliver_all();
         }
         net
     }
@@ -95,7 +105,7 @@ impl Net {
         }
         assert_eq!(swarm.poll_timeout().is_none(), swarm.is_stopped());
         if swarm.stats().contacts.gained > gained {
-            check_contacts(swarm);
+            check_peers(swarm);
         }
         result
     }
@@ -109,8 +119,8 @@ impl Net {
     /// Delivers or loses the next datagram. Returns whether there was one.
     pub fn step(&mut self) -> bool {
         let Some(packet) = self.packets.pop_front() else { return false };
-        self.losses = self.losses.rotate_right(1);
-        if self.losses & 1 == 0 && self.deaf.unbounded_shr(packet.to) & 1 == 0 {
+        self.loss_pattern = self.loss_pattern.rotate_right(1);
+        if self.loss_pattern & 1 == 0 && self.blackholed.unbounded_shr(packet.to) & 1 == 0 {
             let result = self.receive(packet);
             let is_read = matches!(result, Ok(()) | Err(Reject::Stopped | Reject::Replayed));
             assert!(is_read, "a member refuses the datagram of another: {result:?}");
@@ -119,8 +129,8 @@ impl Net {
     }
 
     /// Delivers all datagrams, and the answers to them.
-    pub fn settle(&mut self) {
-        assert!((0..STORM).any(|_| !self.step()), "the members never fall silent");
+    pub fn deliver_all(&mut self) {
+        assert!((0..STORM_THRESHOLD).any(|_| !self.step()), "the members never fall silent");
     }
 
     pub fn wake(&mut self, member: usize) {
@@ -130,10 +140,10 @@ impl Net {
     }
 
     /// Lets time pass, in which datagrams take none.
-    pub fn pass(&mut self, time: Duration) {
+    pub fn run_for(&mut self, time: Duration) {
         let end = self.now + time;
         loop {
-            self.settle();
+            self.deliver_all();
             let deadlines = self.members.iter().map(Swarm::poll_timeout).zip(0..);
             let next = deadlines.filter_map(|(at, member)| Some((at?, member))).min();
             let Some((at, member)) = next.filter(|(at, _)| *at <= end) else { break };
@@ -144,51 +154,61 @@ impl Net {
     }
 
     /// Returns a datagram with forged messages.
-    pub fn packet(&mut self, mask: Mask, member: usize, messages: &[u8]) -> Packet {
+    pub fn packet(&mut self, fake_peer: FakePeer, member: usize, messages: &[u8]) -> Packet {
         self.forged += 1;
         let to = self.members[member].position();
-        let bytes = self.trust.datagram(mask.name, to, self.forged, messages);
-        Packet { from: mask.address, to: member as u32, bytes }
+        let bytes = self.security.datagram(fake_peer.name, to, self.forged, messages);
+        Packet { from: fake_peer.address, to: member as u32, bytes }
     }
 
-    pub fn tell(&mut self, mask: Mask, member: usize, messages: &[u8]) -> Result<(), Reject> {
-        let packet = self.packet(mask, member, messages);
+    pub fn inject(
+        &mut self,
+        fake_peer: FakePeer,
+        member: usize,
+        messages: &[u8],
+    ) -> Result<(), Reject> {
+        let packet = self.packet(fake_peer, member, messages);
         self.receive(packet)
     }
 
-    /// Goes through the handshake. Returns whether the mask is a contact of the member then.
-    pub fn befriend(&mut self, mask: Mask, member: usize) -> bool {
-        self.befriend_with(mask, member, &[])
+    /// Goes through the handshake. Returns whether the fake peer is a peer of the member then.
+    pub fn handshake(&mut self, fake_peer: FakePeer, member: usize) -> bool {
+        self.handshake_with(fake_peer, member, &[])
     }
 
-    /// Does as [`befriend`](Self::befriend), with a tail behind the ping and the ack.
-    pub fn befriend_with(&mut self, mask: Mask, member: usize, tail: &[u8]) -> bool {
+    /// Does as [`handshake`](Self::handshake), with a tail behind the ping and the ack.
+    pub fn handshake_with(&mut self, fake_peer: FakePeer, member: usize, tail: &[u8]) -> bool {
         let before = self.outside.len();
-        let _ = self.tell(mask, member, &with_tail(&ping(mask.name, NEEDS, false, u64::MAX), tail));
-        let answer = self.outside.get(before).map(|packet| self.trust.unseal(packet.bytes.clone()));
+        let _ = self.inject(
+            fake_peer,
+            member,
+            &with_tail(&ping(fake_peer.name, NEEDS, false, u64::MAX), tail),
+        );
+        let answer =
+            self.outside.get(before).map(|packet| self.security.unseal(packet.bytes.clone()));
         if let Some(echo) = answer.and_then(|answer| messages(&answer).find_map(token)) {
-            let _ = self.tell(
-                mask,
+            let _ = self.inject(
+                fake_peer,
                 member,
-                &with_tail(&ack(mask.name, echo, NEEDS, false, false), tail),
+                &with_tail(&ack(fake_peer.name, echo, NEEDS, false, false), tail),
             );
         }
-        self.members[member].contacts().any(|contact| *contact.address() == mask.address)
+        self.members[member].contacts().any(|contact| *contact.address() == fake_peer.address)
     }
 }
 
-/// Asserts that each name and address has one contact at most, and that no subtree has too many.
-fn check_contacts(swarm: &Swarm<u32>) {
+/// Asserts that each name and address has one peer at most, and that no subtree has too many.
+fn check_peers(swarm: &Swarm<u32>) {
     let (names, mut addresses): (Vec<u64>, Vec<u32>) =
         swarm.contacts().map(|contact| (contact.position(), *contact.address())).unzip();
     addresses.sort_unstable();
     assert!(addresses.is_sorted_by(u32::lt), "two contacts have one address");
     assert!(names.is_sorted_by(u64::lt) && !names.contains(&swarm.position()));
-    let kinship = |one: u64, other: u64| (one ^ other).leading_zeros() / 2;
+    let common_digits = |one: u64, other: u64| (one ^ other).leading_zeros() / 2;
     let (leaves, tree): (Vec<_>, Vec<_>) = swarm.contacts().partition(|contact| contact.is_leaf());
     assert!(leaves.len() <= swarm.config().max_leaves, "too many leaves");
     let names: Vec<u64> = tree.iter().map(|contact| contact.position()).collect();
-    let mut subtrees =
-        names.chunk_by(|one, other| kinship(*one, *other) > kinship(*one, swarm.position()));
+    let mut subtrees = names
+        .chunk_by(|one, other| common_digits(*one, *other) > common_digits(*one, swarm.position()));
     assert!(subtrees.all(|subtree| subtree.len() <= PER_SUBTREE), "too many contacts");
 }

@@ -42,12 +42,12 @@ fn knowledge_of_a_removal_outlives_all_that_saw_it() {
     net.run_until(5, agree);
     net.isolate(AWAY);
     net.apply(2, &remove("removed"));
-    net.pass(2 * GRACE, true);
+    net.run_for(2 * GRACE, true);
     for host in 0..AWAY {
         net.restart(host, host as u32);
         net.apply(host, &Input::Join { seeds: (0..AWAY as u32).collect() });
         net.run_until(30, |net| (0..AWAY).all(|host| shows(net, host, "kept")));
-        net.pass(Duration::from_secs(15), true);
+        net.run_for(Duration::from_secs(15), true);
     }
     net.isolated.clear();
     net.run_until(120, |net| net.all_see(AWAY) && agree(net));
@@ -64,7 +64,7 @@ fn write_of_a_returned_member_is_no_ghost() {
         net.apply(2, &set(&format!("away {round}")));
         net.apply(0, &set(&format!("here {round}")));
         net.apply(0, &remove(&format!("here {round}")));
-        net.pass(GRACE / 8, true);
+        net.run_for(GRACE / 8, true);
     }
     net.isolated.clear();
     net.run_until(60, |net| net.all_see(2) && agree(net));
@@ -95,7 +95,7 @@ fn both_sides_report_a_wrong_clock_until_it_is_right() {
     let mut net = Net::joined(3, &config());
     (0..3).for_each(|host| set_clock(&mut net, host, if host == 2 { 300 } else { 0 }));
     net.apply(2, &set("early"));
-    net.pass(Duration::from_secs(90), true);
+    net.run_for(Duration::from_secs(90), true);
     assert!(net.nodes().all(|node| node.keys().get_shared(b"early").is_some()));
     let node = |net: &Net, host: usize| net.hosts[host].driven.node.clone();
     let ahead = |events: &[DetectorEvent]| match events {

@@ -116,7 +116,7 @@ fn loss_and_partition_end_in_equal_keys() {
             net.apply(host, &set(OWN, &format!("key {round}"), &[round; 20]));
             net.apply(host, &set(SHARED, &format!("shared {}", round % 5), &[host as u8, round]));
         }
-        net.pass(Duration::from_millis(50), true);
+        net.run_for(Duration::from_millis(50), true);
     }
     net.isolated.clear();
     net.run_until(20, agree);
@@ -164,7 +164,7 @@ fn dead_owner_keeps_its_keys_and_leaver_does_not() {
     net.apply(4, &Input::Leave);
     net.run_until(10, |net| net.all_know(4, Status::Left));
     net.hosts[4].up = false;
-    net.pass(seconds(1), true);
+    net.run_for(seconds(1), true);
     assert!(net.nodes().all(|node| node.keys().records() == 0));
 }
 
@@ -179,14 +179,14 @@ fn key_with_time_to_live_ends_everywhere() {
         ttl,
     };
     net.apply(2, &key(b"1"));
-    net.pass(seconds(4), true);
+    net.run_for(seconds(4), true);
     assert!(net.nodes().all(|node| get(node, id(2), "lease").is_some()));
     net.apply(2, &key(b"1"));
-    net.pass(seconds(4), true);
+    net.run_for(seconds(4), true);
     assert!(net.nodes().all(|node| get(node, id(2), "lease").is_some()), "it was set again");
-    net.pass(Duration::from_millis(1_100), true);
+    net.run_for(Duration::from_millis(1_100), true);
     assert!(net.nodes().all(|node| get(node, id(2), "lease").is_none()));
-    net.pass(seconds(120), true);
+    net.run_for(seconds(120), true);
     assert!(net.nodes().all(|node| node.keys().records() == 0), "nothing lingers");
 }
 
@@ -197,11 +197,11 @@ fn removed_key_is_forgotten_after_grace_and_stays_away() {
     net.run_until(5, agree);
     net.isolate(5);
     net.apply(2, &remove(SHARED, "zombie"));
-    net.pass(seconds(550), true);
+    net.run_for(seconds(550), true);
     net.isolated.clear();
     net.run_until(60, |net| net.all_see(5) && agree(net));
     assert!(net.nodes().all(|node| shared(node, "zombie").is_none()));
-    net.pass(seconds(200), true);
+    net.run_for(seconds(200), true);
     assert!(net.nodes().all(|node| node.keys().records() == 0), "no tombstone is left");
 }
 
@@ -214,7 +214,7 @@ fn node_isolated_for_longer_than_grace_brings_no_removed_key_back() {
     net.run_until(5, agree);
     net.isolate(5);
     net.apply(2, &remove(SHARED, "zombie"));
-    net.pass(seconds(180), true);
+    net.run_for(seconds(180), true);
     assert!(shared(&net.hosts[5].driven.node, "zombie").is_some());
     net.isolated.clear();
     net.run_until(60, |net| net.all_see(5) && agree(net));
@@ -243,9 +243,9 @@ fn restart_restores_shared_keys_and_tombstones() {
     assert_eq!(node.keys().fingerprint(), before);
     assert_eq!(shared(node, "kept"), Some(b"1".to_vec()));
     assert_eq!((node.keys().records(), node.keys().iter().count()), (2, 1));
-    net.pass(seconds(599), true);
+    net.run_for(seconds(599), true);
     assert_eq!(net.hosts[0].driven.node.keys().records(), 2, "only running time ages a tombstone");
-    net.pass(seconds(2), true);
+    net.run_for(seconds(2), true);
     assert_eq!(net.hosts[0].driven.node.keys().records(), 1);
     net.apply(0, &set(SHARED, "kept", b"2"));
     assert_eq!(shared(&net.hosts[0].driven.node, "kept"), Some(b"2".to_vec()));
@@ -262,7 +262,7 @@ fn restored_keys_yield_to_newer_ones() {
     net.hosts[3].up = false;
     net.apply(1, &set(SHARED, "changed", b"new"));
     net.apply(1, &remove(SHARED, "removed"));
-    net.pass(seconds(100), true);
+    net.run_for(seconds(100), true);
     net.restart(3, 3);
     let node = &mut net.hosts[3].driven.node;
     assert_eq!(node.restore_shared_keys(net.now, &bytes, seconds(100)), Ok(2));
@@ -298,9 +298,9 @@ fn late_return_brings_no_removed_key_back() {
         net.hosts[4].up = false;
         net.isolate(5);
         net.apply(2, &remove(SHARED, "zombie"));
-        net.pass(seconds(61), true);
+        net.run_for(seconds(61), true);
         net.isolated.clear();
-        net.pass(seconds(joins_at), true);
+        net.run_for(seconds(joins_at), true);
         // A newcomer remembers no removed key, and may show it until it meets a member that does.
         net.restart(4, 4);
         net.apply(4, &Input::Join { seeds: vec![5, 0] });
@@ -336,7 +336,7 @@ fn joiner_learns_all_keys() {
     net.run_until(60, |net| net.all_know(3, Status::Dead));
     for key in 0..1_000 {
         net.apply(key % 3, &set(OWN, &format!("key {key}"), &[3; 100]));
-        net.pass(Duration::from_millis(1), true);
+        net.run_for(Duration::from_millis(1), true);
     }
     net.restart(3, 3);
     net.apply(3, &Input::Join { seeds: vec![0] });
@@ -384,7 +384,7 @@ fn shared_keys_outlive_an_outage_of_the_whole_network() {
     net.apply(2, &set(SHARED, "a", b"1"));
     net.run_until(5, agree);
     (0..6).for_each(|host| net.isolate(host));
-    net.pass(seconds(300), true);
+    net.run_for(seconds(300), true);
     net.isolated.clear();
     net.run_until(60, |net| net.all_see(5) && agree(net));
     assert!(net.nodes().all(|node| shared(node, "a").is_some()));
@@ -409,7 +409,7 @@ fn check_dead_owner(grace: u64, retention: u64, away: u64) {
         |net: &Net, host: usize, key| get(&net.hosts[host].driven.node, id(OWNER), key).is_some();
     net.run_until(5, |net| (0..OWNER).all(|host| !shows(net, host, "removed")));
     net.hosts[OWNER].up = false;
-    net.pass(seconds(away), true);
+    net.run_for(seconds(away), true);
     let is_remembered = net.hosts[0].driven.node.member(&id(OWNER)).is_some();
     (0..OWNER).for_each(|host| drop(events(&mut net, host)));
     net.isolated.clear();

@@ -53,7 +53,7 @@ fn last_writer(host: usize) -> Writer {
 }
 
 /// Hands forged records to a host, as if the hostile member had sent them.
-fn tell(net: &mut Net, host: usize, records: &[KeyRecord]) {
+fn inject(net: &mut Net, host: usize, records: &[KeyRecord]) {
     let mut messages = Vec::new();
     records.iter().for_each(|record| record.put(&mut messages));
     let forge = Forge::new(CLUSTER);
@@ -105,7 +105,7 @@ fn flood_of_keys_stays_within_its_quota() {
     let key = |number: u32| KeyRecord::new(writer, (number + 1).into(), &number.to_le_bytes());
     // Each host hears other keys first.
     for (number, host) in (0..3_000).zip((0..HONEST).cycle()) {
-        tell(&mut net, host, &[key(number)]);
+        inject(&mut net, host, &[key(number)]);
     }
     check_quotas(&net);
     net.run_until(60, agree);
@@ -127,13 +127,13 @@ fn flood_of_shared_keys_leaves_owned_ones_alone() {
         KeyRecord::new(last_writer(HOSTILE), (number + 1).into(), &number.to_le_bytes())
     };
     for number in 0..1_000 {
-        tell(&mut net, 0, &[key(number)]);
+        inject(&mut net, 0, &[key(number)]);
     }
     check_quotas(&net);
     assert_eq!(net.hosts[0].driven.node.keys().iter().count(), 225, "an eighth more");
     let learned = count(&net, 0, |stats| stats.learned) - (HONEST as u64 - 1);
     assert_eq!(count(&net, 0, |stats| stats.full) + learned, 1_000);
-    net.pass(Duration::from_secs(10), true);
+    net.run_for(Duration::from_secs(10), true);
     assert!(all_true(&net));
     let now = net.now;
     let node = &mut net.hosts[0].driven.node;
@@ -147,8 +147,8 @@ fn forged_keys_of_a_member_are_refuted() {
     let tombstone =
         KeyRecord { deleted: true, value: Ok(Vec::new()), ..KeyRecord::new(writer, 90, b"own") };
     for (host, stamp) in [(0, 7), (1, 1 << 40), (0, (1 << 63) - 1)] {
-        tell(&mut net, host, &[KeyRecord::new(writer, stamp, b"own"), tombstone.clone()]);
-        tell(&mut net, host, &[KeyRecord::new(writer, stamp, b"another")]);
+        inject(&mut net, host, &[KeyRecord::new(writer, stamp, b"own"), tombstone.clone()]);
+        inject(&mut net, host, &[KeyRecord::new(writer, stamp, b"another")]);
         net.run_until(30, |net| agree(net) && all_true(net));
     }
     assert!(count(&net, 2, |stats| stats.refuted) >= 4);
@@ -159,7 +159,7 @@ fn forged_keys_of_a_member_are_refuted() {
 fn last_counter_is_voided_by_a_new_life() {
     let mut net = net(&config());
     let writer = owner(&net, 2);
-    tell(&mut net, 0, &[KeyRecord::new(writer, LAST, b"own")]);
+    inject(&mut net, 0, &[KeyRecord::new(writer, LAST, b"own")]);
     assert!(!is_true(&net, id(2)), "it is believed at first");
     net.run_until(30, |net| agree(net) && all_true(net));
     assert!(count(&net, 2, |stats| stats.implausible) > 0);
@@ -175,7 +175,7 @@ fn forged_keys_beyond_the_quota_are_refuted() {
     let writer = owner(&net, 2);
     for number in 0..200u32 {
         let version = u64::from(number) + 2;
-        tell(&mut net, 0, &[KeyRecord::new(writer, version, &number.to_le_bytes())]);
+        inject(&mut net, 0, &[KeyRecord::new(writer, version, &number.to_le_bytes())]);
     }
     net.run_until(60, |net| agree(net) && all_true(net));
     check_quotas(&net);
@@ -191,7 +191,7 @@ fn stamps_of_the_year_9999_are_refused() {
             net.hosts[host].driven.node.set_wall_clock(now, 1_700_000_000_000);
         }
         for stamp in [YEAR_9999, LAST] {
-            tell(&mut net, 0, &[KeyRecord::new(last_writer(HOSTILE), stamp, b"config")]);
+            inject(&mut net, 0, &[KeyRecord::new(last_writer(HOSTILE), stamp, b"config")]);
         }
         assert_eq!(count(&net, 0, |stats| stats.implausible), 2);
         assert!(net.nodes().all(|node| node.keys().get_shared(b"config").is_none()));
@@ -216,9 +216,9 @@ fn records_at_every_limit_do_no_harm() {
     let past = KeyRecord { value: Ok(vec![7; 6_000]), ..new(b"past the quota") };
     let records = [longest, ended, lasting, absent, tombstone, unknown, past];
     for record in &records {
-        tell(&mut net, 0, std::slice::from_ref(record));
+        inject(&mut net, 0, std::slice::from_ref(record));
     }
-    tell(&mut net, 0, &records);
+    inject(&mut net, 0, &records);
     check_quotas(&net);
     let stats = net.hosts[0].driven.node.stats().keys;
     assert_eq!((stats.ended, stats.ownerless, stats.over_quota), (3, 2, 4));
@@ -230,10 +230,10 @@ fn records_at_every_limit_do_no_harm() {
     );
     for malformed in [&[][..], &[1; 256]] {
         let before = node_rejected(&net);
-        tell(&mut net, 0, &[new(malformed)]);
+        inject(&mut net, 0, &[new(malformed)]);
         assert_eq!(node_rejected(&net), before + 1);
     }
-    net.pass(Duration::from_secs(5), true);
+    net.run_for(Duration::from_secs(5), true);
     assert!(all_true(&net));
 }
 
@@ -246,7 +246,7 @@ fn full_store_refuses_and_reports_once() {
     let mut net = net(&config().with(|config| config.keys.max = 10));
     for number in 0..100u32 {
         let writer = Writer::Last(number);
-        tell(&mut net, 0, &[KeyRecord::new(writer, 1, &number.to_le_bytes())]);
+        inject(&mut net, 0, &[KeyRecord::new(writer, 1, &number.to_le_bytes())]);
     }
     check_quotas(&net);
     assert_eq!(count(&net, 0, |stats| stats.full), 100 - (11 - HONEST as u64));
@@ -256,7 +256,7 @@ fn full_store_refuses_and_reports_once() {
         (0..HONEST)
             .all(|host| { net.hosts[0].driven.node.keys().get(&id(host), b"own").is_some() })
     );
-    net.pass(Duration::from_secs(5), true);
+    net.run_for(Duration::from_secs(5), true);
     assert!(net.nodes().all(|node| node.live_peer_count() >= HONEST - 1), "membership goes on");
 }
 
@@ -265,8 +265,8 @@ fn store_without_room_holds_no_keys() {
     let config = config().with(|config| config.keys.max = 0);
     let mut net = Net::joined(2, &config);
     assert!(net.hosts[0].driven.node.set_key(net.now, Scope::Own, b"a", b"1", None).is_err());
-    tell(&mut net, 0, &[KeyRecord::new(last_writer(1), 1, b"a")]);
-    net.pass(Duration::from_secs(5), true);
+    inject(&mut net, 0, &[KeyRecord::new(last_writer(1), 1, b"a")]);
+    net.run_for(Duration::from_secs(5), true);
     assert!(net.nodes().all(|node| node.keys().records() == 0));
 }
 
@@ -276,7 +276,7 @@ fn stranger_gets_few_bytes_for_a_want() {
     for number in 0..12 {
         net.apply(0, &set(Scope::Own, &format!("key {number}"), &[7; 300]));
     }
-    net.pass(Duration::from_secs(2), true);
+    net.run_for(Duration::from_secs(2), true);
     let forge = Forge::new(CLUSTER);
     let mut body = Vec::new();
     put_bytes(&mut body, &[0xff; 4 * 100]);
@@ -291,7 +291,7 @@ fn stranger_gets_few_bytes_for_a_want() {
     let (stranger, len) = (99, bytes.len());
     net.tapped = Some(Vec::new());
     net.apply(0, &Input::Datagram { from: stranger, bytes });
-    net.pass(Duration::from_secs(1), true);
+    net.run_for(Duration::from_secs(1), true);
     let to_stranger = net.tapped.iter().flatten().filter(|packet| packet.to == stranger);
     assert!(to_stranger.map(|packet| packet.bytes.len()).sum::<usize>() <= 3 * len);
 }
@@ -302,7 +302,7 @@ fn unknown_owners_are_requested_once_per_datagram() {
     let record =
         |number: u32| KeyRecord::new(Writer::Owner(number % 3, 5), 1, &number.to_le_bytes());
     net.tapped = Some(Vec::new());
-    tell(&mut net, 0, &(0..40).map(record).collect::<Vec<_>>());
+    inject(&mut net, 0, &(0..40).map(record).collect::<Vec<_>>());
     let answers = net.tapped.iter().flatten().filter(|packet| packet.to == HOSTILE as u32).count();
     assert!(answers <= 3, "{answers} datagrams");
     assert_eq!(count(&net, 0, |stats| stats.ownerless), 40);

@@ -12,10 +12,10 @@ const HOSTS: usize = 20;
 const VICTIMS: usize = 10;
 
 /// Time within which all must know of a crash.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Answers the requests of a datagram as if their targets had answered.
-fn vouch(net: &mut Net, request: &Packet) {
+fn forge_indirect_acks(net: &mut Net, request: &Packet) {
     let asked = |(kind, _): &(u8, &[u8])| *kind == kind::PING_REQUEST;
     let mut answer = Vec::new();
     for (_, body) in messages(&request.bytes).filter(asked) {
@@ -29,7 +29,7 @@ fn vouch(net: &mut Net, request: &Packet) {
 }
 
 /// Returns the times until all hosts know of each crash, with this number of lying relays.
-fn notice(liars: u32) -> Vec<Duration> {
+fn detection_times(liars: u32) -> Vec<Duration> {
     let joined = Net::joined(HOSTS, &Config::lan());
     let notice = |victim| {
         let mut net = joined.clone();
@@ -37,10 +37,16 @@ fn notice(liars: u32) -> Vec<Duration> {
         net.tapped = Some(Vec::new());
         let begin = net.now;
         while !net.all_know(victim, Status::Dead) {
-            assert!(net.now < begin + PATIENCE, "{liars} liars hide the crash of {victim}");
+            assert!(
+                net.now < begin + DETECTION_TIMEOUT,
+                "{liars} liars hide the crash of {victim}"
+            );
             net.step(true);
             let packets = net.tapped.replace(Vec::new()).unwrap_or_default();
-            packets.iter().filter(|packet| packet.to < liars).for_each(|it| vouch(&mut net, it));
+            packets
+                .iter()
+                .filter(|packet| packet.to < liars)
+                .for_each(|it| forge_indirect_acks(&mut net, it));
         }
         net.now.saturating_duration_since(begin)
     };
@@ -50,7 +56,7 @@ fn notice(liars: u32) -> Vec<Duration> {
 #[test]
 fn one_lying_relay_in_five_hides_no_crash() {
     for liars in [0, HOSTS as u32 / 5] {
-        let times = notice(liars);
+        let times = detection_times(liars);
         let mean = times.iter().sum::<Duration>() / times.len() as u32;
         println!(
             "{liars} liars: {mean:.1?} on average, {:.1?} at most",

@@ -11,19 +11,19 @@ const HONEST: usize = 4;
 
 /// The id of a member that does not exist, and an address without a host.
 const INVENTED: usize = 100;
-const NOBODY: u32 = 200;
+const UNUSED_ADDRESS: u32 = 200;
 
 /// Hands a forged record to a host.
-fn tell(net: &mut Net, host: usize, record: &Record) {
+fn inject(net: &mut Net, host: usize, record: &Record) {
     let mut messages = Vec::new();
     record.put(&mut messages);
     let bytes = Forge::new(CLUSTER).datagram(0, &messages);
-    net.apply(host, &Input::Datagram { from: NOBODY, bytes });
+    net.apply(host, &Input::Datagram { from: UNUSED_ADDRESS, bytes });
 }
 
 /// Returns a record that is no rumour, so that only its receiver knows it at first.
 fn record(member: usize) -> Record {
-    Record { round: NOT_A_RUMOR, ..Record::new(id(member), NOBODY) }
+    Record { round: NOT_A_RUMOR, ..Record::new(id(member), UNUSED_ADDRESS) }
 }
 
 /// Returns whether all hosts have equal tables and list exactly the hosts.
@@ -43,8 +43,8 @@ fn death_that_others_believe_confirms_an_accuser() {
         let lives = record(INVENTED);
         let accusation = Accusation { point: lives.point, level, accusers: Vec::new() };
         let died = Record { accusation: Some(accusation), ..lives.clone() };
-        tell(&mut net, 0, &lives);
-        (1..HONEST).for_each(|host| tell(&mut net, host, &died));
+        inject(&mut net, 0, &lives);
+        (1..HONEST).for_each(|host| inject(&mut net, host, &died));
         assert!(!agree(&net));
         net.run_until(60, agree);
     }
@@ -58,7 +58,7 @@ fn members_agree_after_steps_beyond_last_epoch() {
         let last = (1 << 43) - 1;
         for epoch in (last..last + 200).chain((last + 200..).step_by(1 << 10).take(8)) {
             lie.point = Point { epoch, nonce: u32::MAX, number: u32::MAX };
-            tell(&mut net, 1, &lie);
+            inject(&mut net, 1, &lie);
         }
         assert!(!agree(&net));
         net.run_until(600, agree);
@@ -69,9 +69,9 @@ fn members_agree_after_steps_beyond_last_epoch() {
 fn crash_is_noticed_among_invented_members() {
     let mut net = Net::joined(20, &Config::lan());
     for member in 0..1_000 {
-        tell(&mut net, 0, &Record::new(id(INVENTED + member), NOBODY + member as u32));
+        inject(&mut net, 0, &Record::new(id(INVENTED + member), UNUSED_ADDRESS + member as u32));
     }
-    net.pass(Duration::from_secs(10), true);
+    net.run_for(Duration::from_secs(10), true);
     net.isolate(19);
     net.run_until(8, |net| net.all_know(19, Status::Dead));
 }
@@ -81,11 +81,12 @@ fn datagram_with_a_false_source_draws_little_to_it() {
     const HOSTS: usize = 20;
     let mut net = Net::joined(HOSTS, &Config::lan());
     let mut messages = Vec::new();
-    (0..24).for_each(|member| Record::new(id(INVENTED + member), NOBODY).put(&mut messages));
+    (0..24)
+        .for_each(|member| Record::new(id(INVENTED + member), UNUSED_ADDRESS).put(&mut messages));
     let bytes = Forge::new(CLUSTER).datagram(0, &messages);
     net.tapped = Some(Vec::new());
-    net.apply(0, &Input::Datagram { from: NOBODY, bytes });
-    net.pass(Duration::from_secs(60), true);
-    let drawn = net.tapped.iter().flatten().filter(|packet| packet.to == NOBODY).count();
+    net.apply(0, &Input::Datagram { from: UNUSED_ADDRESS, bytes });
+    net.run_for(Duration::from_secs(60), true);
+    let drawn = net.tapped.iter().flatten().filter(|packet| packet.to == UNUSED_ADDRESS).count();
     assert!((1..10 * HOSTS).contains(&drawn), "{drawn} datagrams in a minute");
 }

@@ -21,7 +21,7 @@ const RECORD: u8 = 0x20;
 const WIDE_RECORD: u8 = 0x22;
 
 /// Fields that this version does not know.
-const NEWS: &[u8] = b"\xff\x00news";
+const NEW_FIELDS: &[u8] = b"\xff\x00news";
 
 /// Reads a length in bytes of seven bits, the lowest first. Returns it and the remaining bytes.
 fn read_length(bytes: &[u8]) -> (usize, &[u8]) {
@@ -58,8 +58,8 @@ fn write_wide_record(bytes: &mut Vec<u8>, record: &[u8]) {
     let (head, tail) = record.split_at(place_of_address(record));
     let (_, behind) = read_length(tail);
     let address = &tail[..tail.len() - behind.len()];
-    let len = (address.len() + NEWS.len()) as u8;
-    write_message(bytes, WIDE_RECORD, &[head, &[len], address, NEWS, behind]);
+    let len = (address.len() + NEW_FIELDS.len()) as u8;
+    write_message(bytes, WIDE_RECORD, &[head, &[len], address, NEW_FIELDS, behind]);
 }
 
 /// Rewrites a datagram of a node at an odd address as the newer version would have sent it.
@@ -69,7 +69,7 @@ fn newer(from: u32, datagram: &mut Vec<u8>) {
     }
     let (envelope, mut rest) = (&datagram[..ENVELOPE], contents(datagram));
     let mut bytes = envelope.to_vec();
-    write_message(&mut bytes, UNKNOWN, &[NEWS]);
+    write_message(&mut bytes, UNKNOWN, &[NEW_FIELDS]);
     while let [kind, behind @ ..] = rest {
         let (length, behind) = read_length(behind);
         let (body, next) = behind.split_at(length);
@@ -81,7 +81,7 @@ fn newer(from: u32, datagram: &mut Vec<u8>) {
         if *kind == RECORD {
             write_wide_record(&mut bytes, body);
         } else {
-            write_message(&mut bytes, *kind, &[body, keys, NEWS]);
+            write_message(&mut bytes, *kind, &[body, keys, NEW_FIELDS]);
         }
         write_message(&mut bytes, UNKNOWN, &[]);
         rest = next;

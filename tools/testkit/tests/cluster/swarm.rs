@@ -1,4 +1,4 @@
-//! Members of a swarm, driven by hand: what depends on their addresses, and on the times of verdicts.
+//! Members of a swarm, driven by hand: what depends on their addresses, and on the timing of validation.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,7 +13,7 @@ struct Net {
     members: Vec<(Vec<SocketAddr>, Swarm)>,
 }
 
-fn at(subnet: u8, host: u8) -> SocketAddr {
+fn addr(subnet: u8, host: u8) -> SocketAddr {
     ([10, 0, subnet, host], 7946).into()
 }
 
@@ -25,22 +25,24 @@ impl Net {
         let mut swarm = Swarm::new(self.now, local, config, [number; 32]).unwrap();
         swarm.set_seeds(self.now, self.members.first().and_then(|first| first.0.last().copied()));
         self.members.push((addresses.to_vec(), swarm));
-        self.talk();
+        self.deliver_all();
     }
 
     fn pair(config: &Config) -> Self {
         let mut net = Self::default();
-        (0..2).for_each(|host| net.start(&[at(0, host)], config.clone()));
-        assert_eq!([net.events(0), net.events(1)], [[up(at(0, 1))], [up(at(0, 0))]]);
+        (0..2).for_each(|host| net.start(&[addr(0, host)], config.clone()));
+        assert_eq!([net.events(0), net.events(1)], [[up(addr(0, 1))], [up(addr(0, 0))]]);
         net
     }
 
-    fn talk(&mut self) {
-        while (0..self.members.len()).filter(|member| self.carry(*member).is_some()).count() > 0 {}
+    fn deliver_all(&mut self) {
+        while (0..self.members.len()).filter(|member| self.deliver_next(*member).is_some()).count()
+            > 0
+        {}
     }
 
-    /// Carries a datagram of a member, if it has one.
-    fn carry(&mut self, member: usize) -> Option<()> {
+    /// Delivers a datagram of a member, if it has one.
+    fn deliver_next(&mut self, member: usize) -> Option<()> {
         let ((addresses, swarm), buf) = (&mut self.members[member], &mut [0; 1_200]);
         let (from, transmit) = (*addresses.first()?, swarm.poll_transmit(self.now, buf)?);
         for (_, to) in self.members.iter_mut().filter(|to| to.0.contains(&transmit.to)) {
@@ -49,11 +51,11 @@ impl Net {
         Some(())
     }
 
-    fn pass(&mut self, seconds: u32) {
+    fn run_for(&mut self, seconds: u32) {
         for _ in 0..2 * seconds {
             self.now = self.now + Duration::from_millis(500);
             self.members.iter_mut().for_each(|(_, swarm)| swarm.handle_timeout(self.now));
-            self.talk();
+            self.deliver_all();
         }
     }
 
@@ -61,7 +63,7 @@ impl Net {
         std::iter::from_fn(|| self.members[member].1.poll_event()).collect()
     }
 
-    fn contacts(&self, member: usize) -> Vec<SocketAddr> {
+    fn peers(&self, member: usize) -> Vec<SocketAddr> {
         self.members[member].1.contacts().map(|contact| *contact.address()).collect()
     }
 }
@@ -73,26 +75,26 @@ fn up(address: SocketAddr) -> Event<SocketAddr> {
 #[test]
 fn seed_may_answer_from_another_address() {
     let mut net = Net::default();
-    net.start(&[at(0, 0), at(9, 0)], Config::default());
-    net.start(&[at(0, 1)], Config::default());
-    assert_eq!([net.contacts(0), net.contacts(1)], [[at(0, 1)], [at(0, 0)]]);
+    net.start(&[addr(0, 0), addr(9, 0)], Config::default());
+    net.start(&[addr(0, 1)], Config::default());
+    assert_eq!([net.peers(0), net.peers(1)], [[addr(0, 1)], [addr(0, 0)]]);
 }
 
 #[test]
 fn member_without_seeds_comes_back_at_a_new_address() {
     let mut net = Net::pair(&Config::default());
-    net.members[0].0 = vec![at(9, 0)];
-    net.pass(20);
-    assert_eq!([net.contacts(0), net.contacts(1)], [[at(0, 1)], [at(9, 0)]]);
+    net.members[0].0 = vec![addr(9, 0)];
+    net.run_for(20);
+    assert_eq!([net.peers(0), net.peers(1)], [[addr(0, 1)], [addr(9, 0)]]);
 }
 
 #[test]
 fn restarted_member_replaces_its_former_self() {
     let mut net = Net::pair(&Config::default());
     net.members[1].0.clear();
-    net.start(&[at(0, 1)], Config::default());
-    let down = Event::Contact(ContactEvent::Down { address: at(0, 1), why: Parting::Left });
-    assert_eq!(net.events(0), [down, Event::Isolated, up(at(0, 1)), Event::Reconnected]);
+    net.start(&[addr(0, 1)], Config::default());
+    let down = Event::Contact(ContactEvent::Down { address: addr(0, 1), why: Parting::Left });
+    assert_eq!(net.events(0), [down, Event::Isolated, up(addr(0, 1)), Event::Reconnected]);
 }
 
 #[test]
@@ -100,7 +102,7 @@ fn suspended_member_blames_nobody() {
     let mut net = Net::pair(&Config::default());
     net.members[0].1.handle_timeout(net.now + Duration::from_secs(1));
     net.now = net.now + Duration::from_secs(3_600);
-    net.pass(10);
+    net.run_for(10);
     assert_eq!(net.events(0), []);
 }
 
@@ -109,9 +111,9 @@ fn pause_of_a_contact_is_not_its_round_trip() {
     let mut net = Net::pair(&Config::default());
     net.now = net.now + Duration::from_secs(1);
     net.members[0].1.handle_timeout(net.now);
-    while net.carry(0).is_some() {}
+    while net.deliver_next(0).is_some() {}
     net.now = net.now + Duration::from_secs(7);
-    net.pass(1);
+    net.run_for(1);
     let contact = net.members[0].1.contacts().next().unwrap();
     assert!(contact.round_trip() < Duration::from_millis(1), "{contact:?}");
 }
@@ -119,16 +121,16 @@ fn pause_of_a_contact_is_not_its_round_trip() {
 #[test]
 fn one_subnet_does_not_fill_a_subtree() {
     let mut net = Net::default();
-    net.start(&[at(0, 0)], Config::default());
-    (0..40).for_each(|host| net.start(&[at(200, host)], Config::default()));
-    net.pass(5);
-    (1..25).for_each(|subnet| net.start(&[at(subnet, 0)], Config::default()));
-    net.pass(40);
+    net.start(&[addr(0, 0)], Config::default());
+    (0..40).for_each(|host| net.start(&[addr(200, host)], Config::default()));
+    net.run_for(5);
+    (1..25).for_each(|subnet| net.start(&[addr(subnet, 0)], Config::default()));
+    net.run_for(40);
     let first = &net.members[0].1;
     for digit in (0..4).filter(|digit| *digit != first.position() >> 62) {
         let subtree = first.contacts().filter(|contact| contact.position() >> 62 == digit);
-        let others = subtree.filter(|contact| *contact.address() < at(200, 0));
-        assert!(others.count() >= 2, "{:?}", net.contacts(0));
+        let others = subtree.filter(|contact| *contact.address() < addr(200, 0));
+        assert!(others.count() >= 2, "{:?}", net.peers(0));
     }
 }
 
@@ -136,7 +138,7 @@ fn one_subnet_does_not_fill_a_subtree() {
 fn verdicts_in_any_order_keep_the_order_of_messages() {
     let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
     (1..=4).for_each(|byte| _ = net.members[1].1.publish(net.now, &[byte], Order::Fifo).unwrap());
-    net.talk();
+    net.deliver_all();
     let (pending, life) = (net.events(0), net.members[1].1.life());
     let judge = |net: &mut Net, number: usize, verdict| {
         let Event::Pending { ticket, ref message } = pending[number - 1] else { panic!() };
@@ -147,7 +149,7 @@ fn verdicts_in_any_order_keep_the_order_of_messages() {
     assert_eq!((judge(&mut net, 2, Verdict::Accept), net.events(0)), (None, vec![]));
     let first = judge(&mut net, 1, Verdict::Accept).unwrap();
     assert_eq!(net.events(0), [first, third]);
-    net.pass(31);
+    net.run_for(31);
     let gap = Event::Gap { origin: NodeId::from_u128(1), life, first: 4, last: 4 };
     assert_eq!((judge(&mut net, 4, Verdict::Accept), net.events(0)), (None, vec![gap]));
 }
@@ -158,16 +160,16 @@ fn goodbye_before_the_validation_evades_no_ban() {
     let mut net = Net::pair(&config);
     (0..5).for_each(|_| _ = net.members[1].1.publish(net.now, b"spam", Order::None).unwrap());
     net.members[1].1.leave(net.now);
-    while net.carry(1).is_some() {}
+    while net.deliver_next(1).is_some() {}
     net.members[1].0.clear();
-    assert_eq!(net.contacts(0), []);
+    assert_eq!(net.peers(0), []);
     for event in net.events(0) {
         if let Event::Pending { ticket, .. } = event {
             assert!(net.members[0].1.judge(net.now, ticket, Verdict::Reject));
         }
     }
-    net.start(&[at(0, 1)], config);
-    assert_eq!((net.contacts(0), net.members[0].1.stats().contacts.banned), (vec![], 1));
+    net.start(&[addr(0, 1)], config);
+    assert_eq!((net.peers(0), net.members[0].1.stats().contacts.banned), (vec![], 1));
 }
 
 #[test]
@@ -177,7 +179,7 @@ fn queue_of_events_holds_all_that_one_verdict_releases() {
     for _ in 0..40_000 {
         net.now = net.now + Duration::from_micros(250);
         net.members[1].1.publish(net.now, b"", Order::Fifo).unwrap();
-        net.talk();
+        net.deliver_all();
         let [Event::Pending { ticket, .. }] = net.events(0)[..] else { panic!() };
         tickets.push(ticket);
     }

@@ -7,11 +7,12 @@ use gossip_core::{BroadcastStats, Config, Event, Order, Topic, TopicEvent};
 use stats_alloc::Region;
 use testkit::driven::{Input, Outputs};
 use testkit::forge::{
-    Copy, Forge, Point, Record, kind, messages as messages_in, put_ask, put_have, put_received,
+    Forge, MessageCopy, Point, Record, kind, messages as messages_in, put_ask, put_have,
+    put_received,
 };
 use testkit::net::{CLUSTER, Net, Packet, id};
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
 /// Number of honest hosts. The hostile member is the one after them, and does not run.
 const HONEST: usize = 3;
@@ -26,7 +27,7 @@ const LAST: u64 = 1 << 62;
 /// The whole ring.
 const ALL: Option<(u32, u32)> = Some((0, u32::MAX));
 
-/// Heap of a node of a few members that keeps no messages, with what is under way.
+/// Heap of a node of a few members that keeps no messages, with what is in flight.
 const FIXED: usize = 256 << 10;
 
 /// Heap of 2^14 copies that are not acknowledged.
@@ -62,20 +63,20 @@ fn life(net: &Net, host: usize) -> (u32, u32) {
 }
 
 /// Returns a forged copy that its receiver should pass on to everybody.
-fn copy(origin: (u32, u32), sequence: u64) -> Copy<'static> {
-    Copy { origin, sequence, recent: 0, topic: 1, range: ALL, payload: b"forged" }
+fn copy(origin: (u32, u32), sequence: u64) -> MessageCopy<'static> {
+    MessageCopy { origin, sequence, recent: 0, topic: 1, range: ALL, payload: b"forged" }
 }
 
 /// Hands messages to a host, as if the hostile member had sent them from an address.
-fn tell_from(net: &mut Net, host: usize, from: u32, messages: &[u8]) -> (usize, Outputs) {
+fn inject_from(net: &mut Net, host: usize, from: u32, messages: &[u8]) -> (usize, Outputs) {
     let forge = Forge::new(CLUSTER);
     let bytes = forge.datagram(forge.short(id(HOSTILE)), messages);
     let len = bytes.len();
     (len, net.apply(host, &Input::Datagram { from, bytes }).expect("the host runs"))
 }
 
-fn tell(net: &mut Net, host: usize, messages: &[u8]) {
-    let (_, outputs) = tell_from(net, host, HOSTILE as u32, messages);
+fn inject(net: &mut Net, host: usize, messages: &[u8]) {
+    let (_, outputs) = inject_from(net, host, HOSTILE as u32, messages);
     assert_eq!(outputs.result, Ok(()));
 }
 
@@ -88,7 +89,7 @@ fn check_delivery(net: &mut Net, from: usize, payload: &[u8]) {
     net.hosts.iter_mut().for_each(|host| host.events.clear());
     let publish = Input::Publish { topic: news(), payload: payload.into(), order: Order::Fifo };
     net.apply(from, &publish);
-    net.pass(Duration::from_secs(10), true);
+    net.run_for(Duration::from_secs(10), true);
     for host in &net.hosts[..HONEST] {
         let told = host.events.iter().filter(|event| {
             matches!(event, Event::Topic(TopicEvent::Published { origin, payload: told, .. })
@@ -110,7 +111,7 @@ fn growth(net: &mut Net, flood: impl FnOnce(&mut Net)) -> usize {
     let region = Region::new(HEAP);
     flood(net);
     net.packets.clear();
-    net.calls.clear();
+    net.requests.clear();
     let change = region.change();
     net.keeps_events = true;
     // These two counters include reallocations.
@@ -119,7 +120,7 @@ fn growth(net: &mut Net, flood: impl FnOnce(&mut Net)) -> usize {
 
 #[test]
 fn flood_of_receipts_names_and_requests_leaves_nothing() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     let (own, honest, hostile) = (life(&net, 0), life(&net, 1), life(&net, HOSTILE));
     let heap = growth(&mut net, |net| {
@@ -138,7 +139,7 @@ fn flood_of_receipts_names_and_requests_leaves_nothing() {
                 );
                 put_ask(&mut messages, &[(origin, high, u16::MAX), (origin, u64::MAX, u16::MAX)]);
             }
-            tell(net, 0, &messages);
+            inject(net, 0, &messages);
         }
     });
     println!("{heap} bytes of heap after 200,000 receipts, 60,000 names and 40,000 requests");
@@ -149,7 +150,7 @@ fn flood_of_receipts_names_and_requests_leaves_nothing() {
 
 #[test]
 fn flood_of_copies_stays_within_the_window() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let config = config();
     let mut net = net(&config);
     let hostile = life(&net, HOSTILE);
@@ -160,9 +161,9 @@ fn flood_of_copies_stays_within_the_window() {
                 // Small numbers, holes, and ranges that overlap.
                 let sequence = 1 + number * 30 + at * (1 + number % 3);
                 let range = Some((number as u32 * 77_777, (at as u32) << 27));
-                Copy { range, ..copy(hostile, sequence) }.put(&mut messages);
+                MessageCopy { range, ..copy(hostile, sequence) }.put(&mut messages);
             }
-            tell(net, 0, &messages);
+            inject(net, 0, &messages);
         }
     });
     println!("{heap} bytes of heap after 100,000 copies");
@@ -177,7 +178,7 @@ fn flood_of_copies_stays_within_the_window() {
 
 #[test]
 fn messages_of_no_known_life_are_counted() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     let hostile = life(&net, HOSTILE);
     for number in 0..1_000 {
@@ -186,7 +187,7 @@ fn messages_of_no_known_life_are_counted() {
         copy((hostile.0, number), 1).put(&mut messages);
         put_have(&mut messages, &[((number, 7), 9, 9)]);
         put_ask(&mut messages, &[((hostile.0, number), 1, 9)]);
-        tell(&mut net, 0, &messages);
+        inject(&mut net, 0, &messages);
     }
     assert_eq!(stats(&net, 0).unknown_origin, 4_000);
     assert_eq!(stats(&net, 0).learned, 0);
@@ -194,21 +195,21 @@ fn messages_of_no_known_life_are_counted() {
 
 #[test]
 fn numbers_at_the_end_do_no_harm() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     let origins = [1, 2, HOSTILE].map(|host| life(&net, host));
     for origin in origins {
         for sequence in [1, LAST - 1, LAST, LAST + 1, u64::MAX] {
             for recent in [0, sequence - 1, sequence] {
                 let mut messages = Vec::new();
-                Copy { recent, ..copy(origin, sequence) }.put(&mut messages);
-                let (_, outputs) = tell_from(&mut net, 0, HOSTILE as u32, &messages);
+                MessageCopy { recent, ..copy(origin, sequence) }.put(&mut messages);
+                let (_, outputs) = inject_from(&mut net, 0, HOSTILE as u32, &messages);
                 assert_eq!(outputs.result.is_ok(), sequence <= LAST && recent < sequence);
             }
         }
     }
     // The origins hear of it, and begin new lives.
-    net.pass(Duration::from_secs(60), true);
+    net.run_for(Duration::from_secs(60), true);
     for host in 0..HONEST {
         check_delivery(&mut net, host, b"later");
     }
@@ -217,14 +218,14 @@ fn numbers_at_the_end_do_no_harm() {
 
 #[test]
 fn origin_goes_on_above_forged_numbers() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     check_delivery(&mut net, 2, b"before");
     let origin = life(&net, 2);
     let mut messages = Vec::new();
     copy(origin, 1_000).put(&mut messages);
-    tell(&mut net, 0, &messages);
-    net.pass(Duration::from_secs(5), true);
+    inject(&mut net, 0, &messages);
+    net.run_for(Duration::from_secs(5), true);
     assert_eq!(stats(&net, 2).forged, 1);
     assert_eq!(life(&net, 2), origin, "the same life");
     check_delivery(&mut net, 2, b"after");
@@ -232,14 +233,14 @@ fn origin_goes_on_above_forged_numbers() {
 
 #[test]
 fn origin_begins_a_new_life_above_huge_numbers() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     check_delivery(&mut net, 2, b"before");
     let origin = life(&net, 2);
     let mut messages = Vec::new();
     copy(origin, LAST).put(&mut messages);
-    tell(&mut net, 0, &messages);
-    net.pass(Duration::from_secs(60), true);
+    inject(&mut net, 0, &messages);
+    net.run_for(Duration::from_secs(60), true);
     assert!(stats(&net, 2).forged >= 1);
     assert_ne!(life(&net, 2), origin);
     check_delivery(&mut net, 2, b"after");
@@ -247,7 +248,7 @@ fn origin_begins_a_new_life_above_huge_numbers() {
 
 #[test]
 fn many_origins_push_out_no_honest_one() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let config = config();
     let mut net = net(&config);
     check_delivery(&mut net, 1, b"before");
@@ -258,41 +259,41 @@ fn many_origins_push_out_no_honest_one() {
             let member = id(100 + number);
             let mut messages = Vec::new();
             Record::new(member, 100 + number as u32).put(&mut messages);
-            tell(net, 0, &messages);
+            inject(net, 0, &messages);
             messages.clear();
             let origin = (forge.short(member), forge.target_tag(member, point));
             put_have(&mut messages, &[(origin, 9, 9)]);
-            tell(net, 0, &messages);
+            inject(net, 0, &messages);
         }
     });
     println!("{heap} bytes of heap with 1,000 members that do not exist");
     let before = stats(&net, 0);
     let mut messages = Vec::new();
-    let old = Copy { recent: 0, ..copy(life(&net, 1), 1) };
+    let old = MessageCopy { recent: 0, ..copy(life(&net, 1), 1) };
     old.put(&mut messages);
-    tell(&mut net, 0, &messages);
+    inject(&mut net, 0, &messages);
     assert_eq!(stats(&net, 0).repeated, before.repeated + 1, "it is remembered");
 }
 
 #[test]
 fn unverified_address_gets_three_times_its_bytes() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     for number in 0..40u8 {
         let payload = vec![number; 100];
         net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
     }
-    net.pass(Duration::from_secs(1), true);
+    net.run_for(Duration::from_secs(1), true);
     let (honest, hostile) = (life(&net, 1), life(&net, HOSTILE));
     let (mut copies, mut pings) = (0, 0);
     for number in 0..200 {
         let mut messages = Vec::new();
         copy(hostile, 1 + number).put(&mut messages);
-        Copy { range: None, ..copy(hostile, 500 + number) }.put(&mut messages);
+        MessageCopy { range: None, ..copy(hostile, 500 + number) }.put(&mut messages);
         put_ask(&mut messages, &[(honest, 1, u16::MAX), (hostile, 1, u16::MAX)]);
         put_have(&mut messages, &[(honest, 1 << 40, 9), (hostile, 1 << 50, u16::MAX)]);
         net.tapped = Some(Vec::new());
-        let (received, outputs) = tell_from(&mut net, 0, STRANGER, &messages);
+        let (received, outputs) = inject_from(&mut net, 0, STRANGER, &messages);
         assert_eq!(outputs.result, Ok(()));
         let sent = net.tapped.take().unwrap();
         let (sent, others): (Vec<_>, Vec<_>) =
@@ -306,25 +307,25 @@ fn unverified_address_gets_three_times_its_bytes() {
     assert!(copies > 0, "a little of what it asks for");
     assert_eq!(pings, 200, "so that it gets more once it answers");
     net.tapped = Some(Vec::new());
-    net.pass(Duration::from_secs(5), true);
+    net.run_for(Duration::from_secs(5), true);
     let later = net.tapped.take().unwrap().into_iter().filter(|packet| packet.to == STRANGER);
     assert_eq!(later.count(), 0);
 }
 
 #[test]
 fn ack_from_behind_a_nat_validates_its_source_alone() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     for number in 0..40u8 {
         let payload = vec![number; 100];
         net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
     }
-    net.pass(Duration::from_secs(1), true);
+    net.run_for(Duration::from_secs(1), true);
     let mut request = Vec::new();
     put_ask(&mut request, &[(life(&net, 1), 1, 40)]);
     let ask_from = |net: &mut Net, address| {
         net.tapped = Some(Vec::new());
-        tell_from(net, 0, address, &request);
+        inject_from(net, 0, address, &request);
         net.tapped.take().unwrap()
     };
     let limited = ask_from(&mut net, STRANGER);
@@ -333,27 +334,27 @@ fn ack_from_behind_a_nat_validates_its_source_alone() {
     // The nonce, a digest, "acquainted", and no appointment.
     let ack = [&[kind::ACK, 11], &ping[..4], &[0, 0, 0, 0, 1, 0, 0]].concat();
     for (address, is_validated) in [(STRANGER + 1, false), (STRANGER, true)] {
-        tell_from(&mut net, 0, address, &ack);
+        inject_from(&mut net, 0, address, &ack);
         assert_eq!(count(&ask_from(&mut net, address), kind::COPY) == 40, is_validated);
     }
 }
 
 #[test]
 fn named_address_gets_few_copies() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net(&config());
     // The hostile member claims that another one is at an address that never answers.
     let mut messages = Vec::new();
     Record::new(id(50), STRANGER).put(&mut messages);
     for host in 0..HONEST {
-        tell(&mut net, host, &messages);
+        inject(&mut net, host, &messages);
     }
     net.tapped = Some(Vec::new());
     for number in 0..100u8 {
         let publish =
             Input::Publish { topic: news(), payload: vec![number; 1_000], order: Order::Fifo };
         net.apply(usize::from(number) % HONEST, &publish);
-        net.pass(Duration::from_millis(20), true);
+        net.run_for(Duration::from_millis(20), true);
     }
     let tapped = net.tapped.take().unwrap();
     let sent = tapped.iter().filter(|packet| packet.to == STRANGER).count();

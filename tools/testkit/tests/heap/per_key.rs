@@ -3,11 +3,11 @@
 use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId, Scope};
 use stats_alloc::Region;
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
 #[test]
 fn key_takes_at_most_64_bytes() {
-    let _alone = alone();
+    let _guard = lock_heap();
     const COUNT: usize = 100_000;
     const KEY: usize = 20;
     const VALUE: usize = 64;

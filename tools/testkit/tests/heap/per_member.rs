@@ -2,18 +2,18 @@
 
 use gossip_core::Config;
 use stats_alloc::Region;
-use testkit::teach;
+use testkit::populate;
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
 #[test]
 fn member_takes_at_most_192_bytes() {
-    let _alone = alone();
+    let _guard = lock_heap();
     const COUNT: u32 = 10_000;
     let config = Config::lan();
     let region = Region::new(HEAP);
-    let mut node = teach::newcomer(0, &config);
-    teach::teach(&mut node, COUNT, &config);
+    let mut node = populate::new_node(0, &config);
+    populate::populate(&mut node, COUNT, &config);
     let stats = region.change();
     // These two counters include reallocations.
     let each = (stats.bytes_allocated - stats.bytes_deallocated) / COUNT as usize;

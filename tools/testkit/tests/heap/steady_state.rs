@@ -8,7 +8,7 @@ use gossip_core::{Config, Instant, Node, Scope};
 use stats_alloc::Region;
 use testkit::net::Net;
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
 /// The travel time of a datagram.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -21,7 +21,7 @@ const KEYS: usize = 20;
 
 #[test]
 fn datagrams_in_steady_state_allocate_nothing() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut cluster = Cluster::joined(16, &Config::lan());
     cluster.check();
     cluster.set_keys();
@@ -34,7 +34,7 @@ struct Cluster {
     nodes: Vec<Node<u32>>,
     now: Instant,
     delivered: u64,
-    /// The datagrams under way: arrival, sender, receiver and contents.
+    /// The datagrams in flight: arrival, sender, receiver and contents.
     packets: VecDeque<(Instant, usize, usize, Vec<u8>)>,
     /// Buffers for contents.
     pool: Vec<Vec<u8>>,
@@ -44,7 +44,7 @@ struct Cluster {
 impl Cluster {
     fn joined(count: usize, config: &Config) -> Self {
         let mut net = Net::joined(count, config);
-        net.run_until(10, |net| net.packets.is_empty() && net.calls.is_empty());
+        net.run_until(10, |net| net.packets.is_empty() && net.requests.is_empty());
         Self {
             now: net.now,
             nodes: net.hosts.into_iter().map(|host| host.driven.node).collect(),
@@ -70,7 +70,7 @@ impl Cluster {
         assert_eq!((stats.allocations, stats.reallocations), (0, 0));
     }
 
-    /// Sets the keys of each node: its own, and a shared one with a time to live.
+    /// Sets the keys of each node: its own, and a shared one with a TTL.
     fn set_keys(&mut self) {
         for host in 0..self.nodes.len() {
             for key in 0..KEYS as u8 {

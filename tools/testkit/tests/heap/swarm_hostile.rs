@@ -1,4 +1,4 @@
-//! Strangers and a contact that flood a member of a swarm: memory stays within its bounds, refusals are counted, and
+//! Strangers and a peer that flood a member of a swarm: memory stays within its bounds, refusals are counted, and
 //! honest messages arrive afterwards.
 
 use std::time::Duration;
@@ -7,18 +7,18 @@ use gossip_core::Order;
 use gossip_core::swarm::{Config, Event, Stats, Swarm};
 use stats_alloc::Region;
 use testkit::swarm::forge::{
-    Author, Copy, LEAF, NEEDS, ack, ask, have, kind, nat_info, peer, ping, with_tail,
+    Author, LEAF, MessageCopy, NEEDS, ack, ask, have, kind, nat_info, peer, ping, with_tail,
 };
-use testkit::swarm::trust::Trust;
-use testkit::swarm::{Mask, Net, PER_SUBTREE};
+use testkit::swarm::security::Security;
+use testkit::swarm::{FakePeer, Net, PER_SUBTREE};
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
-pub(crate) const LIAR: Mask = Mask { name: 7, address: 100 };
+pub(crate) const LIAR: FakePeer = FakePeer { name: 7, address: 100 };
 
 const WINDOW: usize = 32 << 10;
 
-/// Heap of a member with a few contacts, and of one with a full window.
+/// Heap of a member with a few peers, and of one with a full window.
 const IDLE: usize = 8 << 10;
 const FULL: usize = 6 * WINDOW;
 
@@ -30,32 +30,32 @@ pub(crate) fn config() -> Config {
     })
 }
 
-/// Returns three members, of which the first has the liar as a contact.
-pub(crate) fn net_of(trust: Trust, config: &Config) -> Net {
-    let mut net = Net::joined(3, trust, config);
-    assert!(net.befriend(LIAR, 0));
+/// Returns three members, of which the first has the liar as a peer.
+pub(crate) fn net_of(security: Security, config: &Config) -> Net {
+    let mut net = Net::joined(3, security, config);
+    assert!(net.handshake(LIAR, 0));
     net.outside.clear();
     net
 }
 
 fn net() -> Net {
-    net_of(Trust::default(), &config())
+    net_of(Security::default(), &config())
 }
 
 fn author(life: u64) -> Author {
     Author { life: life as u32, ..Author::open(100) }
 }
 
-/// Returns one of many masks, spread over all names.
-fn mask(number: u64) -> Mask {
-    Mask { name: number.wrapping_mul(0x9e37_79b9_7f4a_7c15), address: 1_000 + number as u32 }
+/// Returns one of many fake peers, spread over all names.
+fn fake_peer(number: u64) -> FakePeer {
+    FakePeer { name: number.wrapping_mul(0x9e37_79b9_7f4a_7c15), address: 1_000 + number as u32 }
 }
 
 /// Sends the first member the liar's messages for the numbers from 1 to `count`.
 fn flood(net: &mut Net, count: u64, message: impl Fn(u64) -> Vec<u8>) {
     for first in (1..=count).step_by(8) {
         let messages: Vec<_> = (first..=count).take(8).map(&message).collect();
-        net.tell(LIAR, 0, &messages.concat()).unwrap();
+        net.inject(LIAR, 0, &messages.concat()).unwrap();
     }
 }
 
@@ -70,7 +70,7 @@ fn check(mut net: Net, max: usize) -> Stats {
     net.packets.clear();
     net.events.clear();
     net.call(1, |swarm, now| swarm.publish(now, b"honest", Order::Fifo)).unwrap();
-    net.pass(Duration::from_millis(5));
+    net.run_for(Duration::from_millis(5));
     let heard = net.events.iter().filter(|event| {
         matches!(event, (0, Event::Message(message) | Event::Pending { message, .. })
             if message.payload == b"honest")
@@ -81,17 +81,17 @@ fn check(mut net: Net, max: usize) -> Stats {
 
 #[test]
 fn strangers_take_no_memory_and_get_little() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     for number in 0..3_000 {
-        let stranger = mask(number);
+        let stranger = fake_peer(number);
         let message = match number % 6 {
             0 => ping(stranger.name, NEEDS, true, 0),
             1 => ack(stranger.name, number.to_le_bytes(), NEEDS, true, true),
             2 => peer(kind::REFERRAL, number, stranger.address),
             3 => have(0, number, 1, 1, 0),
             4 => ask(number, 1, 100),
-            _ => Copy::new(&author(number), 1).message(),
+            _ => MessageCopy::new(&author(number), 1).message(),
         };
         let packet = net.packet(stranger, 0, &message);
         let allowed = if number % 6 == 0 { 3 * packet.bytes.len() } else { 0 };
@@ -103,54 +103,56 @@ fn strangers_take_no_memory_and_get_little() {
 
 #[test]
 fn guests_fill_their_subtrees_and_displace_nobody() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
-    let mut offer =
-        |number, difference| net.befriend(Mask { name: own ^ difference, ..mask(number) }, 0);
+    let mut offer = |number, difference| {
+        net.handshake(FakePeer { name: own ^ difference, ..fake_peer(number) }, 0)
+    };
     assert_eq!((0..100).filter(|&number| offer(number, 1 << 20 | number)).count(), PER_SUBTREE);
     for number in 100..1_500 {
-        offer(number, mask(number).name >> (number / 24));
+        offer(number, fake_peer(number).name >> (number / 24));
     }
-    // No guest beyond 256 contacts, and six others in each subtree.
+    // No guest beyond 256 peers, and six others in each subtree.
     assert!((256..=256 + 6 * 96).contains(&check(net, IDLE + (32 << 10)).contacts.gained));
 }
 
 #[test]
 fn leaves_fill_their_room_and_displace_nobody() {
-    let _alone = alone();
-    let mut net = net_of(Trust::default(), &config().with(|config| config.max_leaves = 200));
-    let taken = (0..1_000).filter(|number| net.befriend_with(mask(*number), 0, &nat_info(LEAF, 0)));
+    let _guard = lock_heap();
+    let mut net = net_of(Security::default(), &config().with(|config| config.max_leaves = 200));
+    let taken =
+        (0..1_000).filter(|number| net.handshake_with(fake_peer(*number), 0, &nat_info(LEAF, 0)));
     assert_eq!(taken.count(), 200);
     check(net, IDLE + (8 << 10));
 }
 
 #[test]
 fn only_its_cookie_moves_a_peer() {
-    let _alone = alone();
-    let (mut net, [here, there]) = (net(), [1, 2].map(|it| Mask { name: 9, ..mask(it) }));
-    assert!(net.befriend_with(here, 0, &nat_info(0, 7)));
+    let _guard = lock_heap();
+    let (mut net, [here, there]) = (net(), [1, 2].map(|it| FakePeer { name: 9, ..fake_peer(it) }));
+    assert!(net.handshake_with(here, 0, &nat_info(0, 7)));
     // Anybody can forge a ping from its address.
-    net.tell(here, 0, &with_tail(&ping(here.name, NEEDS, false, 0), &nat_info(0, 8))).unwrap();
-    assert!(!net.befriend(there, 0) && !net.befriend_with(there, 0, &nat_info(0, 8)));
-    assert!(net.befriend_with(there, 0, &nat_info(0, 7)));
+    net.inject(here, 0, &with_tail(&ping(here.name, NEEDS, false, 0), &nat_info(0, 8))).unwrap();
+    assert!(!net.handshake(there, 0) && !net.handshake_with(there, 0, &nat_info(0, 8)));
+    assert!(net.handshake_with(there, 0, &nat_info(0, 7)));
     assert_eq!(check(net, IDLE).contacts.moved, 1);
 }
 
 #[test]
 fn false_addresses_drive_no_member_out_of_the_tree() {
-    let _alone = alone();
-    let mut net = Net::joined(5, Trust::default(), &config());
+    let _guard = lock_heap();
+    let mut net = Net::joined(5, Security::default(), &config());
     let own = net.members[0].position();
     let honest = |net: &Net| net.members[0].contacts().filter(|it| *it.address() < 5).count();
     for number in 0..60 {
-        let liar = Mask { name: own ^ 1 << number, ..mask(number) };
+        let liar = FakePeer { name: own ^ 1 << number, ..fake_peer(number) };
         let tail = |seen| nat_info(LEAF * (number % 2) as u8, seen);
-        assert!(net.befriend_with(liar, 0, &tail(number as u8)));
-        // An attempt fails just after the liar has made the member doubt all contacts.
-        let _ = net.tell(liar, 0, &peer(kind::REFERRAL, !own ^ number, 5_000 + number as u32));
-        net.pass(Duration::from_millis(50));
-        net.tell(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &tail(200))).unwrap();
+        assert!(net.handshake_with(liar, 0, &tail(number as u8)));
+        // An attempt fails just after the liar has made the member doubt all peers.
+        let _ = net.inject(liar, 0, &peer(kind::REFERRAL, !own ^ number, 5_000 + number as u32));
+        net.run_for(Duration::from_millis(50));
+        net.inject(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &tail(200))).unwrap();
         net.now = net.now + Duration::from_millis(20);
         net.wake(0);
         assert!(!net.members[0].is_leaf() && honest(&net) == 4, "after liar {number}");
@@ -159,44 +161,44 @@ fn false_addresses_drive_no_member_out_of_the_tree() {
 
 #[test]
 fn false_moves_save_no_dead_peer() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
-    let liar = mask(1);
-    assert!(net.befriend_with(liar, 0, &nat_info(0, 0)));
+    let liar = fake_peer(1);
+    assert!(net.handshake_with(liar, 0, &nat_info(0, 0)));
     for seen in 1..20 {
-        net.tell(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &nat_info(0, seen)))
+        net.inject(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &nat_info(0, seen)))
             .unwrap();
         net.call(0, Swarm::network_changed);
-        net.pass(Duration::from_secs(1));
+        net.run_for(Duration::from_secs(1));
     }
     assert!(net.members[0].contacts().all(|contact| *contact.address() != LIAR.address));
 }
 
 #[test]
 fn rights_end_with_a_refusal_in_the_same_datagram() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
-    let messages = [ping(LIAR.name, 0, false, u64::MAX), Copy::new(&author(0), 1).message()];
-    net.tell(LIAR, 0, &messages.concat()).unwrap();
+    let messages = [ping(LIAR.name, 0, false, u64::MAX), MessageCopy::new(&author(0), 1).message()];
+    net.inject(LIAR, 0, &messages.concat()).unwrap();
     assert_eq!(check(net, IDLE).broadcast.learned, 0);
 }
 
 #[test]
 fn strangers_displace_no_hub_of_a_leaf() {
-    let _alone = alone();
-    let mut net = Net::joined(1, Trust::default(), &config());
-    let hubs = [1, 2, 3].map(mask);
+    let _guard = lock_heap();
+    let mut net = Net::joined(1, Security::default(), &config());
+    let hubs = [1, 2, 3].map(fake_peer);
     for _ in 0..40 {
         for (hub, seen) in hubs.into_iter().zip(1..) {
-            net.befriend_with(hub, 0, &nat_info(0, seen));
+            net.handshake_with(hub, 0, &nat_info(0, seen));
         }
-        net.pass(Duration::from_secs(1));
+        net.run_for(Duration::from_secs(1));
     }
     let own = net.members[0].position();
     for number in 4..10 {
-        let close = Mask { name: own ^ number, ..mask(number) };
+        let close = FakePeer { name: own ^ number, ..fake_peer(number) };
         assert!(
-            !net.befriend_with(close, 0, &nat_info(0, number as u8)) && !net.befriend(close, 0)
+            !net.handshake_with(close, 0, &nat_info(0, number as u8)) && !net.handshake(close, 0)
         );
     }
     assert!(net.members[0].is_leaf() && net.members[0].contacts().len() == hubs.len());
@@ -204,11 +206,15 @@ fn strangers_displace_no_hub_of_a_leaf() {
 
 #[test]
 fn referrals_bring_few_pings() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
     flood(&mut net, 2_000, |number| {
-        peer(kind::REFERRAL, own ^ mask(number).name >> (number % 60), mask(number).address)
+        peer(
+            kind::REFERRAL,
+            own ^ fake_peer(number).name >> (number % 60),
+            fake_peer(number).address,
+        )
     });
     assert!(net.outside.len() <= 64);
     assert!(check(net, 2 * IDLE).contacts.not_tried > 1_000);
@@ -216,7 +222,7 @@ fn referrals_bring_few_pings() {
 
 #[test]
 fn names_of_unknown_origins_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 8_000, |number| have(0, number, 1 << 62, 1, 0));
     assert_eq!(check(net, 2 * IDLE).broadcast.unknown_origin, 8_000 - 64);
@@ -224,57 +230,62 @@ fn names_of_unknown_origins_are_bounded() {
 
 #[test]
 fn heads_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
-    flood(&mut net, 8_000, |number| Copy::new(&author(number), 1 << 62).head([0; 3]));
+    flood(&mut net, 8_000, |number| MessageCopy::new(&author(number), 1 << 62).head([0; 3]));
     check(net, FULL);
 }
 
 #[test]
 fn origins_displace_each_other() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
-    flood(&mut net, 2_000, |number| Copy::new(&author(number), 2).message());
+    flood(&mut net, 2_000, |number| MessageCopy::new(&author(number), 2).message());
     assert_eq!(check(net, FULL).broadcast.lost, 2_000 - 64);
 }
 
 #[test]
 fn holes_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 4_000, |number| {
-        Copy { predecessor: 0, ..Copy::new(&author(0), 2 * number) }.message()
+        MessageCopy { predecessor: 0, ..MessageCopy::new(&author(0), 2 * number) }.message()
     });
     assert_eq!(check(net, FULL).broadcast.refused, 4_000 - 1_024);
 }
 
 #[test]
 fn holes_give_back_their_room() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     for author in (0..32).map(author) {
         flood(&mut net, 1_000, |number| {
-            Copy { predecessor: 0, ..Copy::new(&author, 2 * number) }.message()
+            MessageCopy { predecessor: 0, ..MessageCopy::new(&author, 2 * number) }.message()
         });
     }
     // Somebody goes on publishing, so the window is never empty.
     for _ in 0..6 {
         net.call(1, |swarm, now| swarm.publish(now, b"tick", Order::Fifo)).unwrap();
-        net.pass(Duration::from_secs(20));
+        net.run_for(Duration::from_secs(20));
     }
     // The queues of a busy member keep their room. The holes of one origin took 40 kB.
     check(net, FULL);
 }
 
 /// Returns a fragment of an endless payload that begins with number 1.
-fn fragment(author: &Author, sequence: u64, index: u64) -> Copy<'_> {
+fn fragment(author: &Author, sequence: u64, index: u64) -> MessageCopy<'_> {
     let fragment = Some([sequence - 1, index, 1 << 16]);
-    Copy { fragment, predecessor: 0, payload: &[0; 1_000], ..Copy::new(author, sequence) }
+    MessageCopy {
+        fragment,
+        predecessor: 0,
+        payload: &[0; 1_000],
+        ..MessageCopy::new(author, sequence)
+    }
 }
 
 #[test]
 fn endless_payload_is_refused() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 1_000, |number| fragment(&author(0), number, number - 1).message());
     assert!(check(net, FULL).screening.too_large > 0);
@@ -282,23 +293,24 @@ fn endless_payload_is_refused() {
 
 #[test]
 fn fragments_stay_within_the_window() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let (mut net, author) = (net(), author(0));
     flood(&mut net, 1_000, |number| {
         // The last fragment of each payload is missing.
         let (payload, index) = (number / 7, number % 7);
         let copy = fragment(&author, 8 * payload + index + 1, index);
-        Copy { fragment: Some([index, index, 8]), ..copy }.message()
+        MessageCopy { fragment: Some([index, index, 8]), ..copy }.message()
     });
     assert!(check(net, FULL).broadcast.evicted > 900);
 }
 
 #[test]
 fn unjudged_messages_stay_within_the_window() {
-    let _alone = alone();
-    let mut net = net_of(Trust::default(), &config().with(|config| config.judge = true));
+    let _guard = lock_heap();
+    let mut net = net_of(Security::default(), &config().with(|config| config.judge = true));
     flood(&mut net, 1_000, |number| {
-        Copy { payload: &[0; 1_000], level: Some(0), ..Copy::new(&author(0), number) }.message()
+        MessageCopy { payload: &[0; 1_000], level: Some(0), ..MessageCopy::new(&author(0), number) }
+            .message()
     });
     assert!(net.packets.is_empty());
     assert!(check(net, FULL).broadcast.evicted > 900);
@@ -306,25 +318,25 @@ fn unjudged_messages_stay_within_the_window() {
 
 #[test]
 fn duties_without_receipts_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
     for bit in 0..60 {
-        assert!(net.befriend(Mask { name: own ^ 1 << bit, ..mask(bit) }, 0));
+        assert!(net.handshake(FakePeer { name: own ^ 1 << bit, ..fake_peer(bit) }, 0));
     }
     flood(&mut net, 1_200, |number| {
-        Copy { level: Some(0), ..Copy::new(&author(0), number) }.message()
+        MessageCopy { level: Some(0), ..MessageCopy::new(&author(0), number) }.message()
     });
     assert!(check(net, FULL + (1 << 20)).broadcast.not_passed_on > 30_000);
 }
 
 #[test]
 fn fragments_around_a_lost_number_stay_within_the_window() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let (mut net, author) = (net(), author(0));
     flood(&mut net, 1_000, |number| {
         let sequence = number + u64::from(number > 1);
-        Copy { recent: 0, payload: &[], ..fragment(&author, sequence, number - 1) }.message()
+        MessageCopy { recent: 0, payload: &[], ..fragment(&author, sequence, number - 1) }.message()
     });
     assert!(net.events.iter().any(|event| matches!(event, (0, Event::Gap { first: 1, .. }))));
     assert!(check(net, FULL).broadcast.evicted > 500);
@@ -332,70 +344,80 @@ fn fragments_around_a_lost_number_stay_within_the_window() {
 
 #[test]
 fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let (mut net, first) = (net(), author(0));
     flood(&mut net, 2, |number| {
         let fragment = Some([number - 1, number - 1, 2]);
-        Copy { fragment, predecessor: number, is_ordered: false, ..Copy::new(&first, number + 1) }
-            .message()
+        MessageCopy {
+            fragment,
+            predecessor: number,
+            is_ordered: false,
+            ..MessageCopy::new(&first, number + 1)
+        }
+        .message()
     });
     flood(&mut net, 100, |number| {
-        Copy { payload: &[0; 1_000], ..Copy::new(&author(2 + number % 4), number.div_ceil(4)) }
-            .message()
+        MessageCopy {
+            payload: &[0; 1_000],
+            ..MessageCopy::new(&author(2 + number % 4), number.div_ceil(4))
+        }
+        .message()
     });
     net.events.clear();
-    flood(&mut net, 1, |_| Copy::new(&first, 4).message());
+    flood(&mut net, 1, |_| MessageCopy::new(&first, 4).message());
     assert_eq!(net.events, []);
-    flood(&mut net, 1, |_| Copy::new(&first, 1).message());
+    flood(&mut net, 1, |_| MessageCopy::new(&first, 1).message());
     assert_eq!(net.events.len(), 2);
 }
 
 #[test]
 fn unordered_messages_behind_a_hole_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 6_000, |number| {
-        Copy { is_ordered: false, ..Copy::new(&author(0), number + 1) }.message()
+        MessageCopy { is_ordered: false, ..MessageCopy::new(&author(0), number + 1) }.message()
     });
     assert!(check(net, FULL).broadcast.lost > 0);
 }
 
 #[test]
 fn unordered_messages_that_wait_for_themselves_are_bounded() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let (mut net, author) = (net(), author(0));
     flood(&mut net, 6_000, |number| {
         // The second fragment comes first, and calls the first one the message before.
         let index = number % 2;
-        let copy = Copy::new(&author, number + 2 * index - 1);
-        Copy { is_ordered: false, fragment: Some([index, index, 2]), ..copy }.message()
+        let copy = MessageCopy::new(&author, number + 2 * index - 1);
+        MessageCopy { is_ordered: false, fragment: Some([index, index, 2]), ..copy }.message()
     });
     check(net, FULL);
 }
 
 #[test]
 fn origins_give_back_the_room_of_what_has_waited() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let mut net = net();
     for author in (0..40).map(author) {
         // The first one comes last.
-        flood(&mut net, 140, |number| Copy::new(&author, number % 140 + 1).message());
+        flood(&mut net, 140, |number| MessageCopy::new(&author, number % 140 + 1).message());
     }
     check(net, FULL + 40 * (4 << 10));
 }
 
 #[test]
 fn additions_to_a_whole_message_make_no_holes() {
-    let _alone = alone();
+    let _guard = lock_heap();
     let (mut net, author) =
-        (net_of(Trust::default(), &config().with(|it| it.judge = true)), author(0));
-    flood(&mut net, 1, |_| Copy::new(&author, 1).message());
+        (net_of(Security::default(), &config().with(|it| it.judge = true)), author(0));
+    flood(&mut net, 1, |_| MessageCopy::new(&author, 1).message());
     flood(&mut net, 5_000, |number| {
         // A number right behind those that are said to be gone always finds room.
-        let says =
-            Copy { recent: (1 << 30) - 2 * number, ..fragment(&author, (1 << 30) + number, 1) };
+        let says = MessageCopy {
+            recent: (1 << 30) - 2 * number,
+            ..fragment(&author, (1 << 30) + number, 1)
+        };
         [says, fragment(&author, 3 * number, 1)]
-            .map(|copy| Copy { payload: &[], ..copy }.message())
+            .map(|copy| MessageCopy { payload: &[], ..copy }.message())
             .concat()
     });
     assert!(check(net, FULL).broadcast.forged >= 5_000);
@@ -403,11 +425,11 @@ fn additions_to_a_whole_message_make_no_holes() {
 
 #[test]
 fn long_line_expires_about_as_fast_as_it_came() {
-    let _alone = alone();
-    let (mut net, author) = (net_of(Trust::default(), &Config::default()), author(0));
+    let _guard = lock_heap();
+    let (mut net, author) = (net_of(Security::default(), &Config::default()), author(0));
     let start = std::time::Instant::now();
     flood(&mut net, 10_000, |number| {
-        Copy { fragment: Some([0, 0, 2]), ..Copy::new(&author, number) }.message()
+        MessageCopy { fragment: Some([0, 0, 2]), ..MessageCopy::new(&author, number) }.message()
     });
     let came = start.elapsed();
     net.events.clear();

@@ -6,16 +6,16 @@ use gossip_core::Instant;
 use gossip_core::swarm::{Config, Swarm};
 use stats_alloc::Region;
 use testkit::swarm::Net;
-use testkit::swarm::trust::Trust;
+use testkit::swarm::security::Security;
 
-use crate::{HEAP, alone};
+use crate::{HEAP, lock_heap};
 
 #[test]
 fn idle_members_allocate_nothing() {
-    let _alone = alone();
+    let _guard = lock_heap();
     for (count, is_sealed) in [(32, false), (4, true)] {
-        let trust = Trust { is_sealed, ..Trust::default() };
-        let Net { mut members, mut now, .. } = Net::joined(count, trust, &Config::default());
+        let security = Security { is_sealed, ..Security::default() };
+        let Net { mut members, mut now, .. } = Net::joined(count, security, &Config::default());
         rounds(&mut members, &mut now, 240);
         let before: Vec<_> = members.iter().map(sent).collect();
         // The harness of the tests may allocate at any moment, but not in each span.

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use gossip_core::swarm::{Config, Event, Ticket, Verdict};
-use testkit::swarm::forge::{Author, Copy};
-use testkit::swarm::trust::Trust;
-use testkit::swarm::{Mask, Net};
+use testkit::swarm::forge::{Author, MessageCopy};
+use testkit::swarm::security::Security;
+use testkit::swarm::{FakePeer, Net};
 
-use crate::alone;
+use crate::lock_heap;
 use crate::swarm_hostile::{LIAR, config, net_of};
 
 /// Returns the first message of an origin, with the duty for all members.
 fn copy(author: &Author, payload: &[u8]) -> Vec<u8> {
-    Copy { level: Some(0), payload, ..Copy::new(author, 1) }.message()
+    MessageCopy { level: Some(0), payload, ..MessageCopy::new(author, 1) }.message()
 }
 
 /// Returns the numbers of reported messages, and of members besides the first that have had a copy.
 fn spread(net: &mut Net) -> (usize, usize) {
-    net.pass(Duration::from_secs(2));
+    net.run_for(Duration::from_secs(2));
     let reported = net.events.iter().filter(|(_, event)| matches!(event, Event::Message(_)));
     let reached = net.members[1..].iter().map(|member| member.stats()).filter(|stats| {
         stats.broadcast.learned + stats.broadcast.forged + stats.screening.not_admitted > 0
@@ -27,9 +27,9 @@ fn spread(net: &mut Net) -> (usize, usize) {
 
 #[test]
 fn forged_and_unadmitted_copies_end_at_the_first_member() {
-    let _alone = alone();
-    let trust = Trust { is_sealed: true, is_signed: true };
-    let [author, other] = [100, 101].map(|number| trust.author(number, 0));
+    let _guard = lock_heap();
+    let security = Security { is_sealed: true, is_signed: true };
+    let [author, other] = [100, 101].map(|number| security.author(number, 0));
     let by = |author: Author| copy(&author, b"v1");
     let with = |credentials| by(Author { credentials, ..author.clone() });
     let key = &author.credentials[..32];
@@ -42,7 +42,7 @@ fn forged_and_unadmitted_copies_end_at_the_first_member() {
         ("another's id", by(Author { id: author.id, ..other.clone() }), (1, 0)),
         (
             "another's name",
-            Copy { origin: author.name(), ..Copy::new(&other, 1) }.message(),
+            MessageCopy { origin: author.name(), ..MessageCopy::new(&other, 1) }.message(),
             (1, 0),
         ),
         ("another's certificate", with([key, &other.credentials[32..]].concat()), (1, 0)),
@@ -50,21 +50,21 @@ fn forged_and_unadmitted_copies_end_at_the_first_member() {
         ("no certificate", with(key.into()), (0, 1)),
     ];
     for (case, message, counts) in cases {
-        let mut net = net_of(trust, &config());
-        net.tell(LIAR, 0, &message).unwrap();
+        let mut net = net_of(security, &config());
+        net.inject(LIAR, 0, &message).unwrap();
         let stats = net.members[0].stats();
         assert_eq!((stats.broadcast.forged, stats.screening.not_admitted), counts, "{case}");
         assert_eq!(spread(&mut net), (0, 0), "{case}");
-        net.tell(LIAR, 0, &by(author.clone())).unwrap();
+        net.inject(LIAR, 0, &by(author.clone())).unwrap();
         assert_eq!(spread(&mut net), (3, 2), "the true copy after {case}");
     }
 }
 
 #[test]
 fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
-    let _alone = alone();
-    let trust = Trust { is_sealed: false, is_signed: true };
-    let [author, other] = [100, 101].map(|number| trust.author(number, 0));
+    let _guard = lock_heap();
+    let security = Security { is_sealed: false, is_signed: true };
+    let [author, other] = [100, 101].map(|number| security.author(number, 0));
     let cases = [
         ("no signature", Author { key: None, ..author.clone() }, 0),
         ("another's signature", Author { key: other.key.clone(), ..author.clone() }, 0),
@@ -77,9 +77,9 @@ fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
         ("its signature", author.clone(), 3),
     ];
     for (case, author, gaps) in cases {
-        let mut net = net_of(trust, &config());
-        net.tell(LIAR, 0, &Copy::new(&author, 9).head([0; 3])).unwrap();
-        net.pass(Duration::from_secs(70));
+        let mut net = net_of(security, &config());
+        net.inject(LIAR, 0, &MessageCopy::new(&author, 9).head([0; 3])).unwrap();
+        net.run_for(Duration::from_secs(70));
         let is_gap = |(_, event): &&(usize, Event<u32>)| {
             matches!(event, Event::Gap { first: 1, last: 9, .. })
         };
@@ -89,22 +89,22 @@ fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
 
 #[test]
 fn false_surplus_in_a_head_voids_no_signed_message() {
-    let _alone = alone();
-    let trust = Trust { is_sealed: false, is_signed: true };
-    let (mut net, author) = (net_of(trust, &config()), trust.author(100, 0));
-    let accomplice = Mask { name: 8, address: 101 };
-    assert!(net.befriend(accomplice, 0));
+    let _guard = lock_heap();
+    let security = Security { is_sealed: false, is_signed: true };
+    let (mut net, author) = (net_of(security, &config()), security.author(100, 0));
+    let accomplice = FakePeer { name: 8, address: 101 };
+    assert!(net.handshake(accomplice, 0));
     for liar in [LIAR, accomplice] {
-        net.tell(liar, 0, &Copy::new(&author, 51).head([50, 50, 3_600_000])).unwrap();
+        net.inject(liar, 0, &MessageCopy::new(&author, 51).head([50, 50, 3_600_000])).unwrap();
     }
     net.events.clear();
-    net.tell(LIAR, 0, &Copy::new(&author, 51).message()).unwrap();
+    net.inject(LIAR, 0, &MessageCopy::new(&author, 51).message()).unwrap();
     assert!(matches!(&net.events[..], [(0, Event::Message(message))] if message.sequence == 51));
 }
 
 /// Hands a copy to the first member, and returns its ticket.
 fn submit(net: &mut Net, copy: &[u8]) -> Ticket {
-    net.tell(LIAR, 0, copy).unwrap();
+    net.inject(LIAR, 0, copy).unwrap();
     let Some((0, Event::Pending { ticket, .. })) = net.events.pop() else { panic!("not pending") };
     ticket
 }
@@ -115,9 +115,9 @@ fn judged() -> Config {
 
 #[test]
 fn only_accepted_messages_travel_on() {
-    let _alone = alone();
+    let _guard = lock_heap();
     for verdict in [Verdict::Accept, Verdict::Ignore, Verdict::Reject] {
-        let mut net = net_of(Trust::default(), &judged());
+        let mut net = net_of(Security::default(), &judged());
         let ticket = submit(&mut net, &copy(&Author::open(100), b"v1"));
         assert_eq!(spread(&mut net), (0, 0));
         assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, verdict)));
@@ -127,21 +127,21 @@ fn only_accepted_messages_travel_on() {
 
 #[test]
 fn message_that_is_not_accepted_makes_no_head() {
-    let _alone = alone();
-    let (mut net, author) = (net_of(Trust::default(), &judged()), Author::open(100));
+    let _guard = lock_heap();
+    let (mut net, author) = (net_of(Security::default(), &judged()), Author::open(100));
     let ticket = submit(&mut net, &copy(&author, b"spam"));
     assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Ignore)));
-    net.tell(LIAR, 0, &Copy::new(&author, 1).head([0; 3])).unwrap();
-    net.pass(Duration::from_secs(70));
+    net.inject(LIAR, 0, &MessageCopy::new(&author, 1).head([0; 3])).unwrap();
+    net.run_for(Duration::from_secs(70));
     assert!(!net.events.iter().any(|(_, event)| matches!(event, Event::Gap { .. })));
 }
 
 #[test]
 fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
-    let _alone = alone();
-    let mut net = net_of(Trust::default(), &judged().with(|it| it.broadcast.max_origins = 2));
+    let _guard = lock_heap();
+    let mut net = net_of(Security::default(), &judged().with(|it| it.broadcast.max_origins = 2));
     let good = submit(&mut net, &copy(&Author::open(100), b"good"));
-    net.pass(Duration::from_millis(1));
+    net.run_for(Duration::from_millis(1));
     for other in [101, 102] {
         submit(&mut net, &copy(&Author::open(other), b"displaces"));
     }
@@ -153,15 +153,17 @@ fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
 
 #[test]
 fn contact_answers_only_for_payloads_that_it_brought_whole() {
-    let _alone = alone();
-    let other = Mask { name: u64::MAX, address: 101 };
+    let _guard = lock_heap();
+    let other = FakePeer { name: u64::MAX, address: 101 };
     for (first, banned) in [(other, 0), (LIAR, 1)] {
-        let mut net = net_of(Trust::default(), &judged());
-        assert!(net.befriend(other, 0));
+        let mut net = net_of(Security::default(), &judged());
+        assert!(net.handshake(other, 0));
         for author in [100, 101, 102].map(Author::open) {
-            let part =
-                |index| Copy { fragment: Some([index, index, 2]), ..Copy::new(&author, index + 1) };
-            net.tell(first, 0, &part(0).message()).unwrap();
+            let part = |index| MessageCopy {
+                fragment: Some([index, index, 2]),
+                ..MessageCopy::new(&author, index + 1)
+            };
+            net.inject(first, 0, &part(0).message()).unwrap();
             let ticket = submit(&mut net, &part(1).message());
             assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Reject)));
         }

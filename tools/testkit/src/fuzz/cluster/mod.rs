@@ -1,14 +1,14 @@
 //! A fuzz target with messages to all members: a few nodes publish on some topics over a bad network,
 //! crash, restart and join late. Each node reports what is true, and the nodes fall silent in the end.
 
-mod ledger;
+mod history;
 
 use std::time::Duration;
 
 use arbitrary::Arbitrary;
 use gossip_core::{Config, Event, Node, Order, Stats, Topic};
 
-use self::ledger::{Ledger, Message};
+use self::history::{History, Message};
 use super::bounds;
 use super::prepared::Prepared;
 use crate::driven::Input;
@@ -36,13 +36,13 @@ const LENGTHS: [usize; 6] = [4, 40, 250, 500, 2_000, 20_000];
 const MAX_BURST: u8 = 32;
 
 /// Time within which all nodes must know each other after the last fault, in seconds.
-const PATIENCE: u64 = 300;
+const CONVERGENCE_TIMEOUT: u64 = 300;
 
 /// Time after which everything is reported once the faults have ended. It is longer than any hold.
-const REPORTED: Duration = Duration::from_secs(8);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Time after the last message in which no node sends anything about it, behind the window.
-const SILENT: Duration = Duration::from_secs(5);
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// The plan of a run.
 #[derive(Arbitrary, Clone, Debug)]
@@ -56,11 +56,11 @@ pub struct Plan {
 struct Setup {
     requests: bool,
     /// Set if the window holds few bytes.
-    narrow: bool,
+    small_window: bool,
     /// Set if the window is short, and so is the hold.
-    brief: bool,
+    short_window: bool,
     /// Set if a node tells only two origins apart. It then forgets what it has reported.
-    few: bool,
+    few_origins: bool,
 }
 
 impl Setup {
@@ -71,14 +71,14 @@ impl Setup {
         config.join.reconnect_interval = Duration::from_secs(2);
         let broadcast = &mut config.broadcast;
         (broadcast.window_bytes, broadcast.max_payload) = (128 << 10, 32 << 10);
-        if self.narrow {
+        if self.small_window {
             (broadcast.window_bytes, broadcast.max_payload) = (8 << 10, 2 << 10);
         }
-        if self.brief {
+        if self.short_window {
             broadcast.window = Duration::from_secs(3);
             broadcast.hold = Duration::from_millis(100);
         }
-        if self.few {
+        if self.few_origins {
             broadcast.max_origins = 2;
         }
         config
@@ -119,7 +119,7 @@ enum Step {
     Arrive {
         index: u8,
     },
-    /// The last datagrams under way arrive first.
+    /// The last datagrams in flight arrive first.
     Reverse,
     /// A datagram is lost, or all are.
     Drop {
@@ -162,17 +162,17 @@ pub fn cluster(plan: &Plan) -> Outcome {
     for step in plan.steps.iter().take(MAX_STEPS) {
         if run.net.now < end {
             run.take(step);
-            run.note_events();
+            run.record_events();
         }
     }
-    run.settle();
-    run.ledger.outcome(run.net.nodes().map(|node| *node.stats()).collect())
+    run.heal_and_check();
+    run.history.outcome(run.net.nodes().map(|node| *node.stats()).collect())
 }
 
 struct Run {
     net: Net,
     setup: Setup,
-    ledger: Ledger,
+    history: History,
     held: Vec<Packet>,
 }
 
@@ -180,8 +180,8 @@ impl Run {
     fn new(setup: Setup) -> Self {
         static NETS: Prepared<Setup, Net> = Prepared::new();
         let net = NETS.get(setup, || joined(&setup.config())).clone();
-        let ledger = Ledger::new(net.now);
-        let mut run = Self { net, setup, ledger, held: Vec::new() };
+        let history = History::new(net.now);
+        let mut run = Self { net, setup, history, held: Vec::new() };
         (0..LATE).for_each(|host| run.begin(host));
         run
     }
@@ -192,13 +192,13 @@ impl Run {
 
     /// Begins a life of a host.
     fn begin(&mut self, host: usize) {
-        self.ledger.begin(host, self.net.now);
+        self.history.begin(host, self.net.now);
         (0..SUBSCRIBED).for_each(|topic| self.subscribe(host, topic));
     }
 
     fn subscribe(&mut self, host: usize, topic: usize) {
         self.net.apply(host, &Input::Subscribe { topic: topic_of(topic) });
-        self.ledger.subscribe(host, topic, self.net.now);
+        self.history.subscribe(host, topic, self.net.now);
     }
 
     fn take(&mut self, step: &Step) {
@@ -218,9 +218,9 @@ impl Run {
             Step::Unsubscribe { host, topic } => {
                 let (host, topic) = (host_of(host), number_of(topic));
                 self.net.apply(host, &Input::Unsubscribe { topic: topic_of(topic) });
-                self.ledger.unsubscribe(host, topic);
+                self.history.unsubscribe(host, topic);
             }
-            Step::Flow { millis } => self.net.pass(Duration::from_millis(millis.into()), true),
+            Step::Flow { millis } => self.net.run_for(Duration::from_millis(millis.into()), true),
             Step::Hold { index, copy } => self.hold(index.into(), copy),
             Step::Arrive { index } => {
                 let index = usize::from(index) % self.held.len().max(1);
@@ -250,18 +250,18 @@ impl Run {
         if !self.net.hosts[host].up {
             return;
         }
-        let (now, number) = (self.net.now, self.ledger.messages.len());
-        let payload = ledger::payload(number, len);
+        let (now, number) = (self.net.now, self.history.messages.len());
+        let payload = history::payload(number, len);
         let order = if ordered { Order::Fifo } else { Order::None };
         if let Ok(sequence) = self.node(host).publish(now, topic_of(topic), &payload, order) {
-            let life = self.ledger.hosts[host].lives;
+            let life = self.history.hosts[host].lives;
             let message = Message { host, life, topic, ordered, sequence, len, at: now };
-            self.ledger.messages.push(message);
+            self.history.messages.push(message);
         }
         self.net.apply(host, &Input::Timeout);
     }
 
-    /// Takes a datagram, or a copy of it, out of those under way.
+    /// Takes a datagram, or a copy of it, out of those in flight.
     fn hold(&mut self, index: usize, copy: bool) {
         let index = index % self.net.packets.len().max(1);
         let packet = if copy {
@@ -280,19 +280,19 @@ impl Run {
     }
 
     fn restart(&mut self, host: usize) {
-        self.note_events();
+        self.record_events();
         self.net.restart(host, host as u32);
         self.begin(host);
         let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
         self.net.apply(host, &Input::Join { seeds });
     }
 
-    /// Enters the events since the last call into the ledger.
-    fn note_events(&mut self) {
+    /// Enters the events since the last call into the history.
+    fn record_events(&mut self) {
         for host in 0..HOSTS {
             for event in self.net.hosts[host].events.drain(..) {
                 if let Event::Topic(event) = event {
-                    self.ledger.note(host, &event, !self.setup.few);
+                    self.history.record(host, &event, !self.setup.few_origins);
                 }
             }
             let driven = &self.net.hosts[host].driven;
@@ -301,7 +301,7 @@ impl Run {
     }
 
     /// Ends all faults, and checks that nothing is missing without a gap.
-    fn settle(&mut self) {
+    fn heal_and_check(&mut self) {
         self.heal();
         self.net.loss = Loss::new(0, 0);
         for host in 0..HOSTS {
@@ -311,18 +311,18 @@ impl Run {
             let seeds = (0..HOSTS as u32).filter(|&seed| seed != host as u32).collect();
             self.net.apply(host, &Input::Join { seeds });
         }
-        self.net.run_until(PATIENCE, |net| net.all_see(HOSTS - 1));
-        self.net.pass(REPORTED, true);
+        self.net.run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1));
+        self.net.run_for(REPORT_TIMEOUT, true);
         // A last message on each topic shows what is missing.
         for host in 0..HOSTS {
             (0..TOPICS).for_each(|topic| self.publish(host, topic, true, LENGTHS[0]));
         }
-        self.net.pass(REPORTED, true);
-        self.note_events();
-        if !self.setup.few {
+        self.net.run_for(REPORT_TIMEOUT, true);
+        self.record_events();
+        if !self.setup.few_origins {
             let is_early = self.net.nodes().all(|node| node.stats().broadcast.evicted == 0)
-                && self.ledger.lasted(self.net.now) < self.setup.config().broadcast.window;
-            self.ledger.check_complete(is_early);
+                && self.history.elapsed(self.net.now) < self.setup.config().broadcast.window;
+            self.history.check_complete(is_early);
         }
         self.check_silence();
     }
@@ -330,16 +330,16 @@ impl Run {
     /// Checks that broadcasts cost nothing but the comparison of heads once the last message is old.
     fn check_silence(&mut self) {
         // A message that a node learns late stays for another window.
-        self.net.pass(2 * self.setup.config().broadcast.window, true);
+        self.net.run_for(2 * self.setup.config().broadcast.window, true);
         let sent = |net: &Net| {
             let mut sent: Vec<_> = net.nodes().map(|node| node.stats().sent.broadcast).collect();
             sent.iter_mut().for_each(|sent| sent.heads = 0);
             sent
         };
         let before = sent(&self.net);
-        self.net.pass(SILENT, true);
+        self.net.run_for(QUIET_PERIOD, true);
         assert_eq!(sent(&self.net), before, "broadcasts of old messages");
-        self.note_events();
+        self.record_events();
     }
 }
 

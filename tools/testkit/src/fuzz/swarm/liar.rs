@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::lie::{FIRST_MASK, Lie};
+use super::lie::{FIRST_FAKE_PEER, Lie};
 use crate::choices::Choices;
 use crate::forge::messages;
 use crate::swarm::forge::{Body, Token, kind, token};
-use crate::swarm::{Mask, Net, Packet};
+use crate::swarm::{FakePeer, Net, Packet};
 
 /// An address that the liar forges: it hears nothing there. No varint of it has another form, except in its last byte.
 const STRANGER: u32 = u32::MAX - 1;
 const STRANGER_BEGINS: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
 
 /// Number of messages that the liar remembers.
-const MEMORY: usize = 32;
+const MAX_REMEMBERED: usize = 32;
 
 pub(super) struct Liar {
     names: [u64; 4],
@@ -27,11 +27,11 @@ pub(super) struct Liar {
 }
 
 impl Liar {
-    /// Returns a liar whose first mask is a contact of all members.
+    /// Returns a liar whose first fake peer is a peer of all members.
     pub(super) fn new(net: &mut Net) -> Self {
         let names = [0, 1, 2, 3].map(|digit| digit << 62);
         for member in 0..net.members.len() {
-            assert!(net.befriend(Mask { name: names[0], address: FIRST_MASK }, member));
+            assert!(net.handshake(FakePeer { name: names[0], address: FIRST_FAKE_PEER }, member));
         }
         let (tokens, heard, credit, believed) = Default::default();
         Self { names, tokens, heard, credit, believed }
@@ -45,9 +45,9 @@ impl Liar {
                     self.credit.checked_sub(bytes.len()).expect("a stranger gets too much");
                 continue;
             }
-            for (kind, body) in messages(&net.trust.unseal(bytes)) {
+            for (kind, body) in messages(&net.security.unseal(bytes)) {
                 self.tokens.extend(token((kind, body)).map(|token| ((from, to), token)));
-                self.heard.truncate(MEMORY - 1);
+                self.heard.truncate(MAX_REMEMBERED - 1);
                 self.heard.push_front((kind, body.into()));
             }
         }
@@ -55,30 +55,33 @@ impl Liar {
 
     pub(super) fn act(&mut self, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
         let place = choices.pick(&[0, 0, 0, 0, 0, 1, 2, 3]);
-        let mask = Mask { name: self.names[place], address: FIRST_MASK + place as u32 };
-        let echo = self.tokens.get(&(member as u32, mask.address)).copied().unwrap_or_default();
+        let fake_peer =
+            FakePeer { name: self.names[place], address: FIRST_FAKE_PEER + place as u32 };
+        let echo =
+            self.tokens.get(&(member as u32, fake_peer.address)).copied().unwrap_or_default();
         let action = choices.below(16);
-        let mut lie = Lie { net, choices, own: mask.name, echo };
+        let mut lie = Lie { net, choices, own: fake_peer.name, echo };
         let messages = match action {
             0 => {
-                net.befriend(mask, member);
+                net.handshake(fake_peer, member);
                 return;
             }
             1 => {
                 self.names[place] = lie.name();
-                net.befriend(Mask { name: self.names[place], ..mask }, member);
+                net.handshake(FakePeer { name: self.names[place], ..fake_peer }, member);
                 return;
             }
             2 => return crowd(lie.name(), net, member, choices),
             3 => {
                 let messages = lie.messages();
-                let packet = net.packet(Mask { address: STRANGER, ..mask }, member, &messages);
+                let packet =
+                    net.packet(FakePeer { address: STRANGER, ..fake_peer }, member, &messages);
                 self.credit += 3 * packet.bytes.len();
                 let _ = net.receive(packet);
                 return;
             }
             4 => {
-                let mut packet = net.packet(mask, member, &[]);
+                let mut packet = net.packet(fake_peer, member, &[]);
                 packet.bytes.truncate(choices.below(64));
                 packet.bytes.extend(noise(choices));
                 if !names_stranger(&packet.bytes) {
@@ -90,10 +93,10 @@ impl Liar {
             6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(14) as u8),
             7 | 8 => self.repeat(choices),
             15 => {
-                // A mask takes the name of another one, whose cookie it may have.
+                // A fake peer takes the name of another one, whose cookie it may have.
                 let (tail, name) = (lie.nat_info(), lie.choices.pick(&self.names));
                 self.names[place] = name;
-                net.befriend_with(Mask { name, ..mask }, member, &tail);
+                net.handshake_with(FakePeer { name, ..fake_peer }, member, &tail);
                 return;
             }
             _ => lie.messages(),
@@ -101,7 +104,7 @@ impl Liar {
         let doubts = |net: &Net| net.members[member].stats().datagrams.unsolicited;
         let before = doubts(net);
         if !names_stranger(&messages)
-            && net.tell(mask, member, &messages).is_ok()
+            && net.inject(fake_peer, member, &messages).is_ok()
             && doubts(net) == before
         {
             self.believed.extend(messages.first());
@@ -110,7 +113,8 @@ impl Liar {
 
     /// Returns a message of a member, perhaps with one byte changed.
     fn repeat(&self, choices: &mut Choices<'_>) -> Vec<u8> {
-        let (kind, mut body) = self.heard.get(choices.below(MEMORY)).cloned().unwrap_or_default();
+        let (kind, mut body) =
+            self.heard.get(choices.below(MAX_REMEMBERED)).cloned().unwrap_or_default();
         if let Some(byte) = body.get_mut(choices.below(256)) {
             *byte ^= choices.byte();
         }
@@ -118,7 +122,7 @@ impl Liar {
     }
 }
 
-/// Returns whether messages may refer to the stranger. A member pings whom its contacts name.
+/// Returns whether messages may refer to the stranger. A member pings whom its peers name.
 fn names_stranger(messages: &[u8]) -> bool {
     messages.windows(STRANGER_BEGINS.len()).any(|bytes| bytes == STRANGER_BEGINS)
 }
@@ -128,12 +132,12 @@ fn noise(choices: &mut Choices<'_>) -> Vec<u8> {
     choices.bytes(len)
 }
 
-/// Offers a member contacts around a name, which then fall silent.
+/// Offers a member peers around a name, which then fall silent.
 fn crowd(name: u64, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
-    let (first, shift) = (FIRST_MASK + u32::from(choices.byte()), choices.below(64));
+    let (first, shift) = (FIRST_FAKE_PEER + u32::from(choices.byte()), choices.below(64));
     for number in 0..choices.pick(&[3, 3, 7, 33]) {
-        net.befriend(
-            Mask { name: name ^ u64::from(number) << shift, address: first + number },
+        net.handshake(
+            FakePeer { name: name ^ u64::from(number) << shift, address: first + number },
             member,
         );
     }

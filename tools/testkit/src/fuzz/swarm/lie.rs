@@ -3,11 +3,12 @@
 use crate::choices::Choices;
 use crate::swarm::Net;
 use crate::swarm::forge::{
-    Author, Body, Copy, Token, ack, ask, have, kind, nat_info, peer, ping, punch_request, with_tail,
+    Author, Body, MessageCopy, Token, ack, ask, have, kind, nat_info, peer, ping, punch_request,
+    with_tail,
 };
 
 /// The first address of the liar, and its number as an author.
-pub(super) const FIRST_MASK: u32 = 8;
+pub(super) const FIRST_FAKE_PEER: u32 = 8;
 const AUTHOR: u8 = 100;
 
 /// Choices beyond the kinds of messages.
@@ -31,9 +32,9 @@ impl Lie<'_, '_> {
     fn message(&mut self) -> Vec<u8> {
         let (kind, body) = (kind::PING + self.choices.below(20) as u8, Body::default());
         match kind {
-            kind::PING | kind::ACK => self.greeting(kind),
-            PING_WITH_NAT => with_tail(&self.greeting(kind::PING), &self.nat_info()),
-            ACK_WITH_NAT => with_tail(&self.greeting(kind::ACK), &self.nat_info()),
+            kind::PING | kind::ACK => self.ping_or_ack(kind),
+            PING_WITH_NAT => with_tail(&self.ping_or_ack(kind::PING), &self.nat_info()),
+            ACK_WITH_NAT => with_tail(&self.ping_or_ack(kind::ACK), &self.nat_info()),
             kind::BYE => body.raw([self.choices.below(3) as u8]).message(kind),
             kind::REFERRAL | kind::PUNCH => self.peers(kind),
             kind::PUNCH_REQUEST => punch_request(self.name(), self.name()),
@@ -63,7 +64,7 @@ impl Lie<'_, '_> {
     }
 
     /// Returns a ping or an ack.
-    fn greeting(&mut self, kind: u8) -> Vec<u8> {
+    fn ping_or_ack(&mut self, kind: u8) -> Vec<u8> {
         let (name, interest, is_walk) = (self.name(), self.interest(), self.choices.flag());
         match kind {
             kind::PING => ping(name, interest, is_walk, self.number()),
@@ -89,8 +90,9 @@ impl Lie<'_, '_> {
             3 => body.name(self.origin()).varints([self.number()]),
             _ => {
                 let author = self.author();
-                let mut copy = Copy { age: self.age(), ..Copy::new(&author, self.number()) };
-                self.bend(&mut copy);
+                let mut copy =
+                    MessageCopy { age: self.age(), ..MessageCopy::new(&author, self.number()) };
+                self.mutate(&mut copy);
                 return copy.head([self.number(), self.number(), self.age().into()]);
             }
         };
@@ -113,9 +115,10 @@ impl Lie<'_, '_> {
             author.credentials.resize(self.choices.pick(&[0, 32, 33, 96]), 0);
         }
         let payload = vec![self.choices.byte(); self.choices.pick(&[0, 1, 1, 300, 1_000, 3_000])];
-        let mut copy = Copy { payload: &payload, ..Copy::new(&author, self.number()) };
+        let mut copy =
+            MessageCopy { payload: &payload, ..MessageCopy::new(&author, self.number()) };
         for _ in 0..self.choices.below(6) {
-            self.bend(&mut copy);
+            self.mutate(&mut copy);
         }
         let (mut messages, stride) = (Vec::new(), self.choices.pick(&[1, 2]));
         for _ in 0..self.choices.pick(&[1, 1, 2, 3, 8]) {
@@ -130,7 +133,7 @@ impl Lie<'_, '_> {
     }
 
     /// Changes one field.
-    fn bend(&mut self, copy: &mut Copy<'_>) {
+    fn mutate(&mut self, copy: &mut MessageCopy<'_>) {
         let below = copy.sequence.max(1);
         match self.choices.below(12) {
             0 => copy.origin = self.origin(),
@@ -151,12 +154,12 @@ impl Lie<'_, '_> {
 
     /// Returns one of the liar's lives, or a member with the liar's key.
     fn author(&mut self) -> Author {
-        let trust = self.net.trust;
-        let mut author = trust.author(AUTHOR, self.choices.pick(&[0, 0, 0, 0, 1, 2, 3, 4]));
+        let security = self.net.security;
+        let mut author = security.author(AUTHOR, self.choices.pick(&[0, 0, 0, 0, 1, 2, 3, 4]));
         let number = self.choices.below(16);
         if let Some(member) = self.net.members.get(number) {
             Author { id: author.id, life: author.life, credentials: author.credentials, .. } =
-                trust.author(number as u8, member.life());
+                security.author(number as u8, member.life());
         }
         author
     }

@@ -1,7 +1,7 @@
-//! A fuzz target with a few members of a swarm on a bad network, and a liar who becomes their contact. The network
-//! checks the contract of each call, the ledger what applications hear, and the liar what a stranger gets.
+//! A fuzz target with a few members of a swarm on a bad network, and a liar who becomes their peer. The network
+//! checks the contract of each call, the history what applications hear, and the liar what a stranger gets.
 
-mod ledger;
+mod history;
 mod liar;
 mod lie;
 
@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use gossip_core::Order;
 use gossip_core::swarm::{Config, Stats, Swarm, Verdict};
-use ledger::Ledger;
+use history::History;
 use liar::Liar;
 
 use super::bounds::allocated;
 use crate::choices::Choices;
 use crate::swarm::Net;
-use crate::swarm::trust::Trust;
+use crate::swarm::security::Security;
 
 /// Numbers of steps and of datagrams of one member after which a run ends.
 const MAX_STEPS: u8 = 200;
@@ -49,7 +49,7 @@ pub fn swarm(input: &[u8]) -> Outcome {
 
 struct Run {
     net: Net,
-    ledger: Ledger,
+    history: History,
     liar: Option<Liar>,
 }
 
@@ -59,9 +59,9 @@ impl Run {
         let is_sealed = choices.below(8) == 1;
         let is_signed = choices.below(16) == 1;
         let (count, has_liar) = (2 + choices.below(5) as u8, choices.flag());
-        let mut net = Net::joined(count, Trust { is_sealed, is_signed }, &config(choices));
+        let mut net = Net::joined(count, Security { is_sealed, is_signed }, &config(choices));
         let liar = has_liar.then(|| Liar::new(&mut net));
-        Self { ledger: Ledger::new(&net, has_liar), net, liar }
+        Self { history: History::new(&net, has_liar), net, liar }
     }
 
     fn step(&mut self, step: u8, choices: &mut Choices<'_>) {
@@ -71,9 +71,11 @@ impl Run {
         }
         match choices.below(32) {
             0..8 => self.publish(member, step, choices),
-            8..14 => self.judge(choices),
-            14..22 => self.disturb(choices),
-            22..28 => self.net.pass(Duration::from_millis(choices.pick(&[0, 5, 40, 200, 1_100]))),
+            8..14 => self.validate_pending(choices),
+            14..22 => self.inject_fault(choices),
+            22..28 => {
+                self.net.run_for(Duration::from_millis(choices.pick(&[0, 5, 40, 200, 1_100])));
+            }
             28 | 29 => {
                 // The time in a token wraps after 2^32 microseconds.
                 let jump =
@@ -94,7 +96,7 @@ impl Run {
             let payload: Vec<u8> = (turn..turn + len).map(|at| (at % 251) as u8 ^ step).collect();
             let result = self.net.call(member, |swarm, now| swarm.publish(now, &payload, order));
             if let Ok(sequence) = result {
-                self.ledger.on_published(&self.net.members[member], sequence, order, payload);
+                self.history.on_published(&self.net.members[member], sequence, order, payload);
             } else {
                 // A small window makes a slow pace.
                 self.net.now = self.net.now + Duration::from_millis(300);
@@ -103,46 +105,47 @@ impl Run {
         }
     }
 
-    /// Judges some of the last messages that were pending, whether they still are or not.
-    fn judge(&mut self, choices: &mut Choices<'_>) {
+    /// Validates some of the last messages that were pending, whether they still are or not.
+    fn validate_pending(&mut self, choices: &mut Choices<'_>) {
         let verdict =
             choices.pick(&[Verdict::Accept, Verdict::Accept, Verdict::Ignore, Verdict::Reject]);
-        let places = (0..self.ledger.tickets.len()).rev().skip(choices.below(16));
+        let places = (0..self.history.tickets.len()).rev().skip(choices.below(16));
         for place in places.take(choices.pick(&[1, 1, 4, 64])) {
-            let (member, ticket, _) = self.ledger.tickets[place];
+            let (member, ticket, _) = self.history.tickets[place];
             if self.net.call(member, |swarm, now| swarm.judge(now, ticket, verdict)) {
                 assert!(!self.net.call(member, |swarm, now| swarm.judge(now, ticket, verdict)));
-                self.ledger.on_verdict(place, verdict);
+                self.history.on_validated(place, verdict);
             }
         }
     }
 
-    fn disturb(&mut self, choices: &mut Choices<'_>) {
-        let Net { packets, deaf, losses, .. } = &mut self.net;
+    fn inject_fault(&mut self, choices: &mut Choices<'_>) {
+        let Net { packets, blackholed, loss_pattern, .. } = &mut self.net;
         let place = choices.below(packets.len().clamp(1, 256));
         match choices.below(8) {
             0 => drop(packets.remove(place)),
             1 => packets.extend(packets.get(place).cloned()),
             2 => packets.rotate_left(place),
             3 => packets.make_contiguous().reverse(),
-            4 => *deaf = choices.byte(),
-            5 => *losses = choices.word(),
-            6 => (*deaf, *losses) = (0, 0),
+            4 => *blackholed = choices.byte(),
+            5 => *loss_pattern = choices.word(),
+            6 => (*blackholed, *loss_pattern) = (0, 0),
             _ => (0..=place).for_each(|_| _ = self.net.step()),
         }
     }
 
     fn restart(&mut self, member: usize, step: u8) {
         let net = &mut self.net;
-        let (local, config) = (net.trust.local(member as u8), net.members[member].config().clone());
+        let (local, config) =
+            (net.security.local(member as u8), net.members[member].config().clone());
         net.members[member] = Swarm::new(net.now, local, config, [!step; 32]).unwrap();
         net.call(member, |swarm, now| swarm.set_seeds(now, [0, 1]));
-        self.ledger.on_restart(member);
+        self.history.on_restart(member);
     }
 
     fn observe(&mut self) {
         for (member, event) in self.net.events.drain(..) {
-            self.ledger.on_event(member, event);
+            self.history.on_event(member, event);
         }
         match &mut self.liar {
             Some(liar) => liar.listen(&mut self.net),
@@ -156,10 +159,10 @@ impl Run {
             let (_clone, heap) = allocated(|| swarm.clone());
             assert!(heap <= MAX_HEAP, "{heap} bytes of heap");
         }
-        (self.net.deaf, self.net.losses) = (0, 0);
-        self.net.pass(Duration::from_millis(600));
+        (self.net.blackholed, self.net.loss_pattern) = (0, 0);
+        self.net.run_for(Duration::from_millis(600));
         self.net.now = self.net.now + self.net.members[0].config().broadcast.window;
-        self.net.pass(Duration::ZERO);
+        self.net.run_for(Duration::ZERO);
         self.observe();
         let stats: Vec<_> = self.net.members.iter().map(|swarm| *swarm.stats()).collect();
         assert!(self.liar.is_some() || stats.iter().all(|stats| stats.broadcast.forged == 0));
@@ -176,13 +179,13 @@ fn config(choices: &mut Choices<'_>) -> Config {
         config.reconnect_interval = 4 * config.ping_interval;
         config.leave_timeout = Duration::from_millis(choices.pick(&[1_000, 0]));
         config.bytes_per_second = choices.pick(&[1 << 20, 1 << 30, 1 << 12]);
-        config.queues.max_events = choices.pick(&[4_096, 4_096, ledger::FEW_EVENTS]);
+        config.queues.max_events = choices.pick(&[4_096, 4_096, history::FEW_EVENTS]);
         config.queues.max_transmits = choices.pick(&[4_096, 4_096, 16]);
         let broadcast = &mut config.broadcast;
         broadcast.window = Duration::from_secs(choices.pick(&[1, 3, 30]));
         broadcast.hold = Duration::from_millis(choices.pick(&[30_000, 300, 10]));
         broadcast.window_bytes = choices.pick(&[4_096, 16_384, 256 << 10]);
         broadcast.max_payload = broadcast.window_bytes / 4;
-        broadcast.max_origins = choices.pick(&[ledger::ALL_ORIGINS, ledger::ALL_ORIGINS, 2, 4]);
+        broadcast.max_origins = choices.pick(&[history::ALL_ORIGINS, history::ALL_ORIGINS, 2, 4]);
     })
 }

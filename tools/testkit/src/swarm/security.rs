@@ -16,13 +16,13 @@ const SECRET: [u8; 32] = [7; 32];
 const HEAD: usize = ENVELOPE + 4 + 24;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Trust {
+pub struct Security {
     pub is_sealed: bool,
     /// Whether origins sign, and need a certificate.
     pub is_signed: bool,
 }
 
-impl Trust {
+impl Security {
     pub fn local(self, number: u8) -> Local {
         let local = Local::new(Author::open(number).id).name(SWARM);
         let local =
@@ -53,7 +53,7 @@ impl Trust {
         let nonce = [&life[..4], &session, &[0; 6], &number[..6]].concat();
         let head = [&[0x11], &plain[1..ENVELOPE], &id, &nonce].concat();
         let mut text = messages.to_vec();
-        let tag = crypt(&head, &mut text);
+        let tag = apply_cipher(&head, &mut text);
         [&head[..], &text, &tag].concat()
     }
 
@@ -64,13 +64,13 @@ impl Trust {
         }
         bytes.truncate(bytes.len() - 16);
         let (head, text) = bytes.split_at_mut(HEAD);
-        crypt(head, text);
+        apply_cipher(head, text);
         self.forge().datagram(0, text)
     }
 }
 
 /// Encrypts a text, and returns its tag. The cipher is a stream, so this also decrypts.
-fn crypt(head: &[u8], text: &mut [u8]) -> [u8; 16] {
+fn apply_cipher(head: &[u8], text: &mut [u8]) -> [u8; 16] {
     let cipher = XChaCha20Poly1305::new(&derive::<32>(b"gossip seal\x01").into());
     let (nonce, around) = (head.last_chunk::<24>().unwrap(), [head, &[0; 17]].concat());
     cipher.encrypt_inout_detached(nonce.into(), &around, text.into()).unwrap().into()

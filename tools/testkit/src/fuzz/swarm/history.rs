@@ -1,4 +1,4 @@
-//! The laws of what applications hear.
+//! The invariants of what applications hear.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -27,9 +27,9 @@ struct Stream {
     accepted: BTreeSet<Vec<u8>>,
 }
 
-pub(super) struct Ledger {
+pub(super) struct History {
     ids: Vec<NodeId>,
-    is_judged: bool,
+    validates: bool,
     /// Whether nobody can publish in the name of a member.
     is_authentic: bool,
     /// Whether members have room to remember all origins.
@@ -42,13 +42,13 @@ pub(super) struct Ledger {
     pub(super) tickets: Vec<(usize, Ticket, Message)>,
 }
 
-impl Ledger {
+impl History {
     pub(super) fn new(net: &Net, has_liar: bool) -> Self {
         let config = net.members[0].config();
         Self {
             ids: net.members.iter().map(Swarm::id).collect(),
-            is_judged: config.judge,
-            is_authentic: !has_liar || net.trust.is_signed,
+            validates: config.judge,
+            is_authentic: !has_liar || net.security.is_signed,
             remembers: config.broadcast.max_origins == ALL_ORIGINS,
             // A short queue may drop a gap, and says so only behind the next message.
             may_skip: vec![has_liar || config.queues.max_events == FEW_EVENTS; net.members.len()],
@@ -75,8 +75,8 @@ impl Ledger {
         self.streams.retain(|(other, _), _| *other != member);
     }
 
-    /// Notes the verdict on the ticket at a place.
-    pub(super) fn on_verdict(&mut self, place: usize, verdict: Verdict) {
+    /// Notes the validation result for the ticket at a place.
+    pub(super) fn on_validated(&mut self, place: usize, verdict: Verdict) {
         let (member, _, message) = &self.tickets[place];
         let stream = self.streams.entry((*member, (message.origin, message.life))).or_default();
         if verdict == Verdict::Accept {
@@ -90,7 +90,7 @@ impl Ledger {
         match event {
             Event::Message(message) => self.on_message(member, &message),
             Event::Pending { ticket, message } => {
-                assert!(self.is_judged);
+                assert!(self.validates);
                 self.authenticate(&message);
                 self.tickets.push((member, ticket, message));
             }
@@ -122,7 +122,7 @@ impl Ledger {
     fn on_message(&mut self, member: usize, message: &Message) {
         let (order, sequence) = (self.authenticate(message), message.sequence);
         let stream = self.streams.entry((member, (message.origin, message.life))).or_default();
-        if self.is_judged && message.origin != self.ids[member] {
+        if self.validates && message.origin != self.ids[member] {
             assert!(stream.accepted.contains(&message.payload), "not accepted: {message:?}");
         }
         let Some(order) = order.filter(|_| self.remembers) else { return };

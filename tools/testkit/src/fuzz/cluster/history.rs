@@ -51,9 +51,9 @@ impl Gap {
     }
 }
 
-/// The ledger of a run.
+/// The history of a run.
 #[derive(Clone, Debug)]
-pub(super) struct Ledger {
+pub(super) struct History {
     pub(super) messages: Vec<Message>,
     pub(super) hosts: [Host; HOSTS],
     began: Instant,
@@ -62,14 +62,14 @@ pub(super) struct Ledger {
     large: usize,
 }
 
-impl Ledger {
+impl History {
     pub(super) fn new(now: Instant) -> Self {
         let hosts = std::array::from_fn(|_| Host::default());
         Self { messages: Vec::new(), hosts, began: now, reported: 0, gaps: 0, large: 0 }
     }
 
     /// Returns how long the run has lasted.
-    pub(super) fn lasted(&self, now: Instant) -> Duration {
+    pub(super) fn elapsed(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.began)
     }
 
@@ -93,7 +93,7 @@ impl Ledger {
 
     /// Enters an event, and checks that it is true. A host that `remembers` reports nothing twice, and
     /// keeps the order.
-    pub(super) fn note(&mut self, host: usize, event: &TopicEvent, remembers: bool) {
+    pub(super) fn record(&mut self, host: usize, event: &TopicEvent, remembers: bool) {
         match *event {
             TopicEvent::Published { topic, origin, sequence, ref payload, .. } => {
                 let number = self.number(payload);
@@ -107,7 +107,7 @@ impl Ledger {
                 self.reported += 1;
                 self.large += usize::from(message.len > 400);
                 if remembers {
-                    self.note_report(host, number, message);
+                    self.record_message(host, number, message);
                 }
             }
             TopicEvent::Gap { topic, origin, first: 0, last: 0 } => {
@@ -118,14 +118,14 @@ impl Ledger {
                 let (origin, topic) = (host_with(origin), number_of(topic));
                 self.gaps += 1;
                 if remembers {
-                    self.note_gap(host, Gap { origin, topic, first, last });
+                    self.record_gap(host, Gap { origin, topic, first, last });
                 }
             }
             _ => {}
         }
     }
 
-    fn note_report(&mut self, host: usize, number: usize, message: Message) {
+    fn record_message(&mut self, host: usize, number: usize, message: Message) {
         let Message { host: origin, life, topic, sequence, ordered, .. } = message;
         let is_first_life = self.hosts[origin].lives == 1;
         let Host { reported, last, gaps, .. } = &mut self.hosts[host];
@@ -142,7 +142,7 @@ impl Ledger {
         }
     }
 
-    fn note_gap(&mut self, host: usize, gap: Gap) {
+    fn record_gap(&mut self, host: usize, gap: Gap) {
         let Gap { origin, topic, first, last } = gap;
         assert!(first <= last);
         // A gap does not say of which life it is.

@@ -10,7 +10,7 @@ pub fn address(index: u32) -> SocketAddr {
     (Ipv4Addr::from_bits(0x0a00_0000 + index), 7946).into()
 }
 
-pub fn newcomer(index: u32, config: &Config) -> Node {
+pub fn new_node(index: u32, config: &Config) -> Node {
     let id = NodeId::from_u128((u128::from(index) << 96) + 1);
     let local = Local::new(id, Epoch::new(1_700_000_000_000).unwrap(), address(index));
     let mut seed = [1; 32];
@@ -37,13 +37,13 @@ pub fn discard(node: &mut Node) {
     while node.poll_event().is_some() {}
 }
 
-/// Makes nodes 1 to `count - 1` join through node 0, the teacher.
-pub fn teach(teacher: &mut Node, count: u32, config: &Config) {
+/// Makes nodes 1 to `count - 1` join through node 0.
+pub fn populate(seed_node: &mut Node, count: u32, config: &Config) {
     for index in 1..count {
-        let mut joiner = newcomer(index, config);
+        let mut joiner = new_node(index, config);
         joiner.join(NOW, [address(0)]);
-        deliver(&mut joiner, teacher);
-        discard(teacher);
+        deliver(&mut joiner, seed_node);
+        discard(seed_node);
     }
-    assert_eq!(teacher.live_peer_count() + 1, count as usize);
+    assert_eq!(seed_node.live_peer_count() + 1, count as usize);
 }
