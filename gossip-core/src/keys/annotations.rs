@@ -27,7 +27,7 @@ impl ReplicatedKeys {
             Ok(Some(change)) => self.on_key_change(base, change, Some(0), None),
             Ok(None) => {}
             Err(_) => {
-                base.state.stats.seal.unannounced += u64::from(annotation == Annotation::Keyring)
+                base.state.stats.seal.unannounced += u64::from(annotation == Annotation::Keyring);
             }
         }
     }

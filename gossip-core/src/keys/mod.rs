@@ -11,6 +11,7 @@ pub(crate) mod convergence;
 pub(crate) mod drift;
 pub(crate) mod encode;
 pub(crate) mod handle;
+pub(crate) mod join;
 pub(crate) mod message;
 pub(crate) mod pieces;
 pub(crate) mod quarantine;
@@ -31,7 +32,7 @@ use survey::Survey;
 use transfer::Transfer;
 
 use crate::id::ShortId;
-use crate::member::Change;
+use crate::member::{Change, Group};
 use crate::membership::Membership;
 use crate::membership::context::State;
 use crate::membership::detector::message::Ack;
@@ -59,6 +60,8 @@ pub(crate) struct ReplicatedKeys {
     transfer: Transfer,
     clocks: Clocks,
     survey: Survey,
+    /// When to ask a member with keys for a welcome, if the last seed had none.
+    rejoin_at: Option<Instant>,
     /// Whether there are live members of minor version 0, and until when this counts.
     old_peers: (Instant, bool),
     store_full_reported: bool,
@@ -79,6 +82,7 @@ impl ReplicatedKeys {
             transfer: Transfer::new(now),
             clocks: Clocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
+            rejoin_at: None,
             old_peers: (now, false),
             store_full_reported: false,
         }
@@ -94,7 +98,11 @@ impl ReplicatedKeys {
         id: NodeId,
         change: &Change,
     ) {
-        if change.before == Some(Status::Dead) && change.after.is_live() {
+        let has_keys = base.state.table.is_live_in(&id, Group::Keys);
+        if has_keys {
+            self.seek_seed(base);
+        }
+        if change.before == Some(Status::Dead) && has_keys {
             self.convergence.fall_behind(&StoreContext::new(base, &self.store), None);
         }
         self.void_keys(base, id);
@@ -145,12 +153,12 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::MemberRemoved { id } => self.void_keys(base, id),
             Notice::Annotate { annotation, value } => self.annotate(base, annotation, value),
             Notice::Probed { id } => self.check_zone(base, id),
-            Notice::Digest { from, digest } => {
+            Notice::Digest { from, digest } if !base.state.table.is_outside(&from, Group::Keys) => {
                 self.replication.on_digest(&mut base.cx(), &self.store, from, digest);
                 self.on_keys_contact(base, from, digest);
             }
             Notice::Exchange { with, prefer_request } => {
-                self.begin_exchange(base, with, prefer_request)
+                self.begin_exchange(base, with, prefer_request);
             }
             Notice::Replied { request, end, delivered }
                 if matches!(request.kind, RequestKind::Sync { .. }) =>
@@ -158,12 +166,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 self.on_page_reply(base, request, end, delivered);
             }
             Notice::RequestFailed { request } => self.on_request_failed(base, request),
-            Notice::Joined { seed, stamp } => {
-                self.replication.reconciler.catch_up_if_different();
-                self.on_reading(base, stamp);
-                self.convergence
-                    .fall_behind(&StoreContext::new(base, &self.store), stamp.0.map(|_| seed));
-            }
+            Notice::Joined { seed, stamp } => self.on_joined(base, seed, stamp),
             Notice::NewGeneration if self.store.renew(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
@@ -198,6 +201,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         if is_round_due {
             self.converge(base);
         }
+        self.seek_seed(base);
         self.survey_zones(base);
     }
 
@@ -235,6 +239,9 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         is_ping: bool,
         writer: &mut Writer<'_>,
     ) {
+        if to.is_some_and(|to| base.state.table.is_outside(&to, Group::Keys)) {
+            return;
+        }
         let cx = &StoreContext::new(base, &self.store);
         if is_ping {
             self.clocks.tell(cx, writer);

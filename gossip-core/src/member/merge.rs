@@ -245,9 +245,10 @@ impl<A: Address> Table<A> {
         self.expiry.set(id, now + left, ());
     }
 
-    /// Updates the member's share of the fingerprint, its advert and its zone.
+    /// Updates the member's share of the fingerprint, its advert, its zone and its groups.
     pub(super) fn recount(&mut self, slot: u32) {
         self.relist(slot);
+        self.regroup(slot);
         let entry = self.slot(slot);
         let is_visible = !entry.expired;
         let share = if is_visible { share(self.cluster, &entry.member) } else { 0 };

@@ -15,13 +15,15 @@ use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
 
 use super::accusation::{Accusation, Level};
-use super::{Changes, tags};
+use super::{Changes, Group, tags};
 use crate::{Epoch, Incarnation, NodeId};
 
 /// Stored metadata. The usual short metadata needs no heap.
 pub(crate) type Meta = SmallVec<[u8; 16]>;
 
-/// The lowest and the highest minor version of the wire format that this build understands.
+/// The lowest and the highest minor version of the wire format that this build understands. In a claim, the
+/// upper two bits of the lowest one are those of the [`Group`]s that the member is not in. All releases store, sign and
+/// pass on that byte, while they would drop a new field.
 pub(crate) const VERSIONS: [u8; 2] = [0, 2];
 
 /// The stage of its life that a node claims.
@@ -79,6 +81,11 @@ impl<A, M> Claim<A, M> {
     /// Returns the fields that the member signs with its metadata.
     pub(crate) fn signed(&self) -> (Incarnation, Phase, [u8; 2], &A) {
         (self.incarnation, self.phase, self.versions, &self.address)
+    }
+
+    /// Returns whether the member has the protocol of a group attached.
+    pub(crate) fn is_in(&self, group: Group) -> bool {
+        self.versions[0] & group as u8 == 0
     }
 
     /// Returns whether the member answers stability checks, as all do from the minor version 1 on.
@@ -233,6 +240,24 @@ impl<A> Member<A> {
     /// metadata holds no [`Tags`](crate::Tags).
     pub fn tags(&self) -> impl Iterator<Item = (&str, &str)> {
         tags::pairs(self.meta())
+    }
+
+    /// Returns whether the member has [replicated keys](crate::NodeBuilder::keys). Otherwise it neither holds nor owns
+    /// any.
+    #[must_use]
+    pub fn has_keys(&self) -> bool {
+        self.claim.is_in(Group::Keys)
+    }
+
+    /// Returns whether the member has [topics](crate::NodeBuilder::topics). Otherwise it gets no message to all members,
+    /// and counts as declining each query.
+    #[must_use]
+    pub fn has_topics(&self) -> bool {
+        self.claim.is_in(Group::Topics)
+    }
+
+    pub(crate) fn is_live_in(&self, group: Group) -> bool {
+        self.status().is_live() && self.claim.is_in(group)
     }
 
     /// Returns the epoch of the member's present life.

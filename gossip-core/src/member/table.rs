@@ -4,10 +4,9 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use smallvec::SmallVec;
-
 use super::addresses::Addresses;
 use super::annotations::{Annotation, Annotations};
+use super::groups::Groups;
 use super::zone::index::{Place, Zones};
 use super::{Claim, Member, Meta, Slot, Status};
 use crate::id::ShortId;
@@ -15,7 +14,6 @@ use crate::replica::{Records, grow, only};
 use crate::signed::Proofs;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
-use crate::util::rng::Rng;
 use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 
 /// The slot of this node.
@@ -39,6 +37,7 @@ pub(crate) struct Table<A> {
     pub(super) addresses: Addresses,
     pub(crate) zones: Zones,
     annotations: Annotations,
+    pub(super) groups: Groups,
     /// The members after the end of their retention, the oldest first. Some may have come back.
     remembered: VecDeque<NodeId>,
     /// When each of those expires, and later when the table forgets it.
@@ -65,6 +64,7 @@ impl<A: Address> Table<A> {
             addresses: Addresses::default(),
             zones: Zones::default(),
             annotations: Annotations::default(),
+            groups: Groups::default(),
             expiry: Deadlines::new(secret),
             cluster,
             secret,
@@ -255,54 +255,6 @@ impl<A: Address> Table<A> {
         &self.departed
     }
 
-    /// Draws up to `count` distinct live members that fit at random. It shuffles a short list, and so
-    /// misses no member that fits. From a long list it makes a bounded number of draws.
-    pub(crate) fn sample(
-        &self,
-        rng: &mut Rng,
-        count: usize,
-        mut fits: impl FnMut(&Slot<A>) -> bool,
-    ) -> SmallVec<[NodeId; 8]> {
-        const SHORT: usize = 64;
-        let list = &self.live[..];
-        let mut drawn = SmallVec::new();
-        let mut take = |slot: u32, drawn: &mut SmallVec<[NodeId; 8]>| {
-            let slot = self.slot(slot);
-            if !drawn.contains(&slot.member.id) && fits(slot) {
-                drawn.push(slot.member.id);
-            }
-        };
-        if list.len() <= SHORT {
-            let mut order = SmallVec::<[u32; SHORT]>::from_slice(list);
-            while drawn.len() < count && !order.is_empty() {
-                let slot = order.swap_remove(rng.below(order.len()));
-                take(slot, &mut drawn);
-            }
-        } else {
-            for _ in 0..4 * count + 16 {
-                if drawn.len() == count {
-                    break;
-                }
-                take(list[rng.below(list.len())], &mut drawn);
-            }
-        }
-        drawn
-    }
-
-    /// Draws up to `count` distinct live members at random, among those that have answered this node. It
-    /// reads the whole list.
-    pub(crate) fn sample_verified(&self, rng: &mut Rng, count: usize) -> Vec<NodeId> {
-        let mut drawn = Vec::new();
-        for (index, slot) in self.live().filter(|slot| slot.is_verified()).enumerate() {
-            if drawn.len() < count {
-                drawn.push(slot.member.id);
-            } else if let Some(place) = drawn.get_mut(rng.below(index + 1)) {
-                *place = slot.member.id;
-            }
-        }
-        drawn
-    }
-
     /// Returns a secret hash of a member's address, and of the source to which a NAT maps it.
     pub(crate) fn mapping_hash(&self, slot: &Slot<A>, source: &A) -> u64 {
         self.address_hash(&slot.member.claim.address).rotate_left(1) ^ self.address_hash(source)
@@ -433,6 +385,7 @@ impl<A: Address> Table<A> {
         self.addresses.remove(hash, slot);
         self.annotations.clear(slot);
         let removed = self.records.remove(slot);
+        self.ungroup(removed.short, slot);
         if self.zones.is_used() {
             self.zones.set(slot, removed.short, Place::Absent);
         }

@@ -3,8 +3,9 @@
 use smallvec::SmallVec;
 
 use super::protocol::Protocols;
+use super::rumor::Rumors;
 use super::{Membership, claim, detector, direct, join, repair, rumor};
-use crate::member::Phase;
+use crate::member::{Group, Phase};
 use crate::replica::{Set, View};
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft, RumorDraft};
 use crate::transport::source::{Reply, Source};
@@ -63,7 +64,7 @@ impl<A: Address> Membership<A> {
         let Ok(message) = Message::read(kind, body) else { return };
         match message {
             Message::Detector(message) => {
-                self.on_detector_message(protocols, message, source, reply)
+                self.on_detector_message(protocols, message, source, reply);
             }
             Message::Member(message) => self.on_member_message(protocols, message, source, reply),
             Message::Rumor(rumor::message::Message::Adverts(_, items)) => {
@@ -80,7 +81,7 @@ impl<A: Address> Membership<A> {
             }
             Message::Join(message) => self.on_join_message(message, source, reply),
             Message::Direct(direct::message::Message::Payload(payload)) => {
-                self.on_payload(payload, source, reply)
+                self.on_payload(payload, source, reply);
             }
             Message::Claim(claim::message::Message::Standing(standing)) => {
                 let believed = if self.is_signed() {
@@ -151,7 +152,8 @@ impl<A: Address> Membership<A> {
         draft: &mut Draft,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let (cx, second) = (&mut self.state.cx(), protocols.replica().map(|(view, _)| view));
+        let second = self.shared_replica(protocols, to).map(|(view, _)| view);
+        let cx = &mut self.state.cx();
         match draft {
             Draft::Detector(draft) => {
                 draft.write(cx, second, writer);
@@ -168,6 +170,18 @@ impl<A: Address> Membership<A> {
         false
     }
 
+    /// Returns the records that a protocol replicates and their rumours, unless a member is known to have no such records.
+    pub(super) fn shared_replica<'p>(
+        &self,
+        protocols: &'p Protocols<'_, A>,
+        with: Option<NodeId>,
+    ) -> Option<(View<'p>, &'p Rumors)> {
+        let is_outside = |view: View<'_>| {
+            with.is_some_and(|id| self.state.table.is_outside(&id, Group::of(view.set())))
+        };
+        protocols.replica().filter(|(view, _)| !is_outside(*view))
+    }
+
     /// Adds to a ping or ack what the protocols have for the receiver and, if its address is verified, the names of old
     /// rumours.
     fn piggyback(
@@ -179,10 +193,12 @@ impl<A: Address> Membership<A> {
     ) {
         protocols.iter_mut().for_each(|protocol| protocol.piggyback(self, to, is_ping, writer));
         let table = &self.state.table;
-        for (view, rumors) in
-            [Some((table as View<'_>, &self.replication.rumors)), protocols.replica()]
-                .into_iter()
-                .flatten()
+        for (view, rumors) in [
+            Some((table as View<'_>, &self.replication.rumors)),
+            self.shared_replica(protocols, to),
+        ]
+        .into_iter()
+        .flatten()
         {
             if !rumors.is_idle() && to.is_some_and(|to| table.is_verified(&to)) {
                 rumors.write_adverts(view, writer);

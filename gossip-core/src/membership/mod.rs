@@ -100,6 +100,11 @@ impl<A: Address> Membership<A> {
         self.detector.on_heard(&mut self.state.cx(), from);
     }
 
+    /// Asks a member for a welcome, as if it were a seed. [`Notice::Joined`] follows its answer.
+    pub(crate) fn rejoin(&mut self, through: NodeId) {
+        self.seeds.ask_member(&mut self.state.cx(), through);
+    }
+
     /// Notes that a node of another cluster or version is at this address.
     pub(crate) fn on_foreign(&mut self, address: &A) {
         self.seeds.on_foreign(address);

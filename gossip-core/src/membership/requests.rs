@@ -21,13 +21,13 @@ impl<A: Address> Membership<A> {
         let cx = &mut self.state.cx();
         match request.kind {
             RequestKind::Payload { id, .. } if is_acked => {
-                _ = cx.emit(Event::Message(MessageEvent::Delivered { id }))
+                _ = cx.emit(Event::Message(MessageEvent::Delivered { id }));
             }
             RequestKind::Payload { id, .. } => {
-                _ = cx.emit(Event::Message(MessageEvent::Failed { id }))
+                _ = cx.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Records(set, rest) if !rest.is_empty() => {
-                _ = cx.request(request.to, RequestKind::Records(set, rest))
+                _ = cx.request(request.to, RequestKind::Records(set, rest));
             }
             RequestKind::Sync { set: Set::Members, .. } => {
                 let rest = self.replication.on_page_reply(cx, cx.table, &request, end);
@@ -47,10 +47,10 @@ impl<A: Address> Membership<A> {
         self.state.stats.traffic.requests_failed += 1;
         match request.kind {
             RequestKind::Payload { id, .. } => {
-                _ = self.emit(Event::Message(MessageEvent::Failed { id }))
+                _ = self.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Sync { set: Set::Members, first, .. } => {
-                _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first)
+                _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first);
             }
             _ => protocols.notify(self, Notice::RequestFailed { request }),
         }

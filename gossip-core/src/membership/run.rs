@@ -61,7 +61,7 @@ impl<A: Address> Membership<A> {
                 });
             }
             Effect::Exchange { with, prefer_request, .. } => {
-                protocols.notify(self, Notice::Exchange { with, prefer_request })
+                protocols.notify(self, Notice::Exchange { with, prefer_request });
             }
             Effect::CatchUp { seed, stamp } => {
                 self.replication.reconciler.catch_up(&self.state.cx());
@@ -78,10 +78,10 @@ impl<A: Address> Membership<A> {
                 self.emit(Event::Detector(event));
             }
             Effect::Annotate { annotation, value } => {
-                protocols.notify(self, Notice::Annotate { annotation, value: &value })
+                protocols.notify(self, Notice::Annotate { annotation, value: &value });
             }
             Effect::Annotated { id, annotation } => {
-                protocols.notify(self, Notice::Annotated { id, annotation })
+                protocols.notify(self, Notice::Annotated { id, annotation });
             }
             Effect::Stop => self.stop(protocols, false),
             Effect::Leave => {

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::attached::{Attached, Attachments};
 use crate::id::{ShortId, fits};
 use crate::keys::ReplicatedKeys;
-use crate::member::{Claim, Phase, Table, VERSIONS};
+use crate::member::{Claim, Group, Phase, Table, VERSIONS};
 use crate::membership::Membership;
 use crate::membership::command::max_meta;
 use crate::membership::context::State;
@@ -104,7 +104,7 @@ impl<A: Address> NodeBuilder<A> {
     /// Attaches [messages to all members](Node::publish), and [queries](Node::query).
     pub fn topics(mut self) -> Self {
         self.topics = Some(|node, setup| {
-            node.attached.topics = Attached::new(Topics::new(&node.base.state, &setup.entropy))
+            node.attached.topics = Attached::new(Topics::new(&node.base.state, &setup.entropy));
         });
         self
     }
@@ -143,7 +143,9 @@ impl<A: Address> NodeBuilder<A> {
         }
         let now = now.min(Instant::LAST);
         let mut rng = Rng::new(&entropy, "keys");
-        let table = table(now, &mut local, &config, &mut rng)?;
+        let outside = |attach: Option<_>, group: Group| attach.map_or(group as u8, |_| 0);
+        let lowest = VERSIONS[0] | outside(keys, Group::Keys) | outside(topics, Group::Topics);
+        let table = table(now, &mut local, &config, [lowest, VERSIONS[1]], &mut rng)?;
         let process = local.process_name(table.cluster, now);
         let mut setup =
             Setup { entropy, writer: ShortId(rng.next_u32()), process, key_ring: local.key_ring };
@@ -167,6 +169,7 @@ fn table<A: Address>(
     now: Instant,
     local: &mut Local<A>,
     config: &Config,
+    versions: [u8; 2],
     rng: &mut Rng,
 ) -> Result<Table<A>, ConfigError> {
     let identity = local.identity.take();
@@ -200,7 +203,7 @@ fn table<A: Address>(
     let claim = Claim {
         incarnation: Incarnation { epoch: local.epoch, nonce: rng.next_u32(), number: 0 },
         phase: Phase::Up,
-        versions: VERSIONS,
+        versions,
         address,
         meta: local.meta.as_slice().into(),
     };

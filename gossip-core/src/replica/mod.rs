@@ -14,6 +14,6 @@ pub(crate) use leaf::grow;
 pub(crate) use prefix::{Prefix, Prefixes};
 pub(crate) use records::{Entry, Records, only};
 pub(crate) use set::Set;
-pub(crate) use trie::Trie;
+pub(crate) use trie::{Trie, no_share};
 pub(crate) use view::{Replica, View};
 pub(crate) use want::Want;

@@ -60,7 +60,7 @@ impl Trie {
 
     /// Returns the numbers of the records with this short id, usually one.
     #[inline(always)]
-    pub(super) fn find(&self, short: ShortId) -> impl Iterator<Item = u32> {
+    pub(crate) fn find(&self, short: ShortId) -> impl Iterator<Item = u32> {
         let (mut node, mut digits) = (&self.root, 0);
         let leaf = loop {
             match node {
@@ -231,6 +231,11 @@ impl Inner {
         });
         Self { len: leaf.entries.len(), total: leaf.total, children }
     }
+}
+
+/// The share of each record in an order whose fingerprints nobody compares.
+pub(crate) fn no_share(_: u32) -> u64 {
+    0
 }
 
 #[cfg(test)]

@@ -100,6 +100,8 @@ impl<A: Address> Envelopes<A> for Seal {
             place: slot.map_or(0, |slot| place(table, &slot.member, address)),
             announced: to.filter(|_| self.has_choice()).and_then(|id| Announcement::of(table, &id)),
             answered,
+            is_manual: slot
+                .is_some_and(|slot| !slot.member.has_keys() || !table.local().member.has_keys()),
         };
         match self.marks(receiver, carrier) {
             Some(marks) => Envelope::Seal { cluster: stamp.tag, marks },

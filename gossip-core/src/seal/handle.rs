@@ -108,7 +108,7 @@ impl Seal {
         base.state.transport.overhead =
             if self.effective_mode() == SealMode::Plain { 0 } else { SEAL - CHECK };
         self.rotation.announces |= !self.is_off() && self.has_choice();
-        if self.rotation.announces {
+        if self.rotation.announces && base.state.table.local().member.has_keys() {
             base.cx().push(Effect::Annotate {
                 annotation: Annotation::Keyring,
                 value: self.announcement().collect(),

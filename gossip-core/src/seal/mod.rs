@@ -70,6 +70,8 @@ pub(crate) struct Receiver<'a> {
     pub(crate) announced: Option<Announcement<'a>>,
     /// The form of the bytes that are answered.
     pub(crate) answered: Option<Form>,
+    /// Whether this node or the receiver lacks replicated keys, so that no announcement can pass between them.
+    pub(crate) is_manual: bool,
 }
 
 /// A key in use.
@@ -286,6 +288,10 @@ impl Seal {
             Some(Form::Sealed(id)) => Some(id).filter(is_held),
             _ => None,
         };
+        if receiver.is_manual {
+            // The operator has added the key on all members before the promotion.
+            return answered.or(Some(primary));
+        }
         let announced = receiver.announced.and_then(|announced| {
             let held = || self.keys.iter().map(|held| held.key.id());
             held().find(|id| announced.accepts(*id))

@@ -93,6 +93,7 @@ impl<A: Address> Swarm<A> {
                 member: name.map(|name| (name.short, name.life)),
                 place: token::hash(self.secret, token::SESSION, to),
                 announced: None,
+                is_manual: false,
                 // Members announce no keys, so each is taken to have the primary one.
                 answered: seal.keys().first().map(|primary| Form::Sealed(primary.key.id())),
             };

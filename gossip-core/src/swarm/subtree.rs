@@ -2,9 +2,8 @@
 
 use core::ops::RangeInclusive;
 
-pub(crate) use crate::journal::message::OriginName as Name;
-
 /// One life of a member: its name as an origin is also its place in the tree.
+pub(crate) use crate::journal::message::OriginName as Name;
 
 /// Number of digits of a name.
 pub(super) const LEVELS: u8 = 32;

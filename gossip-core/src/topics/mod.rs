@@ -8,6 +8,7 @@ use query::Queries;
 use query::message::Message as QueryMessage;
 
 use crate::journal::message::{Message as BroadcastMessage, OriginName, Receipts};
+use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::State;
 use crate::membership::dormant::Dormant;
@@ -86,16 +87,20 @@ impl<A: Address> Protocol<A> for Topics {
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
         match *notice {
             Notice::MemberChanged { id, change } => {
-                match (change.before.is_some_and(Status::is_live), change.after.is_live()) {
+                // A member that restarts without topics is gone as well.
+                match (
+                    change.before.is_some_and(Status::is_live),
+                    base.state.table.is_live_in(&id, Group::Topics),
+                ) {
                     (false, true) if !self.broadcast.is_idle() => {
-                        self.broadcast.journal.expect_differences(base.state.now)
+                        self.broadcast.journal.expect_differences(base.state.now);
                     }
                     (true, false) => self.queries.on_gone(&mut base.cx(), id),
                     _ => {}
                 }
             }
             Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
-                self.broadcast.on_ping_ack(&mut base.cx(), id)
+                self.broadcast.on_ping_ack(&mut base.cx(), id);
             }
             // A query ends in time all the same, since the application waits for it.
             Notice::Paused(pause) => self.broadcast.postpone(pause),

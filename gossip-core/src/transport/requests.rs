@@ -197,7 +197,7 @@ impl Requests {
                 RequestKind::Sync { next, .. },
             ) => *next = Some(first),
             (Some(Draft::Rumor(RumorDraft::Records(_, items))), RequestKind::Records(_, rest)) => {
-                *rest = items
+                *rest = items;
             }
             _ => {}
         }

@@ -6,6 +6,7 @@ use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
 use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::Holder;
+use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::repair::message::Message as RepairMessage;
 use crate::replica::Set;
@@ -25,7 +26,7 @@ impl ReplicatedKeys {
 
     pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
         let is_passed = barrier <= self.convergence.passed && self.convergence.seed.is_none();
-        is_passed || base.state.table.live().len() == 0
+        (is_passed || base.state.table.peer_count(Group::Keys) == 0) && !self.lacks_seed(base)
     }
 
     /// Returns whether peers have the writes of this node, and this node had their keys lately.
@@ -34,7 +35,9 @@ impl ReplicatedKeys {
             self.convergence.freshness,
             Freshness::Busy { trusted_until, is_confirmed: true } if base.state.now < trusted_until
         );
-        (is_confirmed || self.are_keys_quiet(base)) && self.convergence.seed.is_none()
+        (is_confirmed || self.are_keys_quiet(base))
+            && self.convergence.seed.is_none()
+            && !self.lacks_seed(base)
     }
 
     /// Returns whether this node had the keys of its peers lately, and has their history.
@@ -45,16 +48,17 @@ impl ReplicatedKeys {
             Freshness::Quiet => true,
             Freshness::Busy { trusted_until, .. } => base.state.now < trusted_until,
         };
-        let is_waiting = convergence.seed.is_some() || convergence.history.is_first();
+        let is_waiting =
+            convergence.seed.is_some() || convergence.history.is_first() || self.lacks_seed(base);
         (is_trusted || self.do_digests_agree(base)) && !is_waiting
     }
 
     fn are_keys_quiet<A: Address>(&self, base: &Membership<A>) -> bool {
-        self.replication.is_settled(base.state.table.live().len())
+        self.replication.is_settled(base.state.table.peer_count(Group::Keys))
     }
 
     fn do_digests_agree<A: Address>(&self, base: &Membership<A>) -> bool {
-        self.replication.reconciler.is_settled(base.state.table.live().len())
+        self.replication.reconciler.is_settled(base.state.table.peer_count(Group::Keys))
     }
 
     /// Notes any change of the keys.
@@ -86,7 +90,7 @@ impl ReplicatedKeys {
         let is_missed = match self.convergence.handover {
             Some(Handover::Running) => true,
             Some(Handover::Impossible) => {
-                base.state.table.members().any(|it| it.status() == Status::Dead)
+                base.state.table.members().any(|it| it.status() == Status::Dead && it.has_keys())
             }
             Some(Handover::Confirmed) | None => false,
         };

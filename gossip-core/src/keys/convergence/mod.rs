@@ -16,6 +16,7 @@ use round::{Round, Step};
 use sweep::Sweep;
 
 use super::context::StoreContext;
+use crate::member::{Group, Table};
 use crate::membership::dormant::Timer;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
@@ -132,6 +133,11 @@ impl Convergence {
         }
     }
 
+    /// Draws a live peer with keys.
+    pub(super) fn draw_peer<A: Address>(&mut self, table: &Table<A>) -> Option<NodeId> {
+        table.sample_of(Group::Keys, &mut self.rng, 1, &|_| true).pop()
+    }
+
     /// Returns the sweep, if it is with this peer.
     fn sweep_with(&mut self, peer: Option<NodeId>) -> Option<&mut Sweep> {
         self.round.as_mut()?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
@@ -190,7 +196,7 @@ impl Convergence {
     /// Returns the peer without which the present round does not finish.
     fn required<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
-        let is_live = |id: &NodeId| cx.table.get(id).is_some_and(|it| it.member.status().is_live());
+        let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
         self.seed = self.seed.filter(is_live);
         let source = self.history.awaited().filter(|(_, ready)| *ready <= began);
         let source = source.map(|(source, _)| source);
@@ -240,7 +246,7 @@ impl Convergence {
             (self.passed, self.lacks_clock) = (self.covered, false);
             self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
         }
-        if cx.table.live().len() == 0 {
+        if cx.table.peer_count(Group::Keys) == 0 {
             return;
         }
         let ready = self.history.awaited().map(|(_, ready)| ready);
@@ -266,7 +272,7 @@ impl Convergence {
             || !is_quiet && !cx.store.records.is_overflowing();
         if !is_needed {
             (self.round, self.due) = (None, None);
-            if is_quiet && cx.table.live().len() > 0 {
+            if is_quiet && cx.table.peer_count(Group::Keys) > 0 {
                 self.freshness = Freshness::Quiet;
             }
             return false;

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use super::sweep::Sweep;
 use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK;
-use crate::member::{Phase, Slot, Table};
+use crate::member::{Group, Phase, Slot, Table};
 use crate::membership::effect::Effect;
 use crate::replica::Set;
 use crate::transport::requests::RequestKind;
@@ -182,7 +182,7 @@ impl Round {
             return required.filter(|_| is_hopeless && self.missing(cx.table) == 0);
         };
         let with = sweep.with;
-        if is_hopeless || !cx.table.get(&with).is_some_and(|slot| slot.member.status().is_live()) {
+        if is_hopeless || !cx.table.is_live_in(&with, Group::Keys) {
             (self.sweep, self.unanswered) = (None, 0);
             self.failures = self.failures.saturating_add(1);
             return Some(with);
@@ -203,7 +203,9 @@ impl Round {
         let spare = if self.is_handover || self.timeouts > 0 { SPARE } else { 0 };
         let peers = match self.missing(cx.table) {
             0 => required.into_iter().collect(),
-            missing => cx.table.sample(rng, missing + spare, |slot| self.is_candidate(slot)),
+            missing => cx
+                .table
+                .sample_of(Group::Keys, rng, missing + spare, &|slot| self.is_candidate(slot)),
         };
         self.unanswered = peers.len();
         for to in peers {
@@ -220,7 +222,7 @@ impl Round {
 
     /// Returns the number of peers that have yet to confirm.
     fn missing<A: Address>(&self, table: &Table<A>) -> usize {
-        let candidates = table.live().filter(|slot| self.is_candidate(slot));
+        let candidates = table.peers(Group::Keys).filter(|slot| self.is_candidate(slot));
         let missing = self.quorum.saturating_sub(self.confirmed.len());
         (self.differing.len() + candidates.take(missing).count()).min(missing)
     }
@@ -231,6 +233,8 @@ impl Round {
         let has_answered = self.confirmed.contains(id)
             || self.differing.contains(id)
             || self.sweep.as_ref().is_some_and(|sweep| sweep.with == *id);
-        !has_answered && (!self.is_handover || slot.member.claim.phase == Phase::Up)
+        !has_answered
+            && slot.member.has_keys()
+            && (!self.is_handover || slot.member.claim.phase == Phase::Up)
     }
 }

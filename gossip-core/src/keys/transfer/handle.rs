@@ -3,6 +3,7 @@
 use super::{BULK, Page, Transfer};
 use crate::id::ShortId;
 use crate::keys::ReplicatedKeys;
+use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::Context;
 use crate::membership::repair::message::{Message as RepairMessage, SyncEnd};
@@ -144,7 +145,8 @@ impl ReplicatedKeys {
         member: Option<NodeId>,
     ) -> bool {
         let source = self.transfer.exclusive_source(base.state.now);
-        self.status_of(base, source).is_some_and(Status::is_live) && !self.is_leaving(base, member)
+        source.is_some_and(|source| base.state.table.is_live_in(&source, Group::Keys))
+            && !self.is_leaving(base, member)
     }
 
     /// Handles a member that offers to push `count` keys by request. Returns whether this node pulls them instead.
@@ -160,15 +162,9 @@ impl ReplicatedKeys {
     }
 
     fn is_leaving<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
-        self.status_of(base, member) == Some(Status::Leaving)
-    }
-
-    fn status_of<A: Address>(
-        &self,
-        base: &Membership<A>,
-        member: Option<NodeId>,
-    ) -> Option<Status> {
-        Some(base.state.table.get(&member?)?.member.status())
+        member
+            .and_then(|id| base.state.table.get(&id))
+            .is_some_and(|slot| slot.member.status() == Status::Leaving)
     }
 }
 

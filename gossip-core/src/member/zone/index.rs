@@ -5,7 +5,7 @@ use core::ops::Range;
 
 use super::label::{Region, Zone};
 use crate::id::ShortId;
-use crate::replica::{Trie, grow};
+use crate::replica::{Trie, grow, no_share};
 
 /// Number of zones that a node tells apart.
 const MAX_ZONES: usize = 1_024;
@@ -124,9 +124,4 @@ impl Zones {
         self.unlisted += u32::from(place == Place::Unlisted);
         place
     }
-}
-
-/// Nobody compares the fingerprints of zones.
-fn no_share(_: u32) -> u64 {
-    0
 }

@@ -14,11 +14,16 @@ use crate::wire::Reader;
 /// The destination that stands for members of the same zone.
 pub(crate) const OWN_ZONE: Region = 0;
 
-/// Returns the surveyor of a region: the first member of its first zone with several, or else of its first zone.
+/// Returns the surveyor of a region: the first member with keys in its zones with several members, or else in the
+/// others.
 pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&Slot<A>> {
     let zones = &table.zones.all()[table.zones.in_region(region)];
-    let (_, members) = zones.iter().find(|(_, members)| members.len() > 1).or(zones.first())?;
-    table.records.get(members.numbers(0).next()?)
+    [true, false].into_iter().find_map(|has_several| {
+        let zones = zones.iter().filter(|(_, members)| (members.len() > 1) == has_several);
+        let mut slots =
+            zones.flat_map(|(_, members)| members.numbers(0)).map(|slot| table.records.slot(slot));
+        slots.find(|slot| slot.member.has_keys())
+    })
 }
 
 /// Returns the microseconds to a destination in such an annotation.

@@ -64,7 +64,9 @@ impl<A: Address> Membership<A> {
         }
         let nonce = ping.nonce;
         let differs = ping.digest != self.state.table.records.digest();
-        let keys_differ = protocols.replica().is_some_and(|(keys, _)| ping.keys != keys.digest());
+        let keys_differ = self
+            .shared_replica(protocols, source.member)
+            .is_some_and(|(keys, _)| ping.keys != keys.digest());
         let mut ack = DetectorDraft::Ack {
             nonce,
             acquainted: false,
@@ -138,6 +140,7 @@ impl<A: Address> Membership<A> {
         let cx = &mut self.state.cx();
         let probed = self.detector.on_ack(cx, ack.nonce, by_request, appointment);
         if let Some(id) = probed {
+            self.detector.ping_substitutes(&mut self.state.cx(), &id);
             protocols.notify(self, Notice::Probed { id });
         }
         let probed = probed.or_else(|| {

@@ -42,7 +42,7 @@ use trouble::Trouble;
 use verdict::Verdicts;
 
 use super::context::{Context, State};
-use crate::member::Table;
+use crate::member::{Group, Table};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
 use crate::util::rng::Rng;
@@ -221,6 +221,21 @@ impl FailureDetector {
         let known = accusers.filter_map(|&short| table.by_short(short));
         let accusers = known.map(|slot| slot.member.id).collect();
         Some(Verdict { accusers, suspected, declared, probe })
+    }
+
+    /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all protocols,
+    /// so each protocol compares as often as in a cluster of its own, and also where no ring joins its members.
+    fn ping_substitutes<A: Address>(&mut self, cx: &mut Context<'_, A>, probed: &NodeId) {
+        let mut pinged = *probed;
+        for group in Group::OPTIONAL {
+            if cx.table.is_outside(probed, group)
+                && cx.table.is_outside(&pinged, group)
+                && let Some(&to) = cx.table.sample_of(group, &mut self.rng, 1, &|_| true).first()
+            {
+                cx.greet(to, None);
+                pinged = to;
+            }
+        }
     }
 
     pub(crate) fn next_timeout<A: Address>(&self, state: &State<A>) -> Option<Instant> {

@@ -223,6 +223,11 @@ impl<A: Address> Seeds<A> {
         }
     }
 
+    /// Asks a member for a welcome, as if it were a seed.
+    pub(super) fn ask_member(&self, cx: &mut Context<'_, A>, to: NodeId) {
+        cx.send(to, JoinDraft::Join { nonce: self.nonce });
+    }
+
     /// Returns the next address in turn without a live member, and its place.
     fn next_absent(&self, table: &Table<A>) -> Option<(usize, A)> {
         let seeds = self.fixed.iter().chain(&self.silent).enumerate();

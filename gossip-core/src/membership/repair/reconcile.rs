@@ -15,7 +15,7 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use crate::member::Slot;
+use crate::member::{Group, Slot};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::replica::{Prefix, Set, View};
@@ -149,7 +149,7 @@ impl Reconciler {
             if self.agreed.len() < AGREEING {
                 self.on_agreement(cx, with);
             }
-            if self.is_settled(cx.table.live().len()) {
+            if self.is_settled(cx.table.peer_count(Group::of(self.set))) {
                 self.repairs = 0;
             }
             self.differed = 0;
@@ -176,9 +176,11 @@ impl Reconciler {
             return;
         }
         self.repeated = (self.repeated + 1) % REPEATED;
-        if self.repeated == 0 && self.agreed.len() < cx.table.live().len() {
+        if self.repeated == 0 && self.agreed.len() < cx.table.peer_count(Group::of(self.set)) {
             let is_missing = |slot: &Slot<A>| !self.agreed.contains(&slot.member.id);
-            if let Some(&other) = cx.table.sample(&mut self.rng, 1, is_missing).first() {
+            if let Some(&other) =
+                cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &is_missing).first()
+            {
                 cx.compare(other);
             }
         }
@@ -238,7 +240,7 @@ impl Reconciler {
         if self.next_timeout().is_none_or(|at| at > cx.now) {
             return;
         }
-        let peers = cx.table.live().len();
+        let peers = cx.table.peer_count(Group::of(self.set));
         if self.agreed.len() >= peers.min(AGREEING) {
             self.next_catch_up = None;
         }
@@ -250,7 +252,8 @@ impl Reconciler {
         self.next_catch_up = self.next_catch_up.map(|_| next);
         self.next_recheck = self.next_recheck.map(|_| next);
         if self.next_catch_up.or(self.next_recheck).is_some()
-            && let Some(&with) = cx.table.sample(&mut self.rng, 1, |_| true).first()
+            && let Some(&with) =
+                cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &|_| true).first()
         {
             cx.compare(with);
         }

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::Rumors;
 use crate::id::ShortIds;
+use crate::member::Group;
 use crate::membership::context::Context;
 use crate::replica::{Set, View, Want};
 use crate::transport::draft::{RumorDraft, padded_want};
@@ -56,7 +57,7 @@ impl Rumors {
         items: &mut ShortIds,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let peers = cx.table.live().len();
+        let peers = cx.table.peer_count(Group::of(self.set));
         let rest = items.len().saturating_sub(MAX_RECORDS);
         while let Some(&short) = items[rest..].last() {
             let is_first = writer.is_empty();

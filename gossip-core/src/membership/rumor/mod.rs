@@ -27,7 +27,7 @@ use smallvec::SmallVec;
 
 use super::context::Context;
 use crate::id::{ShortId, ShortIds};
-use crate::member::Slot;
+use crate::member::{Group, Slot};
 use crate::replica::{Advert, Set, View};
 use crate::transport::draft::RumorDraft;
 use crate::util::rng::Rng;
@@ -172,7 +172,9 @@ impl Rumors {
             self.hot.remove(oldest.unwrap_or(0));
             cx.stats.rumors.dropped += 1;
         }
-        if news.age < push_ages(cx.table.live().len()) && !self.is_too_frequent(cx, &news) {
+        if news.age < push_ages(cx.table.peer_count(Group::of(self.set)))
+            && !self.is_too_frequent(cx, &news)
+        {
             news.stage = Stage::Fresh;
             let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
@@ -222,7 +224,7 @@ impl Rumors {
 
     /// Pushes the fresh rumours: at each remaining age to a few members.
     fn push<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_ages = push_ages(cx.table.live().len());
+        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
         self.retire(push_ages);
         let fresh = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Fresh);
         let Some(youngest) = fresh().map(|rumor| rumor.age).min() else { return };
@@ -262,7 +264,8 @@ impl Rumors {
         }
         let fits =
             |slot: &Slot<A>| Some(slot.member.id) != source && !drawn.contains(&slot.member.id);
-        let others = cx.table.sample(&mut self.rng, count - drawn.len(), fits);
+        let others =
+            cx.table.sample_of(Group::of(self.set), &mut self.rng, count - drawn.len(), &fits);
         drawn.extend(others);
         drawn
     }
@@ -271,7 +274,8 @@ impl Rumors {
     fn look_for_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.look_again.is_none_or(|at| at <= cx.now) {
             self.look_again = Some(cx.now + cx.config.rumors.interval * LOOK_ROUNDS);
-            self.verified = cx.table.sample_verified(&mut self.rng, MAX_VERIFIED);
+            self.verified =
+                cx.table.sample_verified(Group::of(self.set), &mut self.rng, MAX_VERIFIED);
         }
     }
 
@@ -285,7 +289,7 @@ impl Rumors {
 
     /// Advertises the old rumours to a few members, and drops those that have been advertised enough.
     fn advertise<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_ages = push_ages(cx.table.live().len());
+        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
         self.retire(push_ages);
         self.hot.retain(|rumor| {
             let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
@@ -336,7 +340,7 @@ impl Rumors {
         first: u8,
         writer: &mut Writer<'_>,
     ) -> Option<u8> {
-        let push_ages = push_ages(cx.table.live().len());
+        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
         let subject = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
             let age = rumor.age.saturating_add(hops);

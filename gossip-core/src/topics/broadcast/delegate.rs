@@ -11,7 +11,7 @@ use super::{Broadcast, ring, timeout};
 use crate::congestion::{Cost, Estimate, Loss, Packet};
 use crate::journal::kept::Kept;
 use crate::journal::message::{OriginName, Part, Span};
-use crate::member::Table;
+use crate::member::Group;
 use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::{Address, DetectorEvent, Event, Instant, NodeId};
@@ -126,7 +126,7 @@ impl Broadcast {
             // One that has not waited was checked when it was queued.
             packet.since == now && packet.tries == 0
                 || window.has(&packet.route.name, packet.route.sequence)
-                    && (packet.has_duty || is_live(table, &to))
+                    && (packet.has_duty || table.is_live_in(&to, Group::Topics))
         };
         while let Some((to, packet)) = self.sender.poll_transmit(now, is_wanted) {
             let Route { name: origin, sequence: first, part, .. } = packet.route;
@@ -164,7 +164,7 @@ impl Broadcast {
         packet: &Packet<Route>,
         loss: Loss,
     ) -> Option<NodeId> {
-        let is_live = is_live(cx.table, &last);
+        let is_live = cx.table.is_live_in(&last, Group::Topics);
         match packet.route.part {
             Part::Span(span)
                 if !is_live || self.sender.should_hand_over(cx.now, last, packet, loss) =>
@@ -174,8 +174,4 @@ impl Broadcast {
             _ => is_live.then_some(last),
         }
     }
-}
-
-fn is_live<A: Address>(table: &Table<A>, id: &NodeId) -> bool {
-    table.get(id).is_some_and(|slot| slot.member.status().is_live())
 }

@@ -18,6 +18,7 @@ use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
 use crate::journal::numbering::{Heading, Large, Numbering, Piece};
 use crate::journal::seen::Seen;
 use crate::journal::topic::{Order, Topic};
+use crate::member::Group;
 use crate::membership::context::Context;
 use crate::signed::Statement;
 use crate::{Address, CommandError, Event, Instant, NodeId, time};
@@ -126,7 +127,7 @@ impl Broadcast {
     fn has_room<A: Address>(&self, cx: &Context<'_, A>, count: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
         let most = if count > 1 { window / 4 * 3 } else { window };
-        let peers = cx.table.live().len();
+        let peers = cx.table.peer_count(Group::Topics);
         (if count > 1 {
             self.sender.has_room_for_bulk()
         } else {
@@ -307,7 +308,7 @@ impl Broadcast {
         let waits = is_busy && !is_leaving && stream.large.is_none();
         if waits
             && self.has_room(cx, 2)
-            && self.sender.has_room_for_small(cx.now, cx.table.live().len(), true)
+            && self.sender.has_room_for_small(cx.now, cx.table.peer_count(Group::Topics), true)
         {
             self.publisher.is_busy = false;
             cx.emit(Event::Topic(TopicEvent::Ready));

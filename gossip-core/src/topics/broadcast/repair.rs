@@ -7,7 +7,7 @@ use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::Head;
 use crate::journal::message::{Asks, Have, OriginName, Part};
 use crate::journal::{Host, Sender};
-use crate::member::Table;
+use crate::member::{Group, Table};
 use crate::membership::context::Context;
 use crate::signed::Signature;
 use crate::transport::draft::BroadcastDraft;
@@ -25,7 +25,7 @@ impl Broadcast {
         to: &NodeId,
         writer: &mut Writer<'_>,
     ) {
-        let Some(slot) = cx.table.get(to) else { return };
+        let Some(slot) = cx.table.get(to).filter(|slot| slot.member.has_topics()) else { return };
         if slot.member.claim.has_heads() {
             self.journal.write_sum(cx.now, false, writer);
         } else if slot.is_verified() {
@@ -84,7 +84,8 @@ impl Broadcast {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
             let origin = find_origin(cx.table, name).filter(|origin| origin.status().is_live());
             let (origin, salt) = (origin.map(|it| it.id), name.life ^ cx.table.local_tag());
-            let Some(to) = want.choose(origin, salt, cx.table.live().map(|slot| slot.member.id))
+            let Some(to) =
+                want.choose(origin, salt, cx.table.peers(Group::Topics).map(|slot| slot.member.id))
             else {
                 continue;
             };
@@ -148,6 +149,6 @@ pub(super) fn sender<A: Address>(
     origin: NodeId,
 ) -> Sender<NodeId> {
     let is_origin = peer == Some(origin);
-    let is_only = peer.is_some() && table.live().len() == 1;
+    let is_only = peer.is_some() && table.peer_count(Group::Topics) == 1;
     Sender { peer, is_trusted: table.proofs.is_none() || is_origin || is_only, is_origin }
 }

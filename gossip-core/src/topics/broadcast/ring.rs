@@ -5,8 +5,8 @@ use core::ops;
 
 use crate::id::ShortId;
 use crate::journal::message::{Range, Span};
-use crate::member::Table;
 use crate::member::zone::label::Zone;
+use crate::member::{Group, Table};
 use crate::replica::Trie;
 use crate::{Address, Member, NodeId};
 
@@ -26,7 +26,7 @@ pub(crate) struct Ring {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
-    /// All members, by short id.
+    /// All members with topics, by short id.
     All,
     /// The members of the zone with this number, by short id.
     Zone(usize),
@@ -219,10 +219,11 @@ impl Ring {
         outwards.filter_map(|place| self.live_at(table, place)).find(fits)
     }
 
-    /// Returns the member at a place, if it is live and not this node.
+    /// Returns the member at a place, if it is live, has topics, and is not this node.
     fn live_at<A: Address>(self, table: &Table<A>, place: usize) -> Option<NodeId> {
         let (_, member) = self.member(table, place)?;
-        (member.status().is_live() && member.id != table.local().member.id).then_some(member.id)
+        (member.is_live_in(Group::Topics) && member.id != table.local().member.id)
+            .then_some(member.id)
     }
 
     /// Returns whether there is exactly one member.
@@ -235,7 +236,7 @@ impl Order {
     fn members<A: Address>(self, table: &Table<A>) -> &Trie {
         match self {
             Self::Zone(number) => &table.zones.all()[number].1,
-            Self::All | Self::Zones => table.records.order(),
+            Self::All | Self::Zones => table.order_of(Group::Topics),
         }
     }
 }

@@ -18,6 +18,7 @@ use crate::id::{ShortId, ShortIds};
 use crate::journal::message::{
     Have, MAX_SEQUENCE, OriginName, Range, Span, StabilityAnswer, StabilityCheck, write_items,
 };
+use crate::member::Group;
 use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::util::deadline::Deadlines;
@@ -182,9 +183,7 @@ impl Call {
 
     /// Returns the member that is asked next for a part, if there is any: another one if the last is silent.
     fn next_asked<A: Address>(&self, cx: &Context<'_, A>, branch: &Branch) -> Option<NodeId> {
-        let slot = cx.table.get(&branch.to);
-        let is_live = slot.is_some_and(|slot| slot.member.status().is_live());
-        if is_live && branch.tries < TRIES {
+        if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < TRIES {
             return Some(branch.to);
         }
         let fits = |id: &NodeId| *id != branch.to && !self.excused.contains(&cx.table.short(id));

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::message::{Message, Question};
+use crate::member::Group;
 use crate::membership::Membership;
 use crate::topics::Topics;
 use crate::transport::draft::QueryDraft;
@@ -32,7 +33,7 @@ impl Topics {
         // If a question cannot leave now, the members are asked one by one later, as if it got lost. Its end
         // is told only once.
         if published.is_err() && is_over {
-            for slot in cx.table.live() {
+            for slot in cx.table.peers(Group::Topics) {
                 cx.send(slot.member.id, QueryDraft::Question { id });
             }
         }

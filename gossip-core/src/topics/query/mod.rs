@@ -13,6 +13,7 @@ mod open;
 #[cfg(test)]
 mod tests;
 
+use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -22,6 +23,7 @@ use open::{Open, Plan};
 
 use crate::events::query::{QueryEvent, QueryId, QuestionId};
 use crate::journal::topic::Topic;
+use crate::member::Group;
 use crate::membership::context::Context;
 use crate::membership::dormant::Timer;
 use crate::membership::effect::Effect;
@@ -53,7 +55,7 @@ const MAX_ANSWER: usize = 64 << 10;
 pub enum Targets {
     /// All live members, this node included.
     All,
-    /// This many live members at random, without this node.
+    /// This many live members with topics at random, without this node.
     Random(usize),
     /// These members, as far as they are live.
     Members(Vec<NodeId>),
@@ -124,7 +126,10 @@ impl Queries {
         if self.open.len() >= MAX_OF_ONE {
             return Err(CommandError::Busy);
         }
-        let members = self.members(cx, targets);
+        let mut members = self.members(cx, targets);
+        let asked = members.len();
+        members.retain(|id| !cx.table.is_outside(id, Group::Topics));
+        let declined = asked - members.len();
         let mut id = self.rng.next_u32();
         while self.get(id).is_some() {
             id = id.wrapping_add(1);
@@ -136,7 +141,7 @@ impl Queries {
         let spread = each * u32::try_from(members.len()).unwrap_or(u32::MAX);
         let (is_to_all, spread) = (is_large && *targets == Targets::All, spread.min(timeout / 2));
         let plan = Plan { topic, payload: payload.into(), is_to_all, timeout, spread, patience };
-        self.open.push(Open::new(cx.now, id, members, plan));
+        self.open.push(Open::new(cx.now, id, (members, declined), plan));
         self.finish(cx);
         let Some(open) = self.open.iter().find(|open| open.id == id) else {
             return Ok(QueryId(id));
@@ -160,7 +165,8 @@ impl Queries {
                 others.chain([own]).collect()
             }
             Targets::Random(count) => {
-                let mut members: Vec<NodeId> = cx.table.live().map(|slot| slot.member.id).collect();
+                let mut members: Vec<NodeId> =
+                    cx.table.peers(Group::Topics).map(|slot| slot.member.id).collect();
                 let count = members.len().min(*count);
                 for place in 0..count {
                     let other = place + self.rng.below(members.len() - place);
@@ -169,7 +175,13 @@ impl Queries {
                 members.truncate(count);
                 members
             }
-            Targets::Members(members) => members.iter().copied().filter(is_live).collect(),
+            Targets::Members(members) => {
+                // A heap sorts with far less code, which counts on a microcontroller.
+                let live: BinaryHeap<_> = members.iter().copied().filter(is_live).collect();
+                let mut members = live.into_sorted_vec();
+                members.dedup();
+                members
+            }
         }
     }
 

@@ -62,19 +62,24 @@ enum Progress {
 }
 
 impl Open {
-    pub(super) fn new(now: Instant, id: u32, members: Vec<NodeId>, plan: Plan) -> Self {
+    /// Begins a query of distinct `members`. Some others have `declined` already, because they have no topics.
+    pub(super) fn new(
+        now: Instant,
+        id: u32,
+        (members, declined): (Vec<NodeId>, usize),
+        plan: Plan,
+    ) -> Self {
         // The first question to many members takes several hops.
         let (pause, first_pause) = (plan.patience, plan.spread + 2 * plan.patience);
         // A heap sorts with far less code, which counts on a microcontroller.
-        let mut members = BinaryHeap::from(members).into_sorted_vec();
-        members.dedup();
+        let members = BinaryHeap::from(members).into_sorted_vec();
         let mut open = Self {
             id,
             plan,
             pending: members.len(),
             members: members.into_iter().map(|member| (member, Progress::Pending)).collect(),
             answered: 0,
-            declined: 0,
+            declined,
             begun: now,
             repeat_at: now,
             pause,

@@ -1,0 +1,47 @@
+//! The live members that have a protocol attached.
+
+use crate::replica::{Set, Trie};
+
+/// The members among which a protocol runs. Its value is the bit of a claim that says that a member is *not* in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Group {
+    All = 0,
+    Keys = 0x80,
+    Topics = 0x40,
+}
+
+impl Group {
+    /// The groups that a member can be outside of.
+    pub(crate) const OPTIONAL: [Self; 2] = [Self::Keys, Self::Topics];
+
+    /// Returns the members that replicate a set of records.
+    pub(crate) fn of(set: Set) -> Self {
+        match set {
+            Set::Members => Self::All,
+            Set::Keys => Self::Keys,
+        }
+    }
+}
+
+/// The slots of the live peers in each optional group, in the order of their short ids. A group has no index while
+/// all members are in it, nor on a node that is outside itself.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Groups {
+    keys: Option<Trie>,
+    topics: Option<Trie>,
+}
+
+impl Groups {
+    pub(super) fn get(&self, group: Group) -> Option<&Trie> {
+        match group {
+            Group::All => None,
+            Group::Keys => self.keys.as_ref(),
+            Group::Topics => self.topics.as_ref(),
+        }
+    }
+
+    /// Returns the index of an optional group.
+    pub(super) fn get_mut(&mut self, group: Group) -> &mut Option<Trie> {
+        if group == Group::Keys { &mut self.keys } else { &mut self.topics }
+    }
+}

@@ -1,0 +1,138 @@
+//! The live peers of a group: their number, their order, and random samples.
+
+use alloc::vec::Vec;
+
+use smallvec::SmallVec;
+
+use super::table::LOCAL;
+use super::{Group, Slot, Table};
+use crate::id::ShortId;
+use crate::replica::{Trie, no_share};
+use crate::util::rng::Rng;
+use crate::{Address, NodeId};
+
+impl<A: Address> Table<A> {
+    /// Returns the number of live members in a group of this node, without this node.
+    pub(crate) fn peer_count(&self, group: Group) -> usize {
+        self.groups.get(group).map_or(self.live_slots().len(), Trie::len)
+    }
+
+    /// Iterates over these members, in an arbitrary but reproducible order.
+    pub(crate) fn peers(&self, group: Group) -> impl ExactSizeIterator<Item = &Slot<A>> {
+        (0..self.peer_count(group)).map(move |index| self.peer(group, index))
+    }
+
+    fn peer(&self, group: Group, index: usize) -> &Slot<A> {
+        let indexed = self.groups.get(group).and_then(|slots| slots.numbers(index).next());
+        self.slot(indexed.unwrap_or_else(|| self.live_slots()[index]))
+    }
+
+    /// Returns whether a member is live and in a group.
+    pub(crate) fn is_live_in(&self, id: &NodeId, group: Group) -> bool {
+        self.get(id).is_some_and(|slot| slot.member.is_live_in(group))
+    }
+
+    /// Returns whether this node knows a member to be outside a group.
+    pub(crate) fn is_outside(&self, id: &NodeId, group: Group) -> bool {
+        self.groups.get(group).is_some()
+            && self.get(id).is_some_and(|slot| !slot.member.claim.is_in(group))
+    }
+
+    /// Returns an order by short id that has all live peers of a group, and as few other members as possible.
+    pub(crate) fn order_of(&self, group: Group) -> &Trie {
+        self.groups.get(group).unwrap_or(self.records.order())
+    }
+
+    /// Draws up to `count` distinct live peers that fit, at random.
+    pub(crate) fn sample(
+        &self,
+        rng: &mut Rng,
+        count: usize,
+        fits: impl Fn(&Slot<A>) -> bool,
+    ) -> SmallVec<[NodeId; 8]> {
+        self.sample_of(Group::All, rng, count, &fits)
+    }
+
+    /// Does so within a group. It shuffles a short list, and so misses no member that fits. From a long list it makes a
+    /// bounded number of draws.
+    pub(crate) fn sample_of(
+        &self,
+        group: Group,
+        rng: &mut Rng,
+        count: usize,
+        fits: &dyn Fn(&Slot<A>) -> bool,
+    ) -> SmallVec<[NodeId; 8]> {
+        const SHORT: usize = 64;
+        let len = self.peer_count(group);
+        let mut order: [u8; SHORT] = core::array::from_fn(|index| index as u8);
+        let mut drawn = SmallVec::new();
+        for draw in 0..if len <= SHORT { len } else { 4 * count + 16 } {
+            if drawn.len() == count {
+                break;
+            }
+            let index = if len <= SHORT {
+                let (place, last) = (rng.below(len - draw), len - draw - 1);
+                order.swap(place, last);
+                usize::from(order[last])
+            } else {
+                rng.below(len)
+            };
+            let slot = self.peer(group, index);
+            if !drawn.contains(&slot.member.id) && fits(slot) {
+                drawn.push(slot.member.id);
+            }
+        }
+        drawn
+    }
+
+    /// Draws up to `count` distinct live peers of a group at random, among those that have answered this node. It
+    /// reads the whole list.
+    pub(crate) fn sample_verified(&self, group: Group, rng: &mut Rng, count: usize) -> Vec<NodeId> {
+        let mut drawn = Vec::new();
+        for (index, slot) in self.peers(group).filter(|slot| slot.is_verified()).enumerate() {
+            if drawn.len() < count {
+                drawn.push(slot.member.id);
+            } else if let Some(place) = drawn.get_mut(rng.below(index + 1)) {
+                *place = slot.member.id;
+            }
+        }
+        drawn
+    }
+
+    /// Lists a member in its groups, after a change. The first one outside a group of this node gets all members listed.
+    pub(super) fn regroup(&mut self, slot: u32) {
+        for group in Group::OPTIONAL {
+            let is_in = |slot| self.slot(slot).member.claim.is_in(group);
+            let slots = if self.groups.get(group).is_some() {
+                slot..slot + 1
+            } else if !is_in(slot) && is_in(LOCAL) {
+                0..self.records.slots() as u32
+            } else {
+                continue;
+            };
+            let index = self.groups.get_mut(group).get_or_insert_with(Trie::new);
+            for slot in slots {
+                let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
+                set_listed(index, *short, slot, slot != LOCAL && member.is_live_in(group));
+            }
+        }
+    }
+
+    /// Takes a member that is removed from its groups.
+    pub(super) fn ungroup(&mut self, short: ShortId, slot: u32) {
+        for group in Group::OPTIONAL {
+            if let Some(index) = self.groups.get_mut(group) {
+                set_listed(index, short, slot, false);
+            }
+        }
+    }
+}
+
+fn set_listed(index: &mut Trie, short: ShortId, slot: u32, is_listed: bool) {
+    let was_listed = index.find(short).any(|listed| listed == slot);
+    match (was_listed, is_listed) {
+        (false, true) => index.insert(short, slot, no_share),
+        (true, false) => index.remove(short, slot, no_share),
+        _ => {}
+    }
+}
