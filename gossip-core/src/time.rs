@@ -1,4 +1,7 @@
 //! Points in time, as the driver tells them.
+//!
+//! A `Duration` converts in a few instructions on a 64-bit machine, but in dozens on a microcontroller. So the
+//! conversions are not inlined there.
 
 use core::ops::Add;
 use core::time::Duration;
@@ -37,6 +40,7 @@ impl Instant {
 
     /// Returns the time from `earlier` to `self`, or zero if `earlier` is later.
     #[must_use]
+    #[cfg_attr(target_os = "none", inline(never))]
     pub const fn saturating_duration_since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }
@@ -51,6 +55,7 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Self;
 
+    #[cfg_attr(target_os = "none", inline(never))]
     fn add(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(micros(duration)))
     }
@@ -65,9 +70,9 @@ pub(crate) fn earliest<const N: usize>(times: [Option<Instant>; N]) -> Option<In
 }
 
 /// Returns the whole microseconds in `duration`, saturating after 584,000 years.
-const fn micros(duration: Duration) -> u64 {
-    let micros = duration.as_micros();
-    if micros > u64::MAX as u128 { u64::MAX } else { micros as u64 }
+pub(crate) const fn micros(duration: Duration) -> u64 {
+    // Without `u128`, which takes a microcontroller many instructions.
+    duration.as_secs().saturating_mul(1_000_000).saturating_add(duration.subsec_micros() as u64)
 }
 
 /// The wall clock as the driver last told it: its milliseconds since 1970 at the origin of [`Instant`].

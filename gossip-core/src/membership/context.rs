@@ -54,6 +54,8 @@ impl<A: Address> State<A> {
 }
 
 impl<A> State<A> {
+    // Inlined, it would take a firmware kilobytes.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn cx(&mut self) -> Context<'_, A> {
         Context {
             now: self.now,
