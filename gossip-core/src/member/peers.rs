@@ -131,8 +131,8 @@ impl<A: Address> Table<A> {
 fn set_listed(index: &mut Trie, short: ShortId, slot: u32, is_listed: bool) {
     let was_listed = index.find(short).any(|listed| listed == slot);
     match (was_listed, is_listed) {
-        (false, true) => index.insert(short, slot, no_share),
-        (true, false) => index.remove(short, slot, no_share),
+        (false, true) => index.insert(short, slot, &no_share),
+        (true, false) => index.remove(short, slot, &no_share),
         _ => {}
     }
 }

@@ -61,7 +61,7 @@ impl<A: Address> Table<A> {
             live: Vec::new(),
             departed: Vec::new(),
             remembered: VecDeque::new(),
-            addresses: Addresses::default(),
+            addresses: Addresses::new(),
             zones: Zones::default(),
             annotations: Annotations::default(),
             groups: Groups::default(),

@@ -10,6 +10,9 @@ use crate::id::ShortId;
 /// many.
 const MAX_UNSUMMED: usize = 32;
 
+/// Returns the hash of a record by its number.
+pub(super) type Share<'a> = &'a dyn Fn(u32) -> u64;
+
 /// The records below a prefix.
 #[derive(Clone, Debug)]
 pub(super) struct Leaf {
@@ -25,18 +28,14 @@ pub(super) struct Leaf {
 
 impl Leaf {
     /// Returns the leaf of a prefix with `digits` digits. The entries are in order.
-    pub(super) fn new(
-        digits: u8,
-        entries: Vec<(ShortId, u32)>,
-        share: impl Fn(u32) -> u64,
-    ) -> Self {
+    pub(super) fn new(digits: u8, entries: Vec<(ShortId, u32)>, share: Share<'_>) -> Self {
         let mut leaf = Self { entries, total: 0, sums: None, digits };
         leaf.total = leaf.entries.iter().fold(0, |sum, entry| sum.wrapping_add(share(entry.1)));
         leaf.adapt_sums(share);
         leaf
     }
 
-    pub(super) fn insert(&mut self, short: ShortId, number: u32, share: impl Fn(u32) -> u64) {
+    pub(super) fn insert(&mut self, short: ShortId, number: u32, share: Share<'_>) {
         let place = self.before(short);
         grow(&mut self.entries);
         self.entries.insert(place, (short, number));
@@ -44,7 +43,7 @@ impl Leaf {
         self.adapt_sums(share);
     }
 
-    pub(super) fn remove(&mut self, short: ShortId, number: u32, share: impl Fn(u32) -> u64) {
+    pub(super) fn remove(&mut self, short: ShortId, number: u32, share: Share<'_>) {
         let start = self.before(short);
         let place = self.entries[start..].iter().position(|entry| entry.1 == number);
         if let Some(place) = place {
@@ -80,14 +79,14 @@ impl Leaf {
 
     /// Returns the sums of the sixteen prefixes that are one digit longer than `prefix`, which begins with
     /// that of the leaf.
-    pub(super) fn children(&self, prefix: Prefix, share: impl Fn(u32) -> u64) -> [u64; 16] {
+    pub(super) fn children(&self, prefix: Prefix, share: Share<'_>) -> [u64; 16] {
         match &self.sums {
             Some(sums) if prefix.digits() == self.digits => **sums,
             _ => self.add_up(prefix, share),
         }
     }
 
-    fn add_up(&self, prefix: Prefix, share: impl Fn(u32) -> u64) -> [u64; 16] {
+    fn add_up(&self, prefix: Prefix, share: Share<'_>) -> [u64; 16] {
         let mut sums = [0u64; 16];
         if prefix.digits() < DIGITS {
             let (first, last) = prefix.range();
@@ -101,7 +100,7 @@ impl Leaf {
     }
 
     /// Stores the sums of the parts, or drops them, as the number of records demands.
-    fn adapt_sums(&mut self, share: impl Fn(u32) -> u64) {
+    fn adapt_sums(&mut self, share: Share<'_>) {
         let len = self.entries.len();
         // Records without hashes have no sums.
         let has_sums = self.total != 0 && self.digits < DIGITS;

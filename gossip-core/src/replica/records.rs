@@ -93,7 +93,7 @@ impl<E: Entry> Records<E> {
 
     /// Returns the digests of the sixteen parts of the set below a prefix of short ids.
     pub(crate) fn digests(&self, prefix: Prefix) -> [u32; 16] {
-        self.trie.children(prefix, share(&self.slots)).map(digest)
+        self.trie.children(prefix, &share(&self.slots)).map(digest)
     }
 
     /// Returns the number of slots, free ones included.
@@ -193,7 +193,7 @@ impl<E: Entry> Records<E> {
             (self.slots.len() - 1) as u32
         });
         self.slots[slot as usize] = Some(entry);
-        self.trie.insert(short, slot, share(&self.slots));
+        self.trie.insert(short, slot, &share(&self.slots));
         slot
     }
 
@@ -211,7 +211,7 @@ impl<E: Entry> Records<E> {
 
     /// Removes a record that left the fingerprint or makes room. Returns it.
     pub(crate) fn remove(&mut self, slot: u32) -> E {
-        self.trie.remove(self.slot(slot).short(), slot, share(&self.slots));
+        self.trie.remove(self.slot(slot).short(), slot, &share(&self.slots));
         self.adverts[slot as usize] = None;
         self.free.push(slot);
         self.overflowing = false;

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use core::{array, iter};
 
-use super::leaf::Leaf;
+use super::leaf::{Leaf, Share};
 use super::prefix::{DIGITS, Prefix, digit};
 use crate::id::ShortId;
 
@@ -46,7 +46,7 @@ struct Inner {
 
 impl Trie {
     pub(crate) fn new() -> Self {
-        Self { root: Node::Leaf(Leaf::new(0, Vec::new(), |_| 0)) }
+        Self { root: Node::Leaf(Leaf::new(0, Vec::new(), &no_share)) }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -74,9 +74,9 @@ impl Trie {
     }
 
     /// Inserts a record. `share` must already find it.
-    pub(crate) fn insert(&mut self, short: ShortId, number: u32, share: impl Fn(u32) -> u64) {
+    pub(crate) fn insert(&mut self, short: ShortId, number: u32, share: Share<'_>) {
         let leaf = self.leaf_mut(short, 1, share(number));
-        leaf.insert(short, number, &share);
+        leaf.insert(short, number, share);
         if leaf.entries.len() > MAX_LEAF && leaf.digits < DIGITS {
             let inner = Inner::split(leaf, share);
             *self.node_mut(short, |_| false).0 = Node::Inner(Box::new(inner));
@@ -84,9 +84,9 @@ impl Trie {
     }
 
     /// Removes a record. `share` must still find it.
-    pub(crate) fn remove(&mut self, short: ShortId, number: u32, share: impl Fn(u32) -> u64) {
+    pub(crate) fn remove(&mut self, short: ShortId, number: u32, share: Share<'_>) {
         let leaf = self.leaf_mut(short, usize::MAX, share(number).wrapping_neg());
-        leaf.remove(short, number, &share);
+        leaf.remove(short, number, share);
         let (node, digits) = self.node_mut(short, |node| node.len() <= MAX_LEAF / 2);
         if let Node::Inner(_) = node {
             let entries = node.entries(0).collect();
@@ -112,7 +112,7 @@ impl Trie {
     }
 
     /// Returns the sums of the sixteen prefixes that are one digit longer.
-    pub(super) fn children(&self, prefix: Prefix, share: impl Fn(u32) -> u64) -> [u64; 16] {
+    pub(super) fn children(&self, prefix: Prefix, share: Share<'_>) -> [u64; 16] {
         let (mut node, mut digits) = (&self.root, 0);
         loop {
             match node {
@@ -221,13 +221,13 @@ impl Node {
 
 impl Inner {
     /// Splits the records of a leaf by their next digit.
-    fn split(leaf: &Leaf, share: impl Fn(u32) -> u64) -> Self {
+    fn split(leaf: &Leaf, share: Share<'_>) -> Self {
         let mut rest = &leaf.entries[..];
         let children = array::from_fn(|child| {
             let end = rest.partition_point(|entry| digit(entry.0, leaf.digits) <= child);
             let (entries, others) = rest.split_at(end);
             rest = others;
-            Node::Leaf(Leaf::new(leaf.digits + 1, entries.to_vec(), &share))
+            Node::Leaf(Leaf::new(leaf.digits + 1, entries.to_vec(), share))
         });
         Self { len: leaf.entries.len(), total: leaf.total, children }
     }
@@ -259,7 +259,7 @@ mod tests {
 
     fn build(records: &Records, numbers: impl Iterator<Item = u32>) -> Trie {
         let mut trie = Trie::new();
-        numbers.for_each(|number| trie.insert(records[number as usize].0, number, share(records)));
+        numbers.for_each(|number| trie.insert(records[number as usize].0, number, &share(records)));
         trie
     }
 
@@ -276,7 +276,7 @@ mod tests {
             let all = 0..records.len() as u32;
             let mut one = build(&records, all.clone());
             for number in all.clone().filter(|&number| removed[number as usize]) {
-                one.remove(records[number as usize].0, number, share(&records));
+                one.remove(records[number as usize].0, number, &share(&records));
             }
             let left = all.clone().filter(|&number| !removed[number as usize]);
             let other = build(&records, left.clone().rev());
@@ -297,7 +297,7 @@ mod tests {
                     }
                 }
                 for trie in [&one, &other] {
-                    prop_assert_eq!(trie.children(prefix, share(&records)), naive);
+                    prop_assert_eq!(trie.children(prefix, &share(&records)), naive);
                     prop_assert_eq!(trie.between(low, high).len(), count);
                 }
             }

@@ -10,7 +10,7 @@ use super::sequence::KeyWriter;
 use super::usage::Usage;
 use crate::NodeId;
 use crate::id::ShortId;
-use crate::replica::{Entry, Trie};
+use crate::replica::{Entry, Trie, no_share};
 use crate::util::hash::Key;
 
 /// The owner of owned keys, or the last writer of shared ones.
@@ -117,7 +117,7 @@ impl Writers {
         if !held.is_shared() {
             writer.usage += held.usage();
             if held.is_set() {
-                writer.keys.insert(held.short(), slot, |_| 0);
+                writer.keys.insert(held.short(), slot, &no_share);
             } else {
                 writer.removed.insert(slot.into());
             }
@@ -132,7 +132,7 @@ impl Writers {
         if !held.is_shared() {
             writer.usage -= held.usage();
             if held.is_set() {
-                writer.keys.remove(held.short(), slot, |_| 0);
+                writer.keys.remove(held.short(), slot, &no_share);
             } else {
                 writer.removed.remove(&slot.into());
             }

@@ -104,7 +104,7 @@ impl Zones {
         let Place::In(zone) = place else { return };
         let number = self.before(zone);
         let (_, members) = &mut self.zones[number];
-        members.remove(short, slot, no_share);
+        members.remove(short, slot, &no_share);
         if members.len() == 0 {
             self.zones.remove(number);
         }
@@ -117,7 +117,7 @@ impl Zones {
                 self.zones.insert(self.before(zone), (zone, Trie::new()));
             }
             match self.number(zone) {
-                Some(number) => self.zones[number].1.insert(short, slot, no_share),
+                Some(number) => self.zones[number].1.insert(short, slot, &no_share),
                 None => place = Place::Unlisted,
             }
         }
