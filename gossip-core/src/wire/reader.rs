@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads an integer of seven bits per byte, lowest bits first.
-    #[inline(always)]
+    #[cfg_attr(not(target_os = "none"), inline(always))]
     pub(crate) fn varint(&mut self) -> Option<u64> {
         let mut value = 0;
         for (index, &byte) in self.0.iter().take(10).enumerate() {

@@ -106,6 +106,11 @@ impl<'b> Writer<'b> {
 
     /// Appends a message and returns `true`. Writes nothing and returns `false` if it does not fit.
     pub(crate) fn put<T: Serialize>(&mut self, kind: u8, body: &T) -> bool {
+        self.put_with(kind, &|space| postcard::to_slice(body, space).ok().map(|bytes| bytes.len()))
+    }
+
+    /// Does the work of [`put`](Self::put), once for all types of bodies.
+    fn put_with(&mut self, kind: u8, body: Body<'_>) -> bool {
         let (start, limit) = (self.len, self.limit);
         loop {
             let bytes = self.bytes_mut();
@@ -178,11 +183,14 @@ impl<'b> Writer<'b> {
     }
 }
 
+/// Writes a body and returns its length, if it fits.
+type Body<'a> = &'a dyn Fn(&mut [u8]) -> Option<usize>;
+
 /// Writes kind, length and body, and returns the number of bytes. The body is written in place if
 /// its length takes one byte, and moved if it takes more.
-fn encode(space: &mut [u8], kind: u8, body: &impl Serialize) -> Option<usize> {
+fn encode(space: &mut [u8], kind: u8, body: Body<'_>) -> Option<usize> {
     let start = 2;
-    let len = postcard::to_slice(body, space.get_mut(start..)?).ok()?.len();
+    let len = body(space.get_mut(start..)?)?;
     if len < 0x80 {
         (space[0], space[1]) = (kind, len as u8);
         return Some(start + len);

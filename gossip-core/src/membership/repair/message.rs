@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::ShortId;
 use crate::replica::{Prefix, Set, View};
 use crate::wire::kind::{DIGESTS, ROOTS, SYNC, SYNC_END};
-use crate::wire::{Items, Unread, take};
+use crate::wire::{Items, Reader, Unread, take};
 
 /// A message of repair, about one set of records.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,8 +23,8 @@ impl<'a> Message<'a> {
         let message = match kind {
             SYNC => take(body).map(Self::Sync),
             SYNC_END => take(body).map(Self::SyncEnd),
-            ROOTS => take(body).map(Self::Roots),
-            DIGESTS => take(body).map(Self::Digests),
+            ROOTS => Roots::read(body).map(Self::Roots).ok_or(Unread::Malformed),
+            DIGESTS => Digests::read(body).map(Self::Digests).ok_or(Unread::Malformed),
             _ => Err(Unread::Unknown),
         };
         message.map(|message| (set, message))
@@ -60,12 +60,16 @@ pub(crate) struct SyncEnd {
 }
 
 /// The digests of the sixteen parts of the sender's table, in two bytes each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Roots {
     pub(crate) digests: [[u8; 2]; 16],
 }
 
 impl Roots {
+    fn read(body: &[u8]) -> Option<Self> {
+        Some(Self { digests: *body.as_chunks().0.first_chunk()? })
+    }
+
     pub(crate) fn of(view: View<'_>) -> Self {
         let digests = view.digests(Prefix::ROOT);
         Self { digests: digests.map(|digest| (digest as u16).to_le_bytes()) }
@@ -73,10 +77,18 @@ impl Roots {
 }
 
 /// The digests of the sixteen parts of the sender's table below a prefix.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Digests {
     pub(crate) first: ShortId,
     /// Length of the prefix in hexadecimal digits.
     pub(crate) digits: u8,
     pub(crate) digests: [[u8; 4]; 16],
+}
+
+impl Digests {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        let (first, digits) = (ShortId(reader.fixed32()?), reader.byte()?);
+        Some(Self { first, digits, digests: *reader.0.as_chunks().0.first_chunk()? })
+    }
 }
