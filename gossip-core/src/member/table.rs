@@ -11,7 +11,7 @@ use super::zone::index::{Place, Zones};
 use super::{Claim, Member, Meta, Slot, Status};
 use crate::id::ShortId;
 use crate::replica::{Records, grow, only};
-use crate::signed::Proofs;
+use crate::signed::BoxedProofs;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::Key;
 use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
@@ -50,7 +50,7 @@ pub(crate) struct Table<A> {
     /// The end of a retention that no word of other nodes takes away.
     pub(super) notice: Duration,
     /// The proofs of all records, if this node signs.
-    pub(crate) proofs: Option<Proofs>,
+    pub(crate) proofs: Option<BoxedProofs>,
 }
 
 impl<A: Address> Table<A> {

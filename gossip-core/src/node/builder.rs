@@ -209,7 +209,7 @@ fn table<A: Address>(
     };
     let mut table =
         Table::new(Member { id: local.id, claim, accusation: None }, config, cluster, secret);
-    table.proofs = proofs;
+    table.proofs = proofs.map(Into::into);
     table.sign(now);
     Ok(table)
 }

@@ -1,7 +1,9 @@
 //! The type of identities in a build without the feature `signed`. It has no value, so no node signs, and the
 //! compiler leaves out all that only signed nodes do.
 
-use super::{Admission, Certificate, PublicKey, Signature};
+use core::ops::{Deref, DerefMut};
+
+use super::{Admission, Certificate, Proofs, PublicKey, Signature};
 use crate::NodeId;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,4 +33,29 @@ impl Identity {
 
 pub(crate) fn is_valid(_key: &PublicKey, _text: &[u8], _signature: &Signature) -> bool {
     false
+}
+
+/// The proofs of a node that signs. Unlike a struct with an [`Identity`] in it, this takes no bytes, so an option of it
+/// is `None` at compile time.
+#[derive(Clone, Debug)]
+pub(crate) struct BoxedProofs(Identity);
+
+impl From<Proofs> for BoxedProofs {
+    fn from(proofs: Proofs) -> Self {
+        Self(proofs.identity)
+    }
+}
+
+impl Deref for BoxedProofs {
+    type Target = Proofs;
+
+    fn deref(&self) -> &Proofs {
+        match self.0 {}
+    }
+}
+
+impl DerefMut for BoxedProofs {
+    fn deref_mut(&mut self) -> &mut Proofs {
+        match self.0 {}
+    }
 }

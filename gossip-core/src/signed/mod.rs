@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 #[cfg(not(feature = "signed"))]
-pub(crate) use absent::{Identity, is_valid};
+pub(crate) use absent::{BoxedProofs, Identity, is_valid};
 pub use admission::{Admission, Certificate, PublicKey};
 pub(crate) use behind::RecordProof;
 use hashbrown::HashMap;
@@ -33,6 +33,10 @@ use sha2::{Digest, Sha256};
 use crate::id::ShortId;
 use crate::util::hash::Key;
 use crate::{Incarnation, Instant, NodeId};
+
+/// The proofs of a node that signs.
+#[cfg(feature = "signed")]
+pub(crate) type BoxedProofs = Box<Proofs>;
 
 /// An Ed25519 signature.
 pub(crate) type Signature = [u8; 64];

@@ -189,7 +189,7 @@ impl Cluster {
     /// Returns the short id of a node, and its signature under the accusation of a member's present claim.
     pub(crate) fn signature(&self, by: usize, accused: usize) -> Accuser {
         let fields = (self.id(accused), self.claim(accused).incarnation);
-        let proofs = self.nodes[by].base.state.table.proofs.as_ref();
+        let proofs = self.nodes[by].base.state.table.proofs.as_deref();
         let sign =
             |proofs: &crate::signed::Proofs| proofs.sign(Statement::Accusation, &fields, &[]);
         (self.nodes[by].own_id(), proofs.map_or([0; 64], sign))
@@ -201,7 +201,7 @@ impl Cluster {
         let mut accusation = Accusation::nobodys(claim.incarnation, level);
         let mut accusers = accusers.to_vec();
         accusers.sort_unstable();
-        let proofs = self.nodes[LIAR].base.state.table.proofs.as_ref();
+        let proofs = self.nodes[LIAR].base.state.table.proofs.as_deref();
         let mut proof = proofs.map_or(Vec::new(), |proofs| proofs.behind(&self.id(accused), &[]));
         for (short, signature) in accusers {
             accusation.merge(&Accusation::new(claim.incarnation, level, short));

@@ -277,7 +277,7 @@ fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member
 /// Returns that generation.
 fn author<A: Address>(table: &Table<A>, name: OriginName) -> Option<Author> {
     let member = find_origin(table, name)?;
-    Some(Author::new(member.id, generation(member), table.proofs.as_ref()))
+    Some(Author::new(member.id, generation(member), table.proofs.as_deref()))
 }
 
 fn generation<A>(member: &Member<A>) -> Generation {

@@ -59,7 +59,7 @@ impl Topics {
             Some(origin) => origin.author.byline().key(),
             None => match table.of_life(name.short, name.life) {
                 Some(member) => base.key_of(&member.id),
-                None => match head.author.admit(table.proofs.as_ref()) {
+                None => match head.author.admit(table.proofs.as_deref()) {
                     Ok(()) => head.author.key(),
                     Err(refusal) => {
                         base.count_refusal(refusal);

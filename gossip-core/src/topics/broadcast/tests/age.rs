@@ -70,7 +70,7 @@ mod signed {
     fn signed(config: Config) -> Bench {
         let mut bench = Bench::with(config, 3);
         let proofs = Proofs::new(Identity::new([0; 32]), Key::new(1, 2), Key::new(3, 4));
-        bench.world.table.proofs = Some(proofs);
+        bench.world.table.proofs = Some(proofs.into());
         bench
     }
 
