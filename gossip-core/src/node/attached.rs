@@ -1,6 +1,7 @@
 //! The protocols that are attached to a node.
 
 use alloc::boxed::Box;
+use core::mem::ManuallyDrop;
 
 use crate::Address;
 use crate::keys::ReplicatedKeys;
@@ -15,10 +16,29 @@ use crate::topics::Topics;
 /// of it nothing refers to the protocol's code. A `Box<dyn Protocol>` would do as much, but each firmware would link
 /// `Clone` and `Debug` with it, and commands could not reach the protocol itself.
 #[derive(Clone, Debug)]
-pub(super) struct Attached<P, A>(Option<(Box<P>, AsDyn<P, A>, AsDynMut<P, A>)>);
+pub(super) struct Attached<P, A>(Option<Parts<P, A>>);
 
-type AsDyn<P, A> = for<'p> fn(&'p P) -> &'p dyn Protocol<A>;
-type AsDynMut<P, A> = for<'p> fn(&'p mut P) -> &'p mut dyn Protocol<A>;
+#[derive(Clone, Debug)]
+struct Parts<P, A> {
+    protocol: Owned<P>,
+    as_dyn: for<'p> fn(&'p P) -> &'p dyn Protocol<A>,
+    as_dyn_mut: for<'p> fn(&'p mut P) -> &'p mut dyn Protocol<A>,
+}
+
+/// A box that is dropped through a pointer, so that not even the destructor is linked without one.
+#[derive(Clone, Debug)]
+struct Owned<P> {
+    /// `None` only while it is dropped.
+    value: ManuallyDrop<Option<Box<P>>>,
+    drop: fn(Option<Box<P>>),
+}
+
+impl<P> Drop for Owned<P> {
+    fn drop(&mut self) {
+        (self.drop)(self.value.take());
+    }
+}
+
 type AsEnvelopes<A> = for<'p> fn(&'p mut Seal) -> &'p mut dyn Envelopes<A>;
 
 impl<P, A> Attached<P, A> {
@@ -26,23 +46,25 @@ impl<P, A> Attached<P, A> {
     where
         P: Protocol<A>,
     {
-        Self(Some((Box::new(protocol), |it| it, |it| it)))
+        let protocol = Owned { value: ManuallyDrop::new(Some(Box::new(protocol))), drop };
+        Self(Some(Parts { protocol, as_dyn: |it| it, as_dyn_mut: |it| it }))
     }
 
     pub(super) fn get(&self) -> Option<&P> {
-        self.0.as_ref().map(|(protocol, ..)| &**protocol)
+        self.0.as_ref()?.protocol.value.as_deref()
     }
 
     pub(super) fn get_mut(&mut self) -> Option<&mut P> {
-        self.0.as_mut().map(|(protocol, ..)| &mut **protocol)
+        self.0.as_mut()?.protocol.value.as_deref_mut()
     }
 
     fn as_dyn(&self) -> Option<&dyn Protocol<A>> {
-        self.0.as_ref().map(|(protocol, as_dyn, _)| as_dyn(protocol))
+        self.get().map(self.0.as_ref()?.as_dyn)
     }
 
     fn as_dyn_mut(&mut self) -> Option<&mut dyn Protocol<A>> {
-        self.0.as_mut().map(|(protocol, _, as_dyn)| as_dyn(protocol))
+        let convert = self.0.as_ref()?.as_dyn_mut;
+        self.get_mut().map(convert)
     }
 }
 
