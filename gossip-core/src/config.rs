@@ -427,73 +427,65 @@ impl Config {
         let Self {
             members, keys, broadcast, detector, rumors, repair, join, requests, queues, ..
         } = self;
-        let checks = [
-            check(self.datagram_budget, 256..=65_000, "datagram_budget", "256 to 65,000"),
-            check(self.leave_timeout, Duration::ZERO..=HOUR, "leave_timeout", "0 to 1 h"),
-            check(members.max, 2..=1 << 24, "members.max", "2 to 2^24"),
-            check(members.retention, SECOND..=720 * HOUR, "members.retention", "1 s to 30 days"),
-            check(keys.max, 0..=1 << 24, "keys.max", "0 to 2^24"),
-            check(keys.max_bytes as u64, 0..=1 << 40, "keys.max_bytes", "0 to 2^40"),
-            check(keys.max_per_member, 1..=1 << 20, "keys.max_per_member", "1 to 2^20"),
-            check(
-                keys.max_bytes_per_member as u64,
-                1_024..=1 << 40,
-                "keys.max_bytes_per_member",
-                "1 KiB to 2^40",
-            ),
-            check(keys.max_value, 1..=1 << 24, "keys.max_value", "1 to 16 MiB"),
-            check(keys.grace, SECOND..=720 * HOUR, "keys.grace", "1 s to 30 days"),
-            check(
-                keys.max_clock_drift,
-                Duration::ZERO..=720 * HOUR,
-                "keys.max_clock_drift",
-                "0 to 30 days",
-            ),
-            broadcast.validate(),
-            check(
-                detector.probe_interval,
-                2 * MILLI..=HOUR,
-                "detector.probe_interval",
-                "2 ms to 1 h",
-            ),
-            check(
-                detector.probe_timeout,
-                MILLI..=detector.probe_interval * 4 / 5,
-                "detector.probe_timeout",
-                "1 ms to 4/5 of detector.probe_interval",
-            ),
-            check(detector.indirect_probes, 0..=16, "detector.indirect_probes", "0 to 16"),
-            check(
-                detector.suspicion_timeout,
-                MILLI..=HOUR,
-                "detector.suspicion_timeout",
-                "1 ms to 1 h",
-            ),
-            check(detector.suspicion_max_mult, 1..=100, "detector.suspicion_max_mult", "1 to 100"),
-            check(detector.max_local_health, 0..=32, "detector.max_local_health", "0 to 32"),
-            check(rumors.interval, MILLI..=MINUTE, "rumors.interval", "1 ms to 1 min"),
-            check(rumors.fanout, 1..=16, "rumors.fanout", "1 to 16"),
-            check(
-                rumors.coalesce_delay,
-                Duration::ZERO..=rumors.interval,
-                "rumors.coalesce_delay",
-                "0 to rumors.interval",
-            ),
-            check(repair.interval, CENTI..=HOUR, "repair.interval", "10 ms to 1 h"),
-            check(
-                repair.bytes_per_second,
-                1 << 16..=1 << 30,
-                "repair.bytes_per_second",
-                "64 KiB to 1 GiB",
-            ),
-            check(join.timeout, CENTI..=HOUR, "join.timeout", "10 ms to 1 h"),
-            check(join.reconnect_interval, CENTI..=HOUR, "join.reconnect_interval", "10 ms to 1 h"),
-            check(requests.timeout, CENTI..=10 * MINUTE, "requests.timeout", "10 ms to 10 min"),
-            check(requests.max_frame, 4_096..=1 << 24, "requests.max_frame", "4 KiB to 16 MiB"),
-            check(requests.max_in_flight, 1..=4_096, "requests.max_in_flight", "1 to 4,096"),
-            queues.validate(),
-        ];
-        checks.into_iter().collect()
+        check(self.datagram_budget, 256..=65_000, "datagram_budget", "256 to 65,000")?;
+        check(self.leave_timeout, Duration::ZERO..=HOUR, "leave_timeout", "0 to 1 h")?;
+        check(members.max, 2..=1 << 24, "members.max", "2 to 2^24")?;
+        check(members.retention, SECOND..=720 * HOUR, "members.retention", "1 s to 30 days")?;
+        check(keys.max, 0..=1 << 24, "keys.max", "0 to 2^24")?;
+        check(keys.max_bytes as u64, 0..=1 << 40, "keys.max_bytes", "0 to 2^40")?;
+        check(keys.max_per_member, 1..=1 << 20, "keys.max_per_member", "1 to 2^20")?;
+        check(
+            keys.max_bytes_per_member as u64,
+            1_024..=1 << 40,
+            "keys.max_bytes_per_member",
+            "1 KiB to 2^40",
+        )?;
+        check(keys.max_value, 1..=1 << 24, "keys.max_value", "1 to 16 MiB")?;
+        check(keys.grace, SECOND..=720 * HOUR, "keys.grace", "1 s to 30 days")?;
+        check(
+            keys.max_clock_drift,
+            Duration::ZERO..=720 * HOUR,
+            "keys.max_clock_drift",
+            "0 to 30 days",
+        )?;
+        broadcast.validate()?;
+        check(detector.probe_interval, 2 * MILLI..=HOUR, "detector.probe_interval", "2 ms to 1 h")?;
+        check(
+            detector.probe_timeout,
+            MILLI..=detector.probe_interval * 4 / 5,
+            "detector.probe_timeout",
+            "1 ms to 4/5 of detector.probe_interval",
+        )?;
+        check(detector.indirect_probes, 0..=16, "detector.indirect_probes", "0 to 16")?;
+        check(
+            detector.suspicion_timeout,
+            MILLI..=HOUR,
+            "detector.suspicion_timeout",
+            "1 ms to 1 h",
+        )?;
+        check(detector.suspicion_max_mult, 1..=100, "detector.suspicion_max_mult", "1 to 100")?;
+        check(detector.max_local_health, 0..=32, "detector.max_local_health", "0 to 32")?;
+        check(rumors.interval, MILLI..=MINUTE, "rumors.interval", "1 ms to 1 min")?;
+        check(rumors.fanout, 1..=16, "rumors.fanout", "1 to 16")?;
+        check(
+            rumors.coalesce_delay,
+            Duration::ZERO..=rumors.interval,
+            "rumors.coalesce_delay",
+            "0 to rumors.interval",
+        )?;
+        check(repair.interval, CENTI..=HOUR, "repair.interval", "10 ms to 1 h")?;
+        check(
+            repair.bytes_per_second,
+            1 << 16..=1 << 30,
+            "repair.bytes_per_second",
+            "64 KiB to 1 GiB",
+        )?;
+        check(join.timeout, CENTI..=HOUR, "join.timeout", "10 ms to 1 h")?;
+        check(join.reconnect_interval, CENTI..=HOUR, "join.reconnect_interval", "10 ms to 1 h")?;
+        check(requests.timeout, CENTI..=10 * MINUTE, "requests.timeout", "10 ms to 10 min")?;
+        check(requests.max_frame, 4_096..=1 << 24, "requests.max_frame", "4 KiB to 16 MiB")?;
+        check(requests.max_in_flight, 1..=4_096, "requests.max_in_flight", "1 to 4,096")?;
+        queues.validate()
     }
 }
 
@@ -506,34 +498,28 @@ impl Default for Config {
 
 impl BroadcastConfig {
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
-        let checks = [
-            check(
-                self.max_payload,
-                1_024..=self.window_bytes / 4,
-                "broadcast.max_payload",
-                "1 KiB to a quarter of broadcast.window_bytes",
-            ),
-            check(self.window, SECOND..=HOUR, "broadcast.window", "1 s to 1 h"),
-            check(
-                self.window_bytes as u64,
-                4_096..=1 << 40,
-                "broadcast.window_bytes",
-                "4 KiB to 2^40",
-            ),
-            check(self.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20"),
-            check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h"),
-        ];
-        checks.into_iter().collect()
+        check(
+            self.max_payload,
+            1_024..=self.window_bytes / 4,
+            "broadcast.max_payload",
+            "1 KiB to a quarter of broadcast.window_bytes",
+        )?;
+        check(self.window, SECOND..=HOUR, "broadcast.window", "1 s to 1 h")?;
+        check(
+            self.window_bytes as u64,
+            4_096..=1 << 40,
+            "broadcast.window_bytes",
+            "4 KiB to 2^40",
+        )?;
+        check(self.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20")?;
+        check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h")
     }
 }
 
 impl QueuesConfig {
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
-        let checks = [
-            check(self.max_events, 16..=1 << 24, "queues.max_events", "16 to 2^24"),
-            check(self.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20"),
-        ];
-        checks.into_iter().collect()
+        check(self.max_events, 16..=1 << 24, "queues.max_events", "16 to 2^24")?;
+        check(self.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20")
     }
 }
 

@@ -1,7 +1,7 @@
 //! Errors of input, of commands and of the configuration.
 
 use core::fmt;
-use core::fmt::Display;
+use core::fmt::{Debug, Display};
 
 use crate::id::SealKeyId;
 
@@ -149,7 +149,7 @@ impl Display for CommandError {
 impl core::error::Error for CommandError {}
 
 /// Reason why a node could not be created.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// A field of [`Config`](crate::Config) is out of its bounds.
@@ -182,6 +182,22 @@ pub enum ConfigError {
 
 const NOT_ASSIGNABLE: &str =
     "no node can have this address; give the one at which others reach this node";
+
+// Derived code would escape the strings, which takes a firmware that unwraps this error 4 KiB of Unicode tables.
+impl Debug for ConfigError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OutOfBounds { field, bounds } => {
+                write!(f, r#"OutOfBounds {{ field: "{field}", bounds: "{bounds}" }}"#)
+            }
+            Self::Meta { limit } => write!(f, "Meta {{ limit: {limit} }}"),
+            Self::Address { limit } => write!(f, "Address {{ limit: {limit} }}"),
+            Self::NotAssignable => f.write_str("NotAssignable"),
+            Self::NotAdmitted => f.write_str("NotAdmitted"),
+            Self::SealNotAttached => f.write_str("SealNotAttached"),
+        }
+    }
+}
 
 impl Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -267,7 +267,9 @@ fn share<A: Address>(cluster: Key, member: &Member<A>) -> u64 {
     let end = if member.is_forgotten() { 2 } else { u8::from(dead) };
     let counted = (member.id, &member.claim, end);
     let mut bytes = [0; 704];
-    let bytes = postcard::to_slice(&counted, &mut bytes).expect("claims are of bounded size");
+    let Ok(bytes) = postcard::to_slice(&counted, &mut bytes) else {
+        unreachable!("claims are of bounded size")
+    };
     cluster.hash(bytes).max(1)
 }
 
@@ -288,6 +290,8 @@ pub(super) fn version<A>(cluster: Key, member: &Member<A>) -> u16 {
     let level = member.accusation.as_deref().filter(has_effect).map(|accusation| accusation.level);
     let news = (member.claim.incarnation, member.claim.phase, level);
     let mut bytes = [0; 32];
-    let bytes = postcard::to_slice(&news, &mut bytes).expect("these are at most 22 bytes");
+    let Ok(bytes) = postcard::to_slice(&news, &mut bytes) else {
+        unreachable!("these are at most 22 bytes")
+    };
     cluster.hash(bytes) as u16
 }

@@ -368,7 +368,9 @@ impl Store {
         let [key, value] = [held.key(), held.value()].map(|bytes| self.cluster.hash(bytes));
         let whole = (holder, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
         let mut bytes = [0; 64];
-        let bytes = postcard::to_slice(&whole, &mut bytes).expect("these are at most 54 bytes");
+        let Ok(bytes) = postcard::to_slice(&whole, &mut bytes) else {
+            unreachable!("these are at most 54 bytes")
+        };
         let share = if held.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
         if held.is_shared() {
             self.shared = self.shared.wrapping_sub(held.share()).wrapping_add(share);
