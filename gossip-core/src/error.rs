@@ -1,7 +1,6 @@
 //! Errors of input, of commands and of the configuration.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 use crate::id::SealKeyId;
 

@@ -1,7 +1,6 @@
 //! Identity: a node's id, its address, and its lives.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 use core::net::{IpAddr, SocketAddr, SocketAddrV4};
 use core::str::FromStr;
 

@@ -1,7 +1,6 @@
 //! Events of the failure detector.
 
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 use core::time::Duration;
 
 use crate::NodeId;

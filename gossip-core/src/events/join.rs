@@ -1,8 +1,7 @@
 //! Events of joining.
 
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 
 use crate::NodeId;
 

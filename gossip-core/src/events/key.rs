@@ -2,8 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 
 use crate::NodeId;
 

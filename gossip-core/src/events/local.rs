@@ -1,7 +1,6 @@
 //! Events in the life of this node.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 /// A change in the life of this node.
 #[derive(Clone, Debug, PartialEq, Eq)]

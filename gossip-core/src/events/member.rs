@@ -1,7 +1,6 @@
 //! Events of the member table.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 use crate::member::{Changes, Member};
 use crate::{NodeId, Verdict};

@@ -11,8 +11,7 @@ pub(crate) mod seal;
 pub(crate) mod topic;
 mod verdict;
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 pub use detector::DetectorEvent;
 pub use join::{JoinError, JoinEvent, JoinId};

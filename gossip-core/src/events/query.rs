@@ -1,8 +1,7 @@
 //! Events of queries.
 
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 use crate::NodeId;
 use crate::journal::topic::Topic;

@@ -1,7 +1,6 @@
 //! Events of the key ring.
 
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 
 use crate::id::SealKeyId;
 

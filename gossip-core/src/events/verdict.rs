@@ -1,8 +1,7 @@
 //! The evidence for a suspicion or a death.
 
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 use core::time::Duration;
 
 use crate::{Instant, NodeId};

@@ -1,7 +1,6 @@
 //! Topics, and the order of their messages.
 
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 

@@ -8,8 +8,7 @@
 
 use alloc::boxed::Box;
 use core::cmp::Ordering;
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 
 use serde::{Serialize, Serializer};
 use smallvec::SmallVec;

@@ -1,7 +1,6 @@
 //! A member as text.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 use super::tags::is_tags;
 use super::{Member, Status};

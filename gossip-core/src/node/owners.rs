@@ -3,8 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use core::fmt;
-use core::fmt::Debug;
+use core::fmt::{self, Debug};
 
 use super::Node;
 use crate::member::ranking::{Ranking, Scores};

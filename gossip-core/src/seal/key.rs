@@ -1,7 +1,6 @@
 //! A secret key of the cluster, and its id.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 use core::str::FromStr;
 
 use base64ct::{Base64, Encoding};

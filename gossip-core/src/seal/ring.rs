@@ -1,8 +1,7 @@
 //! The key ring that the application gives to a node, and how the node uses it.
 
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::Display;
+use core::fmt::{self, Display};
 use core::str::FromStr;
 
 use serde::Serialize;

@@ -1,7 +1,6 @@
 //! The secret key of a node.
 
-use core::fmt;
-use core::fmt::Debug;
+use core::fmt::{self, Debug};
 
 use ed25519_dalek::{Signature as Ed25519, Signer, SigningKey, VerifyingKey};
 use zeroize::Zeroize;

@@ -1,8 +1,7 @@
 //! What a member of a swarm reports.
 
 use alloc::vec::Vec;
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 use super::subtree::Name;
 use super::token::AddressHash;

@@ -1,7 +1,6 @@
 //! Bytes as text.
 
-use core::fmt;
-use core::fmt::{Debug, Display};
+use core::fmt::{self, Debug, Display};
 
 /// The number of bytes that are shown, so that an event takes one line.
 const SHOWN: usize = 64;
