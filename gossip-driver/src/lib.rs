@@ -4,8 +4,8 @@
 //! Applications use an adapter, such as `gossip-tokio`, which re-exports the [`prelude`]. The module
 //! [`adapter`] has what an adapter needs.
 //!
-//! In the source, `engine` holds the node behind one lock. Each subject has a folder with its queues,
-//! and with its part of the engine in a file `engine.rs`. The folder `swarm` has an engine of its own.
+//! In the source, `node` and `swarm` each hold a builder, a handle and an engine. Each subject has a folder with its
+//! queues, and with its part of the node's engine in a file `engine.rs`.
 //!
 //! # Logs and metrics
 //!
@@ -37,45 +37,30 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 pub mod adapter;
-mod address;
-mod builder;
 mod clock;
-mod driven;
-mod engine;
 mod entropy;
 pub mod error;
 pub mod events;
 pub mod fence;
 pub mod files;
-mod gossip;
 pub mod keys;
-mod link;
-// Public where the tests of the adapters include it.
-#[cfg(test)]
-#[allow(unreachable_pub)]
-mod listener;
-#[cfg(test)]
-mod logged;
 pub mod metrics;
 mod node;
-mod owners;
 pub mod prelude;
-mod prepare;
 pub mod queries;
-mod reader;
 mod requests;
 pub mod seal;
 pub mod seeds;
 mod sockets;
-mod suspend;
 pub mod swarm;
+#[cfg(test)]
+mod testing;
 pub mod topics;
 mod trace;
 mod wait;
-mod watch;
 
-pub use builder::Builder;
-pub use gossip::Gossip;
+pub use node::builder::Builder;
+pub use node::handle::Gossip;
 
 /// Members, and the node that knows them.
 pub mod members {
@@ -86,8 +71,8 @@ pub mod members {
         Status, Tags, Verdict,
     };
 
+    pub use crate::node::owners::Owners;
     pub use crate::node::{Member, Node};
-    pub use crate::owners::Owners;
 }
 
 /// The settings of the protocol: [`Config`] holds the others.
@@ -102,22 +87,22 @@ pub mod config {
 pub mod api {
     pub use gossip_core::Delivery;
 
-    pub use crate::builder::Options;
     pub use crate::config::*;
     pub use crate::error::*;
     pub use crate::events::*;
     pub use crate::fence::*;
     pub use crate::files::*;
-    pub use crate::gossip::Gossip;
     pub use crate::keys::*;
     pub use crate::members::*;
     pub use crate::metrics::{ConnectionStats, Stats};
+    pub use crate::node::builder::Options;
+    pub use crate::node::handle::Gossip;
+    pub use crate::node::watch::Watch;
     pub use crate::queries::*;
     pub use crate::seal::*;
     pub use crate::seeds::*;
     pub use crate::topics::*;
     pub use crate::wait::Pending;
-    pub use crate::watch::Watch;
 }
 
 #[doc(no_inline)]

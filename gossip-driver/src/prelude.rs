@@ -5,15 +5,15 @@ pub use gossip_core::{CommandError, Config, Delivery, NodeId, Status, Tags};
 pub use crate::error::{Error, Report};
 pub use crate::events::{Event, Events, Update};
 pub use crate::fence::Fence;
-pub use crate::gossip::Gossip;
 pub use crate::keys::Keys;
 pub use crate::members::{Member, Node};
+pub use crate::node::handle::Gossip;
+pub use crate::node::watch::Watch;
 pub use crate::queries::Query;
 pub use crate::seal::Seal;
 pub use crate::swarm::Swarm;
 pub use crate::topics::TopicHandle;
 pub use crate::wait::Pending;
-pub use crate::watch::Watch;
 pub use crate::{
     config, error, events, fence, files, keys, members, metrics, queries, seal, seeds, swarm,
     topics,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gossip_core::{Instant, NodeId, Topic, TopicEvent, TopicMessage};
 
-use crate::engine::State;
+use crate::node::engine::State;
 use crate::trace::Entry;
 use crate::{
     DetectorEvent, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate, Update,

@@ -7,9 +7,9 @@ pub(crate) mod warning_filter;
 
 use std::sync::Arc;
 
-use crate::engine::{Engine, State, members};
-use crate::reader::{Queue, Reader, reader_methods};
+use crate::node::engine::{Engine, State, members};
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 pub use gossip_core::{DetectorEvent, KeyEvent, MessageEvent, SealEvent, SendId};
 

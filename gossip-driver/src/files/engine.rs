@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 use crate::seeds::resolve::on_thread;
 use crate::{Snapshot, trace};
 

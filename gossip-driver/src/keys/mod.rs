@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId, Status, Value};
 
-use crate::engine::State;
+use crate::node::engine::State;
 use crate::{Engine, KeysFileError, Pending};
 
 pub use gossip_core::{MAX_KEY, Scope};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use crate::KeyChange;
-use crate::engine::{Engine, State};
-use crate::reader::{Queue, Reader, reader_methods};
+use crate::node::engine::{Engine, State};
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The keys with a prefix, and their changes: the result of [`Keys::watch`](crate::Keys::watch).
 ///

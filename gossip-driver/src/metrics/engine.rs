@@ -1,7 +1,7 @@
 //! The part of the engine for metrics.
 
 use super::{Metric, Reading};
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 impl Engine {
     /// Returns all counters and gauges.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use gossip_core::{NodeId, QueryId};
 
 use super::queues::{Answer, QueryEnd};
-use crate::engine::{DriverState, Engine, State};
-use crate::reader::{Queue, Reader, reader_methods};
+use crate::node::engine::{DriverState, Engine, State};
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The answers to a query: the result of [`Query::ask`](crate::Query::ask).
 ///

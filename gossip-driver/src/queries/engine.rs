@@ -5,7 +5,7 @@ use std::time::Duration;
 use gossip_core::{CommandError, Instant, QueryEvent, QueryId, QuestionId, Targets, Topic};
 
 use super::queues::Waiting;
-use crate::engine::{DriverState, Engine, State};
+use crate::node::engine::{DriverState, Engine, State};
 use crate::trace::Entry;
 
 impl State {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId, Targets, Topic};
 
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 use crate::{Gossip, Member};
 
 pub use self::answers::Answers;

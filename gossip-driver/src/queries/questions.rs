@@ -7,9 +7,9 @@ use gossip_core::{CommandError, NodeId, QuestionId, Topic};
 
 use super::queues::{MAX_QUESTIONS, Waiting};
 use crate::Gossip;
-use crate::engine::{Engine, State};
-use crate::reader::{Queue, Reader, reader_methods};
+use crate::node::engine::{Engine, State};
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The questions on a topic: the result of [`Gossip::questions`].
 ///

@@ -16,7 +16,7 @@ use gossip_core::Address;
 
 use self::admission::{Closed, ConnectionId, ConnectionStats};
 use self::serving::{Gate, Serving};
-use crate::engine::{Engine, State};
+use crate::node::engine::{Engine, State};
 use crate::trace;
 use crate::wait::notifier::Notifier;
 use crate::wait::until;

@@ -10,7 +10,7 @@ use super::inquiries::refuses;
 use super::joins::SeedSlot;
 use super::live_peers;
 use super::resolve::{self, literal, resolve_seed};
-use crate::engine::{DriverState, Engine, State};
+use crate::node::engine::{DriverState, Engine, State};
 use crate::trace::Entry;
 use crate::{Error, Pending, SeedError, SeedOutcome};
 

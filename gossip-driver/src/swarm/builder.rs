@@ -10,7 +10,7 @@ use gossip_core::swarm::Config;
 use gossip_core::{KeyRing, NodeId};
 
 use crate::Error;
-use crate::prepare::random_id;
+use crate::node::prepare::random_id;
 
 /// The options of a member with a socket of its own, collected by a [`Builder`].
 #[derive(Debug)]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::member::Member;
 use super::update::Update;
-use crate::reader::{Queue, Reader, reader_methods};
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// A reader of all messages, other events and warnings of a member.
 ///

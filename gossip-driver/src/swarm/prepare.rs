@@ -7,7 +7,7 @@ use super::builder::Options;
 use super::engine::SwarmEngine;
 use super::handle::Swarm;
 use crate::clock::Clock;
-use crate::prepare::{prepare_on_thread, resolve_named};
+use crate::node::prepare::{prepare_on_thread, resolve_named};
 use crate::seeds::resolve::{PORT, literal};
 use crate::{DriverGuard, Error, Link, Pending, Prepared, sockets};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossip_core::{CommandError, Instant, Order, Topic};
 
 use crate::Pending;
-use crate::engine::{DriverState, Engine, State};
+use crate::node::engine::{DriverState, Engine, State};
 use crate::topics::publishers::Published;
 use crate::wait::notifier::Notifier;
 

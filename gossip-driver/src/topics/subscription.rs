@@ -6,10 +6,10 @@ use std::sync::Arc;
 use gossip_core::Topic;
 
 use crate::TopicUpdate;
-use crate::engine::{Engine, State};
-use crate::reader::{Queue, Reader, reader_methods};
+use crate::node::engine::{Engine, State};
 use crate::topics::subscribers::SubscriberKey;
 use crate::wait::notifier::Notifier;
+use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// A subscription to a topic: the result of [`TopicHandle::subscribe`](crate::TopicHandle::subscribe),
 /// and of a typed topic.

@@ -1,6 +1,7 @@
 //! Waiting for a condition, in async code and on plain threads alike.
 
 pub(crate) mod notifier;
+pub(crate) mod reader;
 
 use std::fmt;
 use std::future::Future;

@@ -10,7 +10,7 @@ use tracing::{Event, Level};
 
 use crate::wait::LONG;
 
-#[path = "../../../gossip-driver/src/listener.rs"]
+#[path = "../../../gossip-driver/src/testing/listener.rs"]
 mod listener;
 
 pub use listener::Listener;

@@ -1,4 +1,12 @@
-//! The types of the core on an IP network.
+//! A node: its builder, handle and engine, and the core's types on an IP network.
+
+mod address;
+pub(crate) mod builder;
+pub(crate) mod engine;
+pub(crate) mod handle;
+pub(crate) mod owners;
+pub(crate) mod prepare;
+pub(crate) mod watch;
 
 use std::net::SocketAddr;
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Verdict};
 
-use crate::address::advertisable;
-use crate::engine::{State, members};
 use crate::metrics::Metric;
+use crate::node::address::advertisable;
+use crate::node::engine::{State, members};
 use crate::{
     ConnectionStats, Engine, Error, Events, Keys, Member, Node, Owners, Pending, Seal, SeedOutcome,
     SetAddressError, SnapshotError, TopicHandle, Watch,
@@ -290,7 +290,7 @@ impl Gossip {
     /// its own handler later passes `false`.
     #[cfg(feature = "signal")]
     pub fn set_exit_on_signal(exits: bool) {
-        crate::engine::signals::set_exit_on_signal(exits);
+        crate::node::engine::signals::set_exit_on_signal(exits);
     }
 
     /// Waits until the cluster has settled as far as this node can see: the last few members that it

@@ -1,11 +1,13 @@
 //! The core's time, from the monotonic clock and the time slept, the wall clock, and the epoch of a new life.
 
+mod suspend;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use gossip_core::Epoch;
 
-use crate::suspend::{Suspend, boot_clock};
+use self::suspend::{Suspend, boot_clock};
 
 /// A clock that starts at its creation, and counts the time for which the machine sleeps.
 #[derive(Debug)]

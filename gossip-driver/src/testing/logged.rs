@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
 
-use crate::listener::Listener;
+use crate::testing::listener::Listener;
 
 /// Calls `f`. Returns its result, and what this thread logged with level INFO, WARN or ERROR.
 pub(crate) fn logged_by<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>) {

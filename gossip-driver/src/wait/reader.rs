@@ -4,7 +4,7 @@ use std::sync::Arc;
 #[cfg(feature = "stream")]
 use std::task::{Context, Poll};
 
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 #[cfg(feature = "stream")]
 use crate::wait::notifier::Listener;
 use crate::wait::notifier::Notifier;

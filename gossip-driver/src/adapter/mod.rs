@@ -2,11 +2,14 @@
 //!
 //! The README of this crate tells how to write an adapter, and `gossip-tokio` is the shortest one to read.
 
-pub use crate::builder::Options;
-pub use crate::driven::{Driven, DriverGuard};
-pub use crate::engine::Engine;
-pub use crate::link::Link;
-pub use crate::prepare::Prepared;
+pub(crate) mod driven;
+pub(crate) mod link;
+
+pub use crate::adapter::driven::{Driven, DriverGuard};
+pub use crate::adapter::link::Link;
+pub use crate::node::builder::Options;
+pub use crate::node::engine::Engine;
+pub use crate::node::prepare::Prepared;
 pub use crate::requests::admission::Closed;
 pub use crate::requests::{Served, frame};
 pub use crate::sockets::backoff::Backoff;

@@ -20,8 +20,8 @@ use gossip_core::{CommandError, Config, NodeId};
 
 use self::lock::{Lock, Locked};
 pub(crate) use self::state::{DriverState, State, members};
+use crate::adapter::link::Link;
 use crate::clock::Clock;
-use crate::link::Link;
 #[cfg(feature = "metrics")]
 use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;

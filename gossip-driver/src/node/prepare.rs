@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip_core::{Epoch, Local, NodeId};
 
-use crate::address::OwnAddress;
-use crate::address::advertisable;
+use crate::adapter::driven::{Driven, DriverGuard};
 use crate::clock::Clock;
-use crate::driven::{Driven, DriverGuard};
-use crate::engine::State;
 use crate::entropy::entropy;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
+use crate::node::address::OwnAddress;
+use crate::node::address::advertisable;
+use crate::node::engine::State;
 use crate::seeds::resolve::{PORT, RESOLVER, complete, literal, on_thread, resolve, seed};
 use crate::wait::notifier::Notifier;
 use crate::{
@@ -245,7 +245,7 @@ pub(crate) fn random_id() -> Result<NodeId, Error> {
 mod tests {
     use super::*;
     use crate::Builder;
-    use crate::logged::warnings_of;
+    use crate::testing::logged::warnings_of;
 
     /// Starts a node on a free port with these options, and stops it. Returns its epoch, and what
     /// the start warned of.

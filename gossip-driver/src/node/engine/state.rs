@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
-use crate::address::OwnAddress;
 use crate::clock::{Clock, WallWatch};
 use crate::entropy::entropy;
 use crate::events::subscribers::Subscribers;
@@ -12,6 +11,7 @@ use crate::events::warning_filter::WarningFilter;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::keys::watchers::KeyWatchers;
+use crate::node::address::OwnAddress;
 use crate::queries::queues::QueryQueues;
 use crate::requests::member_addresses::MemberAddresses;
 use crate::seeds::Seeds;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::Node;
-use crate::engine::{DriverState, Engine};
+use crate::node::engine::{DriverState, Engine};
 use crate::wait::{Until, until};
 
 /// A value computed from the node, such as the addresses of its live members: the result of

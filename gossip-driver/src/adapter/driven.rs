@@ -5,8 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::engine::Engine;
-use crate::link::Link;
+use crate::adapter::link::Link;
+use crate::node::engine::Engine;
 use crate::trace;
 
 /// An engine that the loop of an adapter drives with a socket for datagrams and a timer: the [`Engine`] of a node,

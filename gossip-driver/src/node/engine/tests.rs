@@ -11,8 +11,8 @@ use std::time::Duration;
 use gossip_core::{JoinError, Scope};
 
 use super::*;
-use crate::listener::Listener;
-use crate::logged::logged_by;
+use crate::testing::listener::Listener;
+use crate::testing::logged::logged_by;
 use crate::{Builder, Gossip, KeyChange, KeysFile, Options, Prepared, Update, Warning, frame};
 
 /// The step of the virtual time.
