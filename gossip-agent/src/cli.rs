@@ -13,7 +13,7 @@ use clap::{Args, Parser, Subcommand, value_parser};
 pub(crate) use self::agent::{AgentOptions, LogFormat, Profile};
 pub(crate) use self::kv::{KeyName, Kv, Prefix, RemoveKey, SetKey};
 pub(crate) use self::read::at_home;
-use crate::agent::events::PAST;
+use crate::agent::members::events::PAST;
 
 /// Run a node of a gossip cluster, and query and control it.
 #[derive(Debug, Parser)]

@@ -11,7 +11,7 @@ use super::settings::SettingsError;
 
 /// A reason why an agent cannot run.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum AgentError {
+pub(crate) enum AgentError {
     #[error(transparent)]
     Settings(#[from] SettingsError),
     #[error("wrong `{setting}`")]

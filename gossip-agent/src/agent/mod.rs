@@ -1,25 +1,13 @@
 //! `gossip agent`: one node of a cluster, with its control API.
 
-mod check;
 mod error;
-pub(crate) mod events;
-mod file;
-mod handler;
 mod handlers;
-mod http;
-pub(crate) mod inquiry;
 mod logs;
-mod memory;
+pub(crate) mod members;
 mod node;
-mod occasion;
 mod reload;
-mod script;
-mod serf;
 mod settings;
-pub(crate) mod spread;
 pub(crate) mod state;
-mod warnings;
-pub(crate) mod watcher;
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -44,8 +32,9 @@ use crate::dns;
 use error::AgentError;
 use handlers::Handlers;
 use logs::{Log, LogLevel};
+use members::{inquiry, watcher};
 use reload::Reloader;
-use settings::Settings;
+use settings::{Settings, check, http};
 use state::Agent;
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.

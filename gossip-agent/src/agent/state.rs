@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
 use tokio::sync::Semaphore;
 
-use super::events::Events;
-use super::memory::{Memory, mark};
-use super::watcher::{event, news};
+use super::members::events::Events;
+use super::members::memory::{Memory, mark};
+use super::members::watcher::{event, news};
 use crate::api::types;
 
 /// Number of streams that readers may follow at a time.

@@ -19,9 +19,9 @@ use utoipa::IntoParams;
 use super::error::{Answer, Refusal};
 use super::input::Options;
 use super::types;
-use crate::agent::events::PAST;
+use crate::agent::members::events::PAST;
+use crate::agent::members::watcher::event;
 use crate::agent::state::Agent;
-use crate::agent::watcher::event;
 
 /// Time between two signs of life on a quiet stream. They also find readers that are gone.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);

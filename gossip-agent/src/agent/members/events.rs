@@ -33,7 +33,7 @@ struct Selection {
 }
 
 impl Events {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let (past, readers) = (VecDeque::with_capacity(PAST), broadcast::Sender::new(LAG));
         Self(Mutex::new(State { past, readers: Some(readers), selections: Vec::new() }))
     }
@@ -61,7 +61,7 @@ impl Events {
     }
 
     /// Passes an event on. Readers of all events hear of their own node only that its tags changed.
-    pub(super) fn tell(&self, event: Event) {
+    pub(crate) fn tell(&self, event: Event) {
         let event = Arc::new(event);
         let mut state = self.state();
         state.selections.retain(|selection| selection.reader.receiver_count() > 0);
@@ -86,7 +86,7 @@ impl Events {
     }
 
     /// Ends the subscriptions after the last event.
-    pub(super) fn end(&self) {
+    pub(crate) fn end(&self) {
         let mut state = self.state();
         state.readers = None;
         state.selections.clear();
@@ -102,7 +102,7 @@ mod tests {
     use tokio::sync::broadcast::error::TryRecvError;
 
     use super::*;
-    use crate::agent::watcher::event;
+    use crate::agent::members::watcher::event;
 
     #[test]
     fn reader_gets_last_events_and_all_that_follow() {

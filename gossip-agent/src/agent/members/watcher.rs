@@ -9,7 +9,7 @@ use gossip_tokio::{
     DetectorEvent, Event, KeyEvent, LocalEvent, Member, MemberEvent, NodeId, Status, Update,
 };
 
-use super::state::Agent;
+use crate::agent::state::Agent;
 use crate::api::types;
 
 /// Passes the events of the node on to all readers, until the node stops. It begins with the members that
@@ -75,7 +75,7 @@ pub(crate) fn event(kind: &str, text: String) -> types::Event {
 }
 
 /// Returns an event about the present state of a member, and remembers this state.
-pub(super) fn news(agent: &Agent, kind: &str, member: &Member) -> types::Event {
+pub(crate) fn news(agent: &Agent, kind: &str, member: &Member) -> types::Event {
     agent.remember(member);
     let text = with_name(agent, member.to_string(), &member.id());
     types::Event { member: Some(agent.describe(member)), ..event(kind, text) }

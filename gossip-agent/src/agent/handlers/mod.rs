@@ -3,6 +3,11 @@
 //! Each handler has a bounded queue of its own. Events and messages run it one after the other, so that their order
 //! holds, and queries up to `QUERIES` at a time. The node waits for none of them.
 
+pub(super) mod handler;
+mod occasion;
+mod script;
+mod serf;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,9 +19,8 @@ use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::handler::{Handler, When};
-use super::occasion::{self, Occasion};
-use super::script;
+use self::handler::{Handler, When};
+use self::occasion::Occasion;
 use super::state::Agent;
 
 /// Longest time of a run.

@@ -2,12 +2,13 @@
 
 use std::io::{self, Write};
 
-use super::error::AgentError;
-use super::settings::Settings;
-use super::{check_dns, http, node};
+use super::Settings;
+use super::http;
+use crate::agent::error::AgentError;
+use crate::agent::{check_dns, node};
 
 /// Looks for faults that would stop an agent with these settings, and prints the settings without secrets.
-pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
+pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
     node::check(settings).await?;
     if let Some(address) = &settings.http {
         http::check(address, settings.token.as_deref()).await?;

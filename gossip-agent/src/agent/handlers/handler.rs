@@ -36,7 +36,7 @@ pub(crate) enum When {
 
 impl Handler {
     /// Returns whether the handler is for a topic or query named `*`, which looks like a wildcard and is not one.
-    pub(super) fn has_literal_star(&self) -> bool {
+    pub(crate) fn has_literal_star(&self) -> bool {
         self.when
             .iter()
             .any(|when| matches!(when, When::Topic(name) | When::Query(name) if name == "*"))
@@ -132,7 +132,7 @@ fn parse_serf(text: &str) -> Result<Vec<When>, ParseHandlerError> {
 }
 
 /// Returns the queries that have several handlers.
-pub(super) fn contested(handlers: &[Handler]) -> BTreeSet<&str> {
+pub(crate) fn contested(handlers: &[Handler]) -> BTreeSet<&str> {
     let (mut queries, mut contested) = (BTreeSet::new(), BTreeSet::new());
     for when in handlers.iter().flat_map(|handler| &handler.when) {
         if let When::Query(name) = when
@@ -147,7 +147,7 @@ pub(super) fn contested(handlers: &[Handler]) -> BTreeSet<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::watcher::event;
+    use crate::agent::members::watcher::event;
 
     fn handler(text: &str) -> Handler {
         text.parse().unwrap()

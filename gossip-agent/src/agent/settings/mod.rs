@@ -1,13 +1,18 @@
 //! The settings of an agent, from flags, variables and the file.
 
+pub(super) mod check;
+mod file;
+pub(super) mod http;
+mod warnings;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, ParseKeyRingError, ParseSealModeError, SealMode};
 
-use super::file::{File, read_text};
-use super::handler::{Handler, ParseHandlerError};
+use self::file::{File, read_text};
+use super::handlers::handler::{Handler, ParseHandlerError};
 use crate::api::socket;
 use crate::cli::{AgentOptions, LogFormat, Profile, at_home};
 

@@ -9,12 +9,12 @@ use gossip_tokio::{CommandError, Member, NodeId};
 
 use super::inquiry::{ask_each, peers};
 use super::memory::mark;
-use super::state::{Agent, millis};
+use crate::agent::state::{Agent, millis};
 use crate::api::types::Spread;
 
 /// The query for the age of news: the id of a member, and the mark of its state. The answer has microseconds,
 /// or nothing if the asked agent holds the member in another state.
-pub(super) const AGE: &str = "gossip-agent/age";
+pub(crate) const AGE: &str = "gossip-agent/age";
 
 /// Largest number of members that are asked.
 const ASKED: usize = 256;
@@ -24,7 +24,7 @@ const ASKED: usize = 256;
 const NEWS: Duration = Duration::from_secs(60);
 
 /// Answers the question for the age of news.
-pub(super) fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
     let (id, mark) = question.split_first_chunk::<16>()?;
     let age = agent.age(&NodeId(*id), u64::from_le_bytes(mark.try_into().ok()?))?;
     Some((age.as_micros() as u64).to_le_bytes().into())

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use axum::http::HeaderValue;
 
-use super::handler::contested;
-use super::settings::Settings;
+use super::Settings;
+use crate::agent::handlers::handler::contested;
 use crate::api::is_loopback;
 
 /// The right of all accounts to read a file.
@@ -14,7 +14,7 @@ const READABLE: u32 = 0o004;
 
 impl Settings {
     /// Returns a line for each setting with consequences that an operator may not expect.
-    pub(super) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let is_empty = self.config.as_deref().is_some_and(|file| {
             file.metadata().is_ok_and(|data| data.is_file() && data.len() == 0)
         });

@@ -11,7 +11,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{MissedTickBehavior, sleep};
 
 use super::spread;
-use super::state::{Agent, millis};
+use crate::agent::state::{Agent, millis};
 use crate::api::types::{Event, Reach, RoundTrip};
 
 /// The query for round trips: each answer takes one.
@@ -39,15 +39,15 @@ const SAMPLE: usize = 8;
 const MAX_LOST: usize = 4_000;
 
 /// An answer to a question that few members got.
-pub(super) struct Reply {
-    pub(super) from: NodeId,
-    pub(super) payload: Vec<u8>,
-    pub(super) asked: Instant,
-    pub(super) rtt: Duration,
+pub(crate) struct Reply {
+    pub(crate) from: NodeId,
+    pub(crate) payload: Vec<u8>,
+    pub(crate) asked: Instant,
+    pub(crate) rtt: Duration,
 }
 
 /// Answers the questions of other agents until the node stops.
-pub(super) async fn answer(agent: Arc<Agent>) {
+pub(crate) async fn answer(agent: Arc<Agent>) {
     let questions = |topic| agent.gossip.questions(topic);
     let (mut pings, mut losses, mut ages) =
         (questions(PING), questions(LOST), questions(spread::AGE));
@@ -77,7 +77,7 @@ fn lost(agent: &Agent) -> Vec<u8> {
 
 /// Measures round trips until the node stops: once to new members, and then to some at random while somebody looks at
 /// the members. An agent that nobody asks sleeps.
-pub(super) fn measure(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
+pub(crate) fn measure(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
     let is_other = |event: &Event| event.member.as_ref().is_some_and(|member| !member.is_self);
     let mut arrivals =
         agent.events.select(move |event| event.kind == "member-up" && is_other(event));
@@ -109,7 +109,7 @@ pub(super) fn measure(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
 }
 
 /// Returns the other live members.
-pub(super) fn peers(agent: &Agent) -> Vec<NodeId> {
+pub(crate) fn peers(agent: &Agent) -> Vec<NodeId> {
     let own = agent.gossip.id();
     agent.gossip.read(|node| node.live_members().map(Member::id).filter(|id| *id != own).collect())
 }
@@ -130,7 +130,7 @@ pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, Command
 }
 
 /// Asks members in small groups: many that are asked at once spread their answers.
-pub(super) async fn ask_each(
+pub(crate) async fn ask_each(
     agent: &Agent,
     topic: &str,
     payload: &[u8],

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{Member, NodeId, Status};
 use siphasher::sip::SipHasher13;
 
-use super::state::name_of;
+use crate::agent::state::name_of;
 
 /// Number of forgotten members whose names the agent keeps: later events may concern them.
 const FORMER: usize = 1_024;
 
 /// All known members, and the names of some that are forgotten.
 #[derive(Default)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     members: HashMap<NodeId, Seen>,
     /// The live members of each name.
     names: HashMap<String, Vec<NodeId>>,
@@ -23,30 +23,30 @@ pub(super) struct Memory {
 }
 
 /// The memory of one member.
-pub(super) struct Seen {
-    pub(super) member: Member,
+pub(crate) struct Seen {
+    pub(crate) member: Member,
     /// When the agent first saw it in its present status.
-    pub(super) since: Instant,
+    pub(crate) since: Instant,
     /// The time of the last change that others see.
-    pub(super) changed: Instant,
+    pub(crate) changed: Instant,
     /// When the agent first saw the member in its present life, which has this epoch.
-    pub(super) met: Instant,
+    pub(crate) met: Instant,
     /// The smoothed round trip, if one was measured.
-    pub(super) rtt: Option<Duration>,
+    pub(crate) rtt: Option<Duration>,
 }
 
 impl Memory {
-    pub(super) fn get(&self, id: &NodeId) -> Option<&Seen> {
+    pub(crate) fn get(&self, id: &NodeId) -> Option<&Seen> {
         self.members.get(id)
     }
 
     /// Returns the ids of all known members.
-    pub(super) fn ids(&self) -> impl Iterator<Item = &NodeId> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &NodeId> {
         self.members.keys()
     }
 
     /// Returns the name of a member, even of one that is forgotten by now.
-    pub(super) fn name(&self, id: &NodeId) -> Option<String> {
+    pub(crate) fn name(&self, id: &NodeId) -> Option<String> {
         let known = self.members.get(id).map(|seen| name_of(&seen.member));
         let former = || self.former.iter().find(|(former, _)| former == id);
         known.or_else(|| former().map(|(_, name)| name.clone()))
@@ -54,7 +54,7 @@ impl Memory {
 
     /// Remembers the present state of a member, and since when it holds. Returns another live member whose name it
     /// has taken.
-    pub(super) fn see(&mut self, member: &Member) -> Option<Member> {
+    pub(crate) fn see(&mut self, member: &Member) -> Option<Member> {
         let now = Instant::now();
         let old = self.members.remove(&member.id());
         let since = |is_same: fn(&Member, &Member) -> bool, then: fn(&Seen) -> Instant| {
@@ -82,7 +82,7 @@ impl Memory {
     }
 
     /// Forgets all of a member but its name.
-    pub(super) fn forget(&mut self, id: &NodeId) {
+    pub(crate) fn forget(&mut self, id: &NodeId) {
         let Some(Seen { member, .. }) = self.members.remove(id) else { return };
         if let Some(name) = live_name(&member) {
             self.release(&name, id);
@@ -92,7 +92,7 @@ impl Memory {
     }
 
     /// Notes the time after which a member answered.
-    pub(super) fn sample(&mut self, id: &NodeId, rtt: Duration) {
+    pub(crate) fn sample(&mut self, id: &NodeId, rtt: Duration) {
         if let Some(seen) = self.members.get_mut(id) {
             seen.rtt = Some(seen.rtt.map_or(rtt, |smooth| (smooth * 7 + rtt) / 8));
         }
@@ -119,7 +119,7 @@ fn state(member: &Member) -> (u64, Status, &SocketAddr, &[u8]) {
 }
 
 /// Returns a number that differs with all that others see of a member.
-pub(super) fn mark(member: &Member) -> u64 {
+pub(crate) fn mark(member: &Member) -> u64 {
     let (epoch, status, address, meta) = state(member);
     let text = format!("{epoch} {status} {address} ");
     SipHasher13::new().hash(&[text.as_bytes(), meta].concat())

@@ -5,14 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 
 use tokio::net::{TcpListener, lookup_host};
 
-use super::error::AgentError;
+use crate::agent::error::AgentError;
 use crate::api::Access;
 
 /// The port of the interface where the settings name none.
 const PORT: u16 = 7980;
 
 /// Opens the interface, and tells which requests it admits.
-pub(super) async fn open(
+pub(crate) async fn open(
     address: &str,
     token: Option<&str>,
 ) -> Result<(TcpListener, Access), AgentError> {
@@ -24,14 +24,14 @@ pub(super) async fn open(
 }
 
 /// Checks the address without opening it, since an agent may run there.
-pub(super) async fn check(address: &str, token: Option<&str>) -> Result<(), AgentError> {
+pub(crate) async fn check(address: &str, token: Option<&str>) -> Result<(), AgentError> {
     let error = |source| AgentError::Http { address: address.into(), source };
     let addresses = resolve(address, PORT).await.map_err(error)?;
     addresses.into_iter().try_for_each(|address| access(address, token).map(drop))
 }
 
 /// Resolves the address of a server. A host alone has the usual port.
-pub(super) async fn resolve(address: &str, usual: u16) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn resolve(address: &str, usual: u16) -> io::Result<Vec<SocketAddr>> {
     if address.parse::<u16>().is_ok() {
         // The system would take the number for an IP address.
         return Err(io::Error::other("this is a port: write it as 127.0.0.1:PORT"));

@@ -8,7 +8,7 @@ use tokio::sync::broadcast::error::RecvError;
 
 use super::handler::Handler;
 use super::serf;
-use super::state::Agent;
+use crate::agent::state::Agent;
 use crate::api::types;
 
 /// An event, a message or a query for which a handler runs.

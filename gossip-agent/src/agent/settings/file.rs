@@ -9,8 +9,8 @@ use gossip_tokio::SealMode;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use toml::Spanned;
 
-use super::handler::Handler;
-use super::settings::SettingsError;
+use super::SettingsError;
+use crate::agent::handlers::handler::Handler;
 use crate::cli::{AgentOptions, LogFormat, Profile};
 use crate::command::into_text;
 
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn other_settings_below_tags_are_ambiguous_tags() {
-        let all = include_str!("../../tests/stored/agent.toml").lines();
+        let all = include_str!("../../../tests/stored/agent.toml").lines();
         let names = all.filter_map(|line| line.split_once(" = ")).map(|(name, _)| name);
         let names = names.filter(|name| !["name", "zone", "token"].contains(name));
         let others = ["dns", "Token", "KEY_FILE", "GOSSIP_KEY_FILE", "--key-file", "tag", "tags"];
