@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::settings::SettingsError;
+use super::settings::error::SettingsError;
 
 /// A reason why an agent cannot run.
 #[derive(Debug, thiserror::Error)]

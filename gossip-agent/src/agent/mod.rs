@@ -10,7 +10,6 @@ mod settings;
 pub(crate) mod state;
 
 use std::fs::File;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -133,16 +132,9 @@ fn lock_data_dir(path: &Path) -> Result<File, AgentError> {
 }
 
 async fn open_dns(address: &str, cluster: &str) -> Result<dns::Server, AgentError> {
-    let addresses = check_dns(address, cluster).await?;
+    let addresses = check::check_dns(address, cluster).await?;
     let opened = dns::Server::open(&addresses, cluster).await;
     opened.map_err(|source| AgentError::Dns { address: address.into(), source })
-}
-
-/// Resolves the address of the DNS server, and checks the name of the cluster.
-async fn check_dns(address: &str, cluster: &str) -> Result<Vec<SocketAddr>, AgentError> {
-    let error = |source| AgentError::Dns { address: address.into(), source };
-    dns::check(cluster).map_err(error)?;
-    http::resolve(address, dns::PORT).await.map_err(error)
 }
 
 /// Waits until the node has stopped. The first signal lets it leave, and the second one stops it.

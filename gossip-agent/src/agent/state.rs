@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
 use tokio::sync::Semaphore;
 
-use super::members::events::Events;
+use super::members::events::{Events, event};
 use super::members::memory::{Memory, mark};
-use super::members::watcher::{event, news};
+use super::members::name_of;
 use crate::api::types;
 
 /// Number of streams that readers may follow at a time.
@@ -83,7 +83,7 @@ impl Agent {
             tags.insert(key, value);
         }
         self.gossip.set_meta(&tags.to_meta())?;
-        self.events.tell(news(self, "member-updated", &self.gossip.local()));
+        self.events.tell(self.member_event("member-updated", &self.gossip.local()));
         Ok(())
     }
 
@@ -125,6 +125,18 @@ impl Agent {
     /// Returns the name of a member, even of one that is forgotten by now.
     pub(crate) fn name(&self, id: &NodeId) -> String {
         self.memory().name(id).unwrap_or_else(|| format!("{id:.8}"))
+    }
+
+    /// Replaces the first occurrence of a member's id with its name. Its tags follow, and may hold ids as well.
+    pub(super) fn with_name(&self, text: String, id: &NodeId) -> String {
+        text.replacen(&format!("{id:.8}"), &self.name(id), 1)
+    }
+
+    /// Returns an event about the present state of a member, and remembers this state.
+    pub(super) fn member_event(&self, kind: &str, member: &Member) -> types::Event {
+        self.remember(member);
+        let text = self.with_name(member.to_string(), &member.id());
+        types::Event { member: Some(self.describe(member)), ..event(kind, text) }
     }
 
     /// Remembers the present state of a member, and warns if another live member has its name: commands that take a
@@ -185,11 +197,6 @@ impl Agent {
 /// Returns a time in milliseconds, with its fraction.
 pub(crate) fn millis(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e6).round() / 1e3
-}
-
-/// Returns the tag `name` of a member, or the first digits of its id.
-pub(crate) fn name_of(member: &Member) -> String {
-    member.tag("name").map_or_else(|| format!("{:.8}", member.id()), Into::into)
 }
 
 #[cfg(test)]

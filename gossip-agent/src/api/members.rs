@@ -13,8 +13,8 @@ use utoipa::IntoParams;
 use super::error::{Answer, Refusal};
 use super::input::{Input, Name};
 use super::types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
-use crate::agent::members::{inquiry, spread};
-use crate::agent::state::{Agent, name_of};
+use crate::agent::members::{inquiry, name_of, spread};
+use crate::agent::state::Agent;
 
 /// A member.
 #[derive(Deserialize, IntoParams)]

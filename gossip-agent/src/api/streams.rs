@@ -19,8 +19,7 @@ use utoipa::IntoParams;
 use super::error::{Answer, Refusal};
 use super::input::Options;
 use super::types;
-use crate::agent::members::events::PAST;
-use crate::agent::members::watcher::event;
+use crate::agent::members::events::{PAST, event};
 use crate::agent::state::Agent;
 
 /// Time between two signs of life on a quiet stream. They also find readers that are gone.

@@ -10,7 +10,7 @@ use gossip_tokio::{Event, Member, MemberEvent, NodeId, Tags, Update};
 use indexmap::IndexMap;
 use indexmap::map::Values;
 
-use crate::agent::state::name_of;
+use crate::agent::members::name_of;
 use crate::service;
 
 /// The names of a cluster. A change costs the names of one member, and a question one look.

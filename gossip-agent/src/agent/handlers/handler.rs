@@ -147,7 +147,7 @@ pub(crate) fn contested(handlers: &[Handler]) -> BTreeSet<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::members::watcher::event;
+    use crate::agent::members::events::event;
 
     fn handler(text: &str) -> Handler {
         text.parse().unwrap()

@@ -7,6 +7,7 @@ use gossip_tokio::{NodeId, Question, TopicUpdate};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::handler::Handler;
+use super::script::variable;
 use super::serf;
 use crate::agent::state::Agent;
 use crate::api::types;
@@ -134,10 +135,4 @@ impl Occasion {
         variables.iter_mut().for_each(|(_, value)| value.retain(|letter| letter != '\0'));
         variables
     }
-}
-
-/// Returns the name of the variable for a tag.
-pub(super) fn variable(prefix: &str, tag: &str) -> String {
-    let tag = tag.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
-    format!("{prefix}_{}", tag.to_ascii_uppercase())
 }

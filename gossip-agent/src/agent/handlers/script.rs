@@ -62,6 +62,12 @@ pub(super) async fn run(
     Err(ScriptError::Status { status, errors })
 }
 
+/// Returns the name of the variable for a tag.
+pub(super) fn variable(prefix: &str, tag: &str) -> String {
+    let tag = tag.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+    format!("{prefix}_{}", tag.to_ascii_uppercase())
+}
+
 /// Writes the input, and reads both outputs to their ends.
 async fn talk(child: &mut Child, input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScriptError> {
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use gossip_tokio::Member;
 
-use super::occasion::variable;
+use super::script::variable;
 use crate::api::types;
 
 /// The names of Serf's events of members, and the kinds of events here.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::broadcast::{self, Receiver};
 
@@ -97,12 +98,18 @@ impl Events {
     }
 }
 
+/// Returns an event that happens now.
+pub(crate) fn event(kind: &str, text: String) -> Event {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let time = since.as_millis() as u64;
+    Event { time, kind: kind.into(), text, ..Event::default() }
+}
+
 #[cfg(test)]
 mod tests {
     use tokio::sync::broadcast::error::TryRecvError;
 
     use super::*;
-    use crate::agent::members::watcher::event;
 
     #[test]
     fn reader_gets_last_events_and_all_that_follow() {

@@ -10,7 +10,6 @@ use gossip_tokio::{Answers, CommandError, Member, NodeId, Query, Status};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{MissedTickBehavior, sleep};
 
-use super::spread;
 use crate::agent::state::{Agent, millis};
 use crate::api::types::{Event, Reach, RoundTrip};
 
@@ -19,6 +18,10 @@ const PING: &str = "gossip-agent/ping";
 
 /// The query for the members that the asked one holds suspect or dead. The answer is a list of ids.
 const LOST: &str = "gossip-agent/lost";
+
+/// The query for the age of news: the id of a member, and the mark of its state. The answer has microseconds,
+/// or nothing if the asked agent holds the member in another state.
+pub(crate) const AGE: &str = "gossip-agent/age";
 
 /// Time for the answers to a query.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -49,14 +52,13 @@ pub(crate) struct Reply {
 /// Answers the questions of other agents until the node stops.
 pub(crate) async fn answer(agent: Arc<Agent>) {
     let questions = |topic| agent.gossip.questions(topic);
-    let (mut pings, mut losses, mut ages) =
-        (questions(PING), questions(LOST), questions(spread::AGE));
+    let (mut pings, mut losses, mut ages) = (questions(PING), questions(LOST), questions(AGE));
     loop {
         let (question, answer) = tokio::select! {
             question = pings.next() => (question, Vec::new()),
             question = losses.next() => (question, lost(&agent)),
             question = ages.next() => {
-                let age = question.as_ref().and_then(|it| spread::age(&agent, &it.payload));
+                let age = question.as_ref().and_then(|it| age(&agent, &it.payload));
                 (question, age.unwrap_or_default())
             }
         };
@@ -64,6 +66,13 @@ pub(crate) async fn answer(agent: Arc<Agent>) {
         // The asker may wait no longer.
         let _ = question.answer(answer);
     }
+}
+
+/// Answers the question for the age of news.
+fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
+    let (id, mark) = question.split_first_chunk::<16>()?;
+    let age = agent.age(&NodeId(*id), u64::from_le_bytes(mark.try_into().ok()?))?;
+    Some((age.as_micros() as u64).to_le_bytes().into())
 }
 
 /// Returns the ids of the members that this agent holds suspect or dead.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{Member, NodeId, Status};
 use siphasher::sip::SipHasher13;
 
-use crate::agent::state::name_of;
+use super::name_of;
 
 /// Number of forgotten members whose names the agent keeps: later events may concern them.
 const FORMER: usize = 1_024;

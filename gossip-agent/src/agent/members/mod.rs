@@ -5,3 +5,10 @@ pub(crate) mod inquiry;
 pub(super) mod memory;
 pub(crate) mod spread;
 pub(crate) mod watcher;
+
+use gossip_tokio::Member;
+
+/// Returns the tag `name` of a member, or the first digits of its id.
+pub(crate) fn name_of(member: &Member) -> String {
+    member.tag("name").map_or_else(|| format!("{:.8}", member.id()), Into::into)
+}

@@ -7,14 +7,10 @@ use std::time::{Duration, Instant};
 
 use gossip_tokio::{CommandError, Member, NodeId};
 
-use super::inquiry::{ask_each, peers};
+use super::inquiry::{AGE, ask_each, peers};
 use super::memory::mark;
 use crate::agent::state::{Agent, millis};
 use crate::api::types::Spread;
-
-/// The query for the age of news: the id of a member, and the mark of its state. The answer has microseconds,
-/// or nothing if the asked agent holds the member in another state.
-pub(crate) const AGE: &str = "gossip-agent/age";
 
 /// Largest number of members that are asked.
 const ASKED: usize = 256;
@@ -22,13 +18,6 @@ const ASKED: usize = 256;
 /// Members that knew a state so much earlier than the last one saw no change. They may never have held a
 /// member dead that has returned, for instance.
 const NEWS: Duration = Duration::from_secs(60);
-
-/// Answers the question for the age of news.
-pub(crate) fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
-    let (id, mark) = question.split_first_chunk::<16>()?;
-    let age = agent.age(&NodeId(*id), u64::from_le_bytes(mark.try_into().ok()?))?;
-    Some((age.as_micros() as u64).to_le_bytes().into())
-}
 
 /// Asks the other members since when they have held a member in its present state.
 pub(crate) async fn measure(agent: &Agent, member: &Member) -> Result<Spread, CommandError> {

@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use gossip_tokio::{
     DetectorEvent, Event, KeyEvent, LocalEvent, Member, MemberEvent, NodeId, Status, Update,
 };
 
+use super::events::event;
 use crate::agent::state::Agent;
 use crate::api::types;
 
@@ -24,7 +24,7 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
     }
     let own = agent.gossip.local();
     if own.status() == Status::Left {
-        agent.events.tell(news(&agent, "member-left", &own));
+        agent.events.tell(agent.member_event("member-left", &own));
     }
     agent.events.end();
 }
@@ -39,7 +39,7 @@ fn compare(agent: &Agent, members: &[Member]) {
     }
     for member in members {
         match difference(agent.last(&member.id()).as_ref(), member) {
-            Some(kind) => agent.events.tell(news(agent, kind, member)),
+            Some(kind) => agent.events.tell(agent.member_event(kind, member)),
             None => agent.remember(member),
         }
     }
@@ -67,32 +67,18 @@ fn claims(member: &Member) -> (u64, &SocketAddr, &[u8]) {
     (member.epoch().get(), member.address(), member.meta())
 }
 
-/// Returns an event that happens now.
-pub(crate) fn event(kind: &str, text: String) -> types::Event {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let time = since.as_millis() as u64;
-    types::Event { time, kind: kind.into(), text, ..types::Event::default() }
-}
-
-/// Returns an event about the present state of a member, and remembers this state.
-pub(crate) fn news(agent: &Agent, kind: &str, member: &Member) -> types::Event {
-    agent.remember(member);
-    let text = with_name(agent, member.to_string(), &member.id());
-    types::Event { member: Some(agent.describe(member)), ..event(kind, text) }
-}
-
 fn describe(agent: &Agent, update: &Update) -> types::Event {
     let mut told = event(kind(update), update.to_string());
     match update {
         Update::Event(Event::Member(MemberEvent::Forgotten { id })) => {
-            told.text = with_name(agent, told.text, id);
+            told.text = agent.with_name(told.text, id);
             told.id = Some(id.to_string());
             told.forgotten = agent.forget(id);
         }
         Update::Event(Event::Member(change)) => {
             if let Some(member) = change.member() {
                 agent.remember(member);
-                told.text = with_name(agent, told.text, &member.id());
+                told.text = agent.with_name(told.text, &member.id());
                 told.member = Some(agent.describe(member));
             }
             if let MemberEvent::Failed { why, .. } = change {
@@ -106,7 +92,7 @@ fn describe(agent: &Agent, update: &Update) -> types::Event {
             | DetectorEvent::ClockDiffers { id, .. }
             | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
-        )) => told.text = with_name(agent, told.text, id),
+        )) => told.text = agent.with_name(told.text, id),
         Update::Event(Event::Key(event)) => {
             let (key, owner) = subject(event);
             told.key = key.map(Into::into);
@@ -129,13 +115,7 @@ fn subject(event: &KeyEvent) -> (Option<&[u8]>, Option<&NodeId>) {
     }
 }
 
-/// Puts the name of a member in the place of its id, where a text first has it. Behind that are the tags of the member,
-/// which may hold ids as well.
-fn with_name(agent: &Agent, text: String, id: &NodeId) -> String {
-    text.replacen(&format!("{id:.8}"), &agent.name(id), 1)
-}
-
-/// Does the same where a text last has the id. Before that are tags, or a key.
+/// Replaces the last occurrence of a member's id with its name. Tags or a key may precede it.
 fn with_last_name(agent: &Agent, mut text: String, id: &NodeId) -> String {
     let digits = format!("{id:.8}");
     if let Some(at) = text.rfind(&digits) {

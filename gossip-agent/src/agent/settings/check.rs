@@ -1,11 +1,12 @@
 //! `gossip agent --check`: the settings, without an agent.
 
 use std::io::{self, Write};
+use std::net::SocketAddr;
 
-use super::Settings;
-use super::http;
+use super::{Settings, http};
 use crate::agent::error::AgentError;
-use crate::agent::{check_dns, node};
+use crate::agent::node;
+use crate::dns;
 
 /// Looks for faults that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
@@ -17,6 +18,13 @@ pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
         check_dns(address, &settings.cluster).await?;
     }
     Ok(print(settings, &mut io::stdout())?)
+}
+
+/// Resolves the address of the DNS server, and checks the name of the cluster.
+pub(crate) async fn check_dns(address: &str, cluster: &str) -> Result<Vec<SocketAddr>, AgentError> {
+    let error = |source| AgentError::Dns { address: address.into(), source };
+    dns::check(cluster).map_err(error)?;
+    http::resolve(address, dns::PORT).await.map_err(error)
 }
 
 fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {

@@ -9,7 +9,7 @@ use gossip_tokio::SealMode;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use toml::Spanned;
 
-use super::SettingsError;
+use super::error::SettingsError;
 use crate::agent::handlers::handler::Handler;
 use crate::cli::{AgentOptions, LogFormat, Profile};
 use crate::command::into_text;

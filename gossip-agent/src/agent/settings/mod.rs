@@ -1,6 +1,7 @@
 //! The settings of an agent, from flags, variables and the file.
 
 pub(super) mod check;
+pub(super) mod error;
 mod file;
 pub(super) mod http;
 mod warnings;
@@ -9,10 +10,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use gossip_tokio::config::ConfigError;
-use gossip_tokio::{Config, KeyRing, ParseKeyRingError, ParseSealModeError, SealMode};
+use gossip_tokio::{Config, KeyRing, SealMode};
 
+use self::error::SettingsError;
 use self::file::{File, read_text};
-use super::handlers::handler::{Handler, ParseHandlerError};
+use super::handlers::handler::Handler;
 use crate::api::socket;
 use crate::cli::{AgentOptions, LogFormat, Profile, at_home};
 
@@ -46,31 +48,6 @@ pub(crate) struct Settings {
     pub(crate) handlers: Vec<Handler>,
     pub(crate) log_format: LogFormat,
     pub(crate) log_level: String,
-}
-
-/// A fault in the settings.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum SettingsError {
-    #[error("cannot read {}", file.display())]
-    Unreadable { file: PathBuf, source: std::io::Error },
-    #[error("{}, line {line}: {message}", file.display())]
-    File { file: PathBuf, line: usize, message: String },
-    #[error("the tag `{0}` has no key or no value: write it as KEY=VALUE")]
-    Tag(String),
-    #[error("wrong `datagram-budget`: {bytes} is out of range; choose {bounds} bytes")]
-    DatagramBudget { bytes: usize, bounds: &'static str },
-    #[error("wrong handler")]
-    Handler(#[from] ParseHandlerError),
-    #[error("wrong key file {}", file.display())]
-    Keys { file: PathBuf, source: ParseKeyRingError },
-    #[error("wrong `seal`")]
-    Seal(#[from] ParseSealModeError),
-    #[error("`seal` has no effect without keys: set `key-file` as well")]
-    NoKeys,
-    #[error(
-        "wrong `log-level`: `{0}` is not a log level; choose error, warn, info, debug or trace"
-    )]
-    LogLevel(String),
 }
 
 impl Settings {

@@ -1,0 +1,32 @@
+//! The reasons why settings are invalid.
+
+use std::path::PathBuf;
+
+use gossip_tokio::{ParseKeyRingError, ParseSealModeError};
+
+use crate::agent::handlers::handler::ParseHandlerError;
+
+/// A fault in the settings.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SettingsError {
+    #[error("cannot read {}", file.display())]
+    Unreadable { file: PathBuf, source: std::io::Error },
+    #[error("{}, line {line}: {message}", file.display())]
+    File { file: PathBuf, line: usize, message: String },
+    #[error("the tag `{0}` has no key or no value: write it as KEY=VALUE")]
+    Tag(String),
+    #[error("wrong `datagram-budget`: {bytes} is out of range; choose {bounds} bytes")]
+    DatagramBudget { bytes: usize, bounds: &'static str },
+    #[error("wrong handler")]
+    Handler(#[from] ParseHandlerError),
+    #[error("wrong key file {}", file.display())]
+    Keys { file: PathBuf, source: ParseKeyRingError },
+    #[error("wrong `seal`")]
+    Seal(#[from] ParseSealModeError),
+    #[error("`seal` has no effect without keys: set `key-file` as well")]
+    NoKeys,
+    #[error(
+        "wrong `log-level`: `{0}` is not a log level; choose error, warn, info, debug or trace"
+    )]
+    LogLevel(String),
+}
