@@ -4,8 +4,8 @@
 //! Applications use an adapter, such as `gossip-tokio`, which re-exports the [`prelude`]. The module
 //! [`adapter`] has what an adapter needs.
 //!
-//! In the source, `node` and `swarm` each hold a builder, a handle and an engine. Each subject has a folder with its
-//! queues, and with its part of the node's engine in a file `engine.rs`.
+//! In the source, `node` and `swarm` each hold a builder, a handle and an engine, and `shared` has the lock
+//! under both. Each subject has a folder with its queues, and with its part of the node's engine in a file `engine.rs`.
 //!
 //! # Logs and metrics
 //!
@@ -51,6 +51,7 @@ pub mod queries;
 mod requests;
 pub mod seal;
 pub mod seeds;
+mod shared;
 mod sockets;
 pub mod swarm;
 #[cfg(test)]

@@ -53,7 +53,7 @@ impl<'a> Seal<'a> {
     ///
     /// [`SealError::Known`] or [`SealError::Full`].
     pub fn add(&self, key: SealKey) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.add_seal_key(now, key))
+        self.0.shared.command(|state, now| state.node.add_seal_key(now, key))
     }
 
     /// Makes a key the primary one, with which this node seals from now on.
@@ -62,7 +62,7 @@ impl<'a> Seal<'a> {
     ///
     /// [`SealError::Unknown`], or [`SealError::NotAccepted`] while a live member may lack the key.
     pub fn promote(self, id: SealKeyId) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.promote_seal_key(now, id, false))
+        self.0.shared.command(|state, now| state.node.promote_seal_key(now, id, false))
     }
 
     /// Makes a key the primary one, even if members lack it. Those that have no key in common with
@@ -72,7 +72,7 @@ impl<'a> Seal<'a> {
     ///
     /// [`SealError::Unknown`].
     pub fn force_promote(self, id: SealKeyId) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.promote_seal_key(now, id, true))
+        self.0.shared.command(|state, now| state.node.promote_seal_key(now, id, true))
     }
 
     /// Removes a key, which opens nothing any more.
@@ -82,7 +82,7 @@ impl<'a> Seal<'a> {
     /// [`SealError::Unknown`], [`SealError::Primary`], or [`SealError::LastCommonKey`] while a live member may
     /// know this key alone.
     pub fn remove(self, id: SealKeyId) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.remove_seal_key(now, id, false))
+        self.0.shared.command(|state, now| state.node.remove_seal_key(now, id, false))
     }
 
     /// Removes a key, even if members know it alone. They are lost, and fail.
@@ -91,7 +91,7 @@ impl<'a> Seal<'a> {
     ///
     /// [`SealError::Unknown`] or [`SealError::Primary`].
     pub fn force_remove(self, id: SealKeyId) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.remove_seal_key(now, id, true))
+        self.0.shared.command(|state, now| state.node.remove_seal_key(now, id, true))
     }
 
     /// Moves on to a later mode: from plain traffic to sealed traffic alone.
@@ -101,7 +101,7 @@ impl<'a> Seal<'a> {
     /// [`SealError::NoKey`], [`SealError::Downgrade`], or [`SealError::NotSealing`] while a live member
     /// would not be heard any more.
     pub fn set_mode(self, mode: SealMode) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.set_seal_mode(now, mode, false))
+        self.0.shared.command(|state, now| state.node.set_seal_mode(now, mode, false))
     }
 
     /// Moves on to a later mode, even if members are not heard any more.
@@ -110,7 +110,7 @@ impl<'a> Seal<'a> {
     ///
     /// [`SealError::NoKey`] or [`SealError::Downgrade`].
     pub fn force_mode(self, mode: SealMode) -> Result<(), SealError> {
-        self.0.command(|state, now| state.node.set_seal_mode(now, mode, true))
+        self.0.shared.command(|state, now| state.node.set_seal_mode(now, mode, true))
     }
 
     /// Draws new nonces, after the memory of this process was copied or restored: as when a virtual
@@ -119,7 +119,7 @@ impl<'a> Seal<'a> {
     /// A node does so by itself when the wall clock jumps, when nobody answers it, when others hold it dead,
     /// and when another process claims its id. A caller that knows of the copy is sooner.
     pub fn reseed(self) {
-        self.0.with(|state, _| state.reseed());
+        self.0.shared.update(|state, _| state.reseed());
     }
 }
 

@@ -34,29 +34,6 @@ pub(crate) enum Entry {
     Unresolved(String, String),
 }
 
-/// Number of entries that wait while a log stands still.
-const MAX_ENTRIES: usize = 1_024;
-
-/// The entries that wait to be logged. Those past the limit are lost.
-#[derive(Debug, Default)]
-pub(crate) struct Log(Vec<Entry>);
-
-impl Log {
-    pub(crate) fn push(&mut self, entry: Entry) {
-        if self.0.len() < MAX_ENTRIES {
-            self.0.push(entry);
-        }
-    }
-
-    pub(crate) fn take(&mut self) -> Vec<Entry> {
-        std::mem::take(&mut self.0)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
 impl Entry {
     pub(crate) fn log(self, node: NodeId) {
         match self {

@@ -35,7 +35,7 @@ reader_methods! { Events, Update, "update", "the node has stopped" }
 
 impl Events {
     pub(crate) fn new(engine: &Arc<Engine>, capacity: usize) -> Self {
-        let State { node, subscribers, .. } = &mut *engine.lock();
+        let State { node, subscribers, .. } = &mut *engine.shared.lock();
         let number = subscribers.subscribe(capacity, members(node));
         Self(Reader::new(engine, Subscriber(number)))
     }
@@ -49,15 +49,15 @@ impl Queue for Subscriber {
     type Item = Update;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.published
+        &engine.shared.published
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Update>> {
-        let State { node, subscribers, driver, .. } = &mut *engine.lock();
+        let State { node, subscribers, driver, .. } = &mut *engine.shared.lock();
         driver.next_or_end(subscribers.pop(self.0, || members(node)))
     }
 
     fn close(&self, engine: &Engine) {
-        engine.lock().subscribers.unsubscribe(self.0);
+        engine.shared.lock().subscribers.unsubscribe(self.0);
     }
 }

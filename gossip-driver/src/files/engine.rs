@@ -23,7 +23,7 @@ impl Engine {
 
     /// Returns what to write, and where.
     fn next_snapshot(&self) -> Option<(PathBuf, Snapshot)> {
-        let state = self.lock();
+        let state = self.shared.lock();
         let snapshot_writer = state.snapshot_writer.as_ref().filter(|_| state.owns_files())?;
         Some((
             snapshot_writer.path.clone(),
@@ -41,7 +41,7 @@ impl Engine {
             trace::snapshot(self.id(), error);
         }
         // The command wakes the driver, which otherwise does not know of the next period.
-        self.command(|state, now| {
+        self.shared.command(|state, now| {
             if let Some(snapshot_writer) = &mut state.snapshot_writer {
                 snapshot_writer.done(now, snapshot, result);
             }
@@ -54,14 +54,14 @@ impl Engine {
         let _turn = self.saving();
         let begin = Instant::now();
         let (file, mut export) = {
-            let state = self.lock();
+            let state = self.shared.lock();
             let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
                 return;
             };
             let export = writer.export(&state.node, self.link.clock.now(), self.link.clock.wall());
             (writer.file.clone(), export)
         };
-        while export.read(&self.lock().node, self.link.clock.now()) {
+        while export.read(&self.shared.lock().node, self.link.clock.now()) {
             // A thread that locks again at once leaves the driver no turn.
             thread::sleep(PAUSE);
         }
@@ -70,7 +70,7 @@ impl Engine {
             trace::keys_file(self.id(), error);
         }
         // The command wakes the driver, which otherwise does not know of the next period.
-        self.command(|state, now| {
+        self.shared.command(|state, now| {
             if let Some(writer) = &mut state.keys_writer {
                 writer.done(now, begin.elapsed(), result);
             }

@@ -119,14 +119,14 @@ impl<'a> Keys<'a> {
     /// [`Keys::is_settled`](gossip_core::Keys::is_settled) of the core.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.view(State::keys_are_settled)
+        self.0.shared.view(State::keys_are_settled)
     }
 
     /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
     /// itself. Another member may then be stopped.
     #[must_use]
     pub fn is_caught_up(self) -> bool {
-        self.0.view(|state| state.node.keys().is_caught_up() && !state.is_on_its_way())
+        self.0.shared.view(|state| state.node.keys().is_caught_up() && !state.is_on_its_way())
     }
 
     /// Waits until three peers, or all of a smaller cluster, have what this node wrote before the call, and this node
@@ -135,8 +135,10 @@ impl<'a> Keys<'a> {
     /// It waits for a join in progress, but a node without peers has converged. Completes with `false` if the node
     /// stopped before.
     pub fn settled(self) -> Pending<bool> {
-        let barrier = self.0.command(|state, now| state.node.keys_barrier(now));
-        self.0.until(move |state| state.node.keys().has_passed(barrier) && !state.is_on_its_way())
+        let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));
+        self.0
+            .shared
+            .until(move |state| state.node.keys().has_passed(barrier) && !state.is_on_its_way())
     }
 
     /// Follows the keys that begin with `prefix`, of all owners and shared: first those that are there,
@@ -150,7 +152,7 @@ impl<'a> Keys<'a> {
     /// there was one: it was not used at the start, or cannot be written. The node runs all the same.
     #[must_use]
     pub fn file_error(self) -> Option<Arc<KeysFileError>> {
-        self.0.view(|state| state.keys_writer.as_ref()?.error.clone())
+        self.0.shared.view(|state| state.keys_writer.as_ref()?.error.clone())
     }
 }
 

@@ -27,7 +27,7 @@ reader_methods! { KeyWatch, KeyChange, "change", "the node has stopped" }
 
 impl KeyWatch {
     pub(crate) fn new(engine: &Arc<Engine>, prefix: &[u8]) -> Self {
-        let State { node, key_watchers, .. } = &mut *engine.lock();
+        let State { node, key_watchers, .. } = &mut *engine.shared.lock();
         let number = key_watchers.subscribe(node, prefix.to_vec());
         Self(Reader::new(engine, Watcher(number)))
     }
@@ -41,15 +41,15 @@ impl Queue for Watcher {
     type Item = KeyChange;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.published
+        &engine.shared.published
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<KeyChange>> {
-        let State { node, key_watchers, driver, .. } = &mut *engine.lock();
+        let State { node, key_watchers, driver, .. } = &mut *engine.shared.lock();
         driver.next_or_end(key_watchers.pop(self.0, node))
     }
 
     fn close(&self, engine: &Engine) {
-        engine.lock().key_watchers.unsubscribe(self.0);
+        engine.shared.lock().key_watchers.unsubscribe(self.0);
     }
 }

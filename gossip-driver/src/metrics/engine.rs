@@ -11,7 +11,7 @@ impl Engine {
 
     fn reading(&self) -> Reading {
         let connections = self.connection_stats();
-        self.view(|state| {
+        self.shared.view(|state| {
             Reading::new(&state.node, state.is_settled(), &connections, &self.link.sockets)
         })
     }

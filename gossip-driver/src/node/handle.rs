@@ -40,7 +40,7 @@ struct StopOnDrop(Arc<Engine>);
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        self.0.stop();
+        self.0.shared.stop();
     }
 }
 
@@ -163,7 +163,7 @@ impl Gossip {
     /// [`settled`](Self::settled).
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.engine().view(State::is_settled)
+        self.engine().shared.view(State::is_settled)
     }
 
     /// Calls `f` with the node and returns the result: `gossip.read(|node| node.fingerprint())`.
@@ -246,7 +246,7 @@ impl Gossip {
     ///
     /// Completes when the sockets are closed and the snapshot is written.
     pub fn shutdown(&self) -> Pending<()> {
-        self.engine().stop();
+        self.engine().shared.stop();
         self.engine().stopped()
     }
 
@@ -308,7 +308,7 @@ impl Gossip {
     /// # }
     /// ```
     pub fn settled(&self) -> Pending<bool> {
-        self.engine().until(State::is_settled)
+        self.engine().shared.until(State::is_settled)
     }
 
     /// Waits until `condition` holds, as in `gossip.until(|node| node.live_peer_count() == 4)`. Completes
@@ -317,7 +317,7 @@ impl Gossip {
     /// The waiting thread or task calls `condition` after each change, under the rules of
     /// [`read`](Self::read): `condition` may ask nodes, but not command them.
     pub fn until(&self, condition: impl Fn(&Node) -> bool + Send + 'static) -> Pending<bool> {
-        self.engine().until(move |state| condition(&state.node))
+        self.engine().shared.until(move |state| condition(&state.node))
     }
 
     /// Follows a value of the node. The [`Watch`] yields when the value differs:
@@ -429,7 +429,7 @@ impl Gossip {
     /// [`SetAddressError::Command`] with [`CommandError::Stopped`].
     pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
         let address = advertisable(address)?;
-        self.engine().lock().own_address.give();
+        self.engine().shared.lock().own_address.give();
         Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
     }
 
@@ -437,7 +437,7 @@ impl Gossip {
     /// there was one: it was damaged at the start, or cannot be written. The node runs all the same.
     #[must_use]
     pub fn snapshot_error(&self) -> Option<Arc<SnapshotError>> {
-        self.engine().view(|state| state.snapshot_writer.as_ref()?.error.clone())
+        self.engine().shared.view(|state| state.snapshot_writer.as_ref()?.error.clone())
     }
 
     /// Sends `payload` to one member. Its subscribers receive it as

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::Node;
-use crate::node::engine::{DriverState, Engine};
+use crate::node::engine::Engine;
+use crate::shared::DriverState;
 use crate::wait::{Until, until};
 
 /// A value computed from the node, such as the addresses of its live members: the result of
@@ -54,8 +55,8 @@ impl<T: PartialEq> Watch<T> {
 
     fn differs(&mut self) -> Until<impl FnMut() -> Option<bool> + Unpin> {
         let Self { engine, compute, value } = self;
-        until(&engine.changed, || {
-            let (next, driver) = engine.view(|state| (compute(&state.node), state.driver));
+        until(&engine.shared.changed, || {
+            let (next, driver) = engine.shared.view(|state| (compute(&state.node), state.driver));
             if next != *value {
                 *value = next;
                 return Some(true);

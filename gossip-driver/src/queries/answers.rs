@@ -6,7 +6,8 @@ use std::sync::Arc;
 use gossip_core::{NodeId, QueryId};
 
 use super::queues::{Answer, QueryEnd};
-use crate::node::engine::{DriverState, Engine, State};
+use crate::node::engine::{Engine, State};
+use crate::shared::DriverState;
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
 
@@ -33,7 +34,7 @@ impl Answers {
     /// `None`, the query has ended.
     #[must_use]
     pub fn end(&self) -> Option<QueryEnd> {
-        let state = self.0.engine.lock();
+        let state = self.0.engine.shared.lock();
         let end = state.queries.end(self.0.queue.0).cloned();
         end.or_else(|| (state.driver == DriverState::Stopped).then_some(QueryEnd::Stopped))
     }
@@ -56,7 +57,7 @@ impl Queue for Asked {
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Answer>> {
-        let State { queries, driver, .. } = &mut *engine.lock();
+        let State { queries, driver, .. } = &mut *engine.shared.lock();
         match queries.pop_answer(self.0) {
             None if queries.end(self.0).is_some() => Some(None),
             answer => driver.next_or_end(answer),
@@ -64,7 +65,7 @@ impl Queue for Asked {
     }
 
     fn close(&self, engine: &Engine) {
-        engine.command(|State { node, queries, .. }, _| {
+        engine.shared.command(|State { node, queries, .. }, _| {
             queries.close(self.0);
             node.cancel_query(self.0);
         });

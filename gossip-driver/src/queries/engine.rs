@@ -5,7 +5,8 @@ use std::time::Duration;
 use gossip_core::{CommandError, Instant, QueryEvent, QueryId, QuestionId, Targets, Topic};
 
 use super::queues::Waiting;
-use crate::node::engine::{DriverState, Engine, State};
+use crate::node::engine::{Engine, State};
+use crate::shared::DriverState;
 use crate::trace::Entry;
 
 impl State {
@@ -43,7 +44,7 @@ impl Engine {
         targets: &Targets,
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
-        self.command(|State { node, driver, queries, .. }, now| match driver {
+        self.shared.command(|State { node, driver, queries, .. }, now| match driver {
             DriverState::Running | DriverState::Leaving => {
                 let asked = node.query(now, topic, payload, targets, timeout);
                 asked.inspect(|id| queries.open(*id))

@@ -54,7 +54,7 @@ impl Gossip {
     #[must_use = "members get no answer unless the questions are read"]
     pub fn questions(&self, topic: &str) -> Questions {
         let topic = Topic::new(topic);
-        let State { node, queries, .. } = &mut *self.engine().lock();
+        let State { node, queries, .. } = &mut *self.engine().shared.lock();
         queries.add_reader(topic);
         node.accept_queries(topic);
         Questions(Reader::new(self.engine(), Asked(topic)))
@@ -78,7 +78,7 @@ impl Queue for Asked {
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Question>> {
-        let State { node, queries, driver, .. } = &mut *engine.lock();
+        let State { node, queries, driver, .. } = &mut *engine.shared.lock();
         let now = engine.now();
         let waiting = queries.pop_question(self.0, |id| node.is_question_open(now, id));
         driver.next_or_end(waiting.map(|waiting| Question::new(Arc::clone(engine), waiting)))
@@ -86,7 +86,7 @@ impl Queue for Asked {
 
     /// The last reader of a topic refuses further questions, and declines the rest.
     fn close(&self, engine: &Engine) {
-        engine.command(|State { node, queries, .. }, now| {
+        engine.shared.command(|State { node, queries, .. }, now| {
             if let Some(rest) = queries.remove_reader(self.0) {
                 node.refuse_queries(self.0);
                 for question in rest {

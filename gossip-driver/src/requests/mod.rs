@@ -169,7 +169,7 @@ impl Engine {
         let from = from.canonical();
         let now = self.instant();
         let members = {
-            let State { node, addresses, .. } = &mut *self.lock();
+            let State { node, addresses, .. } = &mut *self.shared.lock();
             addresses.members_at(now, from.ip(), node)
         };
         let mut serving = self.serving();

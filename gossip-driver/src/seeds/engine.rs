@@ -10,7 +10,8 @@ use super::inquiries::refuses;
 use super::joins::SeedSlot;
 use super::live_peers;
 use super::resolve::{self, literal, resolve_seed};
-use crate::node::engine::{DriverState, Engine, State};
+use crate::node::engine::{Engine, State};
+use crate::shared::DriverState;
 use crate::trace::Entry;
 use crate::{Error, Pending, SeedError, SeedOutcome};
 
@@ -30,7 +31,7 @@ impl Engine {
     /// Joins through each seed separately. Threads resolve the names, each of which counts as soon as
     /// it is resolved.
     pub(crate) fn join(self: &Arc<Self>, seeds: Vec<String>) -> Pending<Vec<SeedOutcome>> {
-        let (ticket, running) = self.command(|state, now| {
+        let (ticket, running) = self.shared.command(|state, now| {
             let ticket = state.joins.begin(now, seeds.iter().cloned());
             let running = state.driver == DriverState::Running;
             if !running {
@@ -42,31 +43,35 @@ impl Engine {
         for (index, seed) in seeds.into_iter().enumerate() {
             let slot = SeedSlot { ticket, index };
             let Ok(seed) = resolve::seed(&seed) else {
-                self.with(|state, _| {
+                self.shared.update(|state, _| {
                     state.note_resolution(&seed, &Err(io::Error::other(SeedError::NoPort)));
                     state.joins.failed(slot, SeedError::NoPort);
                 });
                 continue;
             };
             match literal(&seed) {
-                Some(address) => self.command(|state, now| state.ask(now, slot, vec![address])),
+                Some(address) => {
+                    self.shared.command(|state, now| state.ask(now, slot, vec![address]));
+                }
                 None => self.resolve_and_ask(slot, seed),
             }
         }
         let waiting = Waiting { engine: Arc::clone(self), ticket };
-        Pending::new(&self.changed, move || waiting.engine.lock().joins.take(waiting.ticket))
+        Pending::new(&self.shared.changed, move || {
+            waiting.engine.shared.lock().joins.take(waiting.ticket)
+        })
     }
 
     fn resolve_and_ask(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
         let deadline = self.link.clock.now() + self.config.join.timeout;
-        let resolving = self.resolver.run(move || {
+        let resolving = self.shared.resolver.run(move || {
             // No caller waits for a name that waited too long.
             if engine.link.clock.now() >= deadline {
                 return;
             }
             let result = resolve_seed(&seed);
-            engine.command(|state, now| {
+            engine.shared.command(|state, now| {
                 state.note_resolution(&seed, &result);
                 match result {
                     Ok(addresses) => state.ask(now, slot, addresses),
@@ -75,7 +80,7 @@ impl Engine {
             });
         });
         if let Err(error) = resolving {
-            self.with(|state, _| state.joins.failed(slot, SeedError::Resolve(error)));
+            self.shared.update(|state, _| state.joins.failed(slot, SeedError::Resolve(error)));
         }
     }
 }
@@ -88,7 +93,7 @@ struct Waiting {
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        self.engine.lock().joins.forget(self.ticket);
+        self.engine.shared.lock().joins.forget(self.ticket);
     }
 }
 
@@ -123,7 +128,7 @@ impl Engine {
     /// Replaces the configured seeds.
     pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
         let seeds = seeds.iter().map(|text| resolve::seed(text)).collect::<Result<_, _>>()?;
-        self.command(|state, now| {
+        self.shared.command(|state, now| {
             let fresh = state.seeds.replace(now, seeds);
             state.contact(now, fresh);
         });
@@ -133,11 +138,13 @@ impl Engine {
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
         let engine = Arc::clone(self);
-        self.resolver.resolve_seeds(names, move |name, result| engine.seed_resolved(name, result));
+        self.shared
+            .resolver
+            .resolve_seeds(names, move |name, result| engine.seed_resolved(name, result));
     }
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {
-        self.command(|state, now| {
+        self.shared.command(|state, now| {
             state.note_resolution(name, &result);
             let fresh = state.seeds.resolved(now, &state.node, name, result);
             state.contact(now, fresh);
@@ -173,7 +180,7 @@ impl Engine {
         let limit = self.config.join.timeout / 4;
         for seed in seeds {
             let (engine, frame) = (Arc::clone(self), frame.to_vec());
-            let asking = self.resolver.run(move || {
+            let asking = self.shared.resolver.run(move || {
                 let refused = refuses(engine.link.reachable(seed), frame, limit);
                 engine.inquired(refused.is_ok_and(|refused| refused).then_some(seed));
             });
@@ -185,7 +192,7 @@ impl Engine {
 
     /// Notes the end of a question to a seed, which is of another cluster if it is given.
     fn inquired(&self, foreign: Option<SocketAddr>) {
-        self.with(|state, _| {
+        self.shared.update(|state, _| {
             state.inquiries.answered();
             if let Some(seed) = foreign {
                 state.node.handle_foreign(&seed);

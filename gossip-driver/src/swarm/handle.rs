@@ -13,7 +13,7 @@ use super::engine::SwarmEngine;
 use super::events::Events;
 use super::member::Member;
 use super::{Contact, Core};
-use crate::node::engine::DriverState;
+use crate::shared::DriverState;
 use crate::{Driven, Error, Pending};
 
 /// The handle of a running member of a swarm. Threads and tasks share it by cloning.

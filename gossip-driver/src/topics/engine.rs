@@ -5,7 +5,8 @@ use std::sync::Arc;
 use gossip_core::{CommandError, Instant, Order, Topic};
 
 use crate::Pending;
-use crate::node::engine::{DriverState, Engine, State};
+use crate::node::engine::{Engine, State};
+use crate::shared::DriverState;
 use crate::topics::publishers::Published;
 use crate::wait::notifier::Notifier;
 
@@ -52,7 +53,7 @@ impl State {
 
 impl Engine {
     pub(crate) fn try_publish(&self, topic: Topic, order: Order, payload: &[u8]) -> Published {
-        self.command(|state, now| state.publish(now, topic, order, payload))
+        self.shared.command(|state, now| state.publish(now, topic, order, payload))
     }
 
     /// Publishes a message. If there is no room, it waits for its turn.
@@ -63,7 +64,7 @@ impl Engine {
         payload: &[u8],
     ) -> Pending<Published> {
         let published =
-            self.command(|state, now| match state.publish(now, topic, order, payload) {
+            self.shared.command(|state, now| match state.publish(now, topic, order, payload) {
                 Err(CommandError::Busy) => Err(state.publishers.wait(topic, order, payload.into())),
                 published => Ok(published),
             });
@@ -71,7 +72,9 @@ impl Engine {
             Ok(published) => Pending::ready(published),
             Err((ticket, done)) => {
                 let waiting = Waiting { engine: Arc::clone(self), topic, ticket };
-                Pending::new(&done, move || waiting.engine.lock().publishers.take(waiting.ticket))
+                Pending::new(&done, move || {
+                    waiting.engine.shared.lock().publishers.take(waiting.ticket)
+                })
             }
         }
     }
@@ -87,6 +90,6 @@ struct Waiting {
 impl Drop for Waiting {
     fn drop(&mut self) {
         let Self { engine, topic, ticket } = self;
-        engine.lock().publishers.withdraw(*topic, *ticket);
+        engine.shared.lock().publishers.withdraw(*topic, *ticket);
     }
 }

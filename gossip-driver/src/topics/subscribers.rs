@@ -5,9 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use gossip_core::{NodeId, Topic};
-use smallvec::SmallVec;
 
-use crate::wait::notifier::Notifier;
+use crate::wait::notifier::{Notifier, Notifiers};
 
 /// Bytes that an update takes besides its payload.
 const OVERHEAD: usize = 128;
@@ -17,9 +16,6 @@ const MAX_ORIGINS: usize = 4_096;
 
 /// The topic of a subscriber, and its number.
 pub(crate) type SubscriberKey = (Topic, u64);
-
-/// The notifiers to call once the state is unlocked.
-type Notifiers = SmallVec<[Notifier; 4]>;
 
 /// The updates of one subscriber. A full queue takes no more before the subscriber has read all of
 /// it. The subscriber then learns which messages of each origin it missed.

@@ -34,7 +34,7 @@ impl<P> Subscription<P> {
         capacity: usize,
         decode: fn(Arc<[u8]>) -> P,
     ) -> Self {
-        let State { node, topic_subscribers, .. } = &mut *engine.lock();
+        let State { node, topic_subscribers, .. } = &mut *engine.shared.lock();
         node.subscribe(topic);
         let filled = Notifier::default();
         let key = topic_subscribers.subscribe(topic, capacity, filled.clone());
@@ -65,7 +65,7 @@ impl<P> Queue for Subscriber<P> {
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<TopicUpdate<P>>> {
         let next = {
-            let State { topic_subscribers, driver, .. } = &mut *engine.lock();
+            let State { topic_subscribers, driver, .. } = &mut *engine.shared.lock();
             driver.next_or_end(topic_subscribers.pop(self.key))
         };
         // The decoder is foreign code, which must not run under the lock.
@@ -73,7 +73,7 @@ impl<P> Queue for Subscriber<P> {
     }
 
     fn close(&self, engine: &Engine) {
-        let State { node, topic_subscribers, .. } = &mut *engine.lock();
+        let State { node, topic_subscribers, .. } = &mut *engine.shared.lock();
         if topic_subscribers.unsubscribe(self.key) {
             node.unsubscribe(self.key.0);
         }

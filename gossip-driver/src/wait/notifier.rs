@@ -4,12 +4,17 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
+use smallvec::SmallVec;
+
 /// A change for which tasks and threads wait. Clones stand for the same change.
 ///
 /// A waker may run foreign code, and even drop the task that waits: its executor may have ended. So none is
 /// called, cloned or dropped under a lock.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Notifier(Arc<Mutex<Waiting>>);
+
+/// The notifiers to call once the state is unlocked.
+pub(crate) type Notifiers = SmallVec<[Notifier; 4]>;
 
 #[derive(Debug, Default)]
 struct Waiting {

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use gossip_core::{Address, Config, Reject, Request, Transmit};
 
-use super::{DriverState, Engine, State};
+use super::{Engine, State};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
+use crate::shared::DriverState;
 use crate::trace;
 
 impl Engine {
@@ -29,7 +30,7 @@ impl Engine {
     /// Handles a datagram that arrived.
     pub fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
         let from = from.canonical();
-        let result = self.with(|state, now| {
+        let result = self.shared.update(|state, now| {
             let result = state.node.handle_datagram(now, &from, datagram);
             if let Err(reject) = result {
                 state.warnings.extend(state.warning_filter.refused(now, from, reject));
@@ -43,7 +44,7 @@ impl Engine {
     /// [`Config::datagram_budget`] bytes.
     #[must_use = "the datagram is lost unless it is sent"]
     pub fn poll_transmit<'b>(&self, buf: &'b mut [u8]) -> Option<Transmit<'b, SocketAddr>> {
-        let mut transmit = self.lock().node.poll_transmit(self.link.clock.now(), buf)?;
+        let mut transmit = self.shared.lock().node.poll_transmit(self.link.clock.now(), buf)?;
         trace::sent(self.link.id, transmit.to, transmit.bytes.len());
         transmit.to = self.link.reachable(transmit.to);
         Some(transmit)
@@ -52,7 +53,7 @@ impl Engine {
     /// Returns the next request to make, and writes its frame to `frame`.
     #[must_use = "the request fails unless it is made"]
     pub fn poll_request(&self, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
-        let request = self.lock().node.poll_request(self.link.clock.now(), frame)?;
+        let request = self.shared.lock().node.poll_request(self.link.clock.now(), frame)?;
         trace::request(self.link.id, request.to, frame.len());
         Some(request)
     }
@@ -65,7 +66,8 @@ impl Engine {
 
     /// Handles the reply to a request of this node. Wakes the driver.
     pub fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
-        let result = self.command(|state, now| state.node.handle_reply(now, request.id, frame));
+        let result =
+            self.shared.command(|state, now| state.node.handle_reply(now, request.id, frame));
         if let Err(reject) = result {
             self.handle_request_failed(request, &reject);
         }
@@ -74,7 +76,7 @@ impl Engine {
     /// Handles the failure of a request of this node. Wakes the driver.
     pub fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
         trace::request_failed(self.link.id, request.to, error);
-        self.command(|state, now| state.node.handle_request_failed(now, request.id));
+        self.shared.command(|state, now| state.node.handle_request_failed(now, request.id));
     }
 
     /// Handles the request of another node. Returns the reply, if there is one. Wakes the driver.
@@ -83,8 +85,9 @@ impl Engine {
     /// refused in the same way, so the answer does not tell which tag this cluster has.
     pub(crate) fn handle_request(&self, from: SocketAddr, frame: &mut [u8]) -> Option<Vec<u8>> {
         let mut reply = Vec::new();
-        let result =
-            self.command(|state, now| state.node.handle_request(now, &from, frame, &mut reply));
+        let result = self
+            .shared
+            .command(|state, now| state.node.handle_request(now, &from, frame, &mut reply));
         trace::served(self.link.id, from, frame.len(), result);
         match result {
             Ok(()) => Some(reply),
@@ -109,7 +112,7 @@ impl Engine {
     /// Returns when to call [`handle_timeout`](Self::handle_timeout), at most a day ahead.
     #[must_use]
     pub fn poll_timeout(&self) -> Instant {
-        let state = self.lock();
+        let state = self.shared.lock();
         let deadlines = [
             state.node.poll_timeout(),
             state.joins.deadline(),
@@ -126,7 +129,7 @@ impl Engine {
 
     /// Handles all deadlines that have passed.
     pub fn handle_timeout(self: &Arc<Self>) {
-        let (names, (snapshot, keys), (silent, frame)) = self.with(|state, now| {
+        let (names, (snapshot, keys), (silent, frame)) = self.shared.update(|state, now| {
             state.follow_address(now);
             state.node.handle_timeout(now);
             state.joins.expire(now);
@@ -171,7 +174,7 @@ impl Engine {
     /// after this call: another thread may just have ended the node, and queued its last ones.
     #[must_use]
     pub fn is_ending(&self) -> bool {
-        let state = self.lock();
+        let state = self.shared.lock();
         matches!(state.driver, DriverState::Stopping | DriverState::Stopped)
             || state.node.is_stopped()
     }

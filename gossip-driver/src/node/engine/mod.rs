@@ -1,7 +1,6 @@
 //! The engine: the node behind one lock, and the conditions to wait for.
 
 mod adapter;
-pub(crate) mod lock;
 #[cfg(feature = "signal")]
 pub(crate) mod signals;
 mod state;
@@ -13,20 +12,19 @@ use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
 #[cfg(feature = "signal")]
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use gossip_core::{CommandError, Config, NodeId};
 
-use self::lock::{Lock, Locked};
-pub(crate) use self::state::{DriverState, State, members};
+pub(crate) use self::state::{State, members};
 use crate::adapter::link::Link;
 use crate::clock::Clock;
 #[cfg(feature = "metrics")]
 use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;
 use crate::requests::serving::Serving;
-use crate::seeds::resolve::Resolver;
+use crate::shared::{DriverState, Shared};
 use crate::wait::notifier::Notifier;
 use crate::{Node, Pending};
 
@@ -41,23 +39,14 @@ use crate::{Node, Pending};
 /// goes on until [`is_ending`](Self::is_ending), whatever errors its sockets return. Each call takes
 /// the lock on its own.
 pub struct Engine {
-    state: Lock<State>,
-    /// Notified after each input and command.
-    pub(crate) changed: Notifier,
-    /// Notified after each published event.
-    pub(crate) published: Notifier,
+    pub(crate) shared: Arc<Shared<State>>,
+    pub(crate) link: Arc<Link>,
     /// Notified after each event of a query. The subscribers of topics have a notifier each.
     pub(crate) delivered: Notifier,
-    /// Notified when the driver has stopped, so that those who wait for nothing else sleep until then.
-    ended: Notifier,
-    pub(crate) link: Arc<Link>,
-    pub(crate) resolver: Resolver,
     /// Locked after the state, if both are.
     pub(crate) serving: Mutex<Serving>,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
-    /// Held while the log is being written.
-    logging: Mutex<()>,
     /// Held while a file is being written.
     saving: Mutex<()>,
     /// Whether a signal has asked the node to leave.
@@ -79,29 +68,24 @@ impl fmt::Debug for Engine {
 impl Engine {
     pub(crate) fn new(clock: Clock, state: State) -> Self {
         let (id, config) = (state.node.local().id(), state.node.config().clone());
-        let local_addr = state.own_address.bound;
+        let link = Link::new(id, state.own_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
         let requests = &config.requests;
         let serving = Serving::new(Admission::new(requests.timeout, requests.max_frame));
         let engine = Self {
-            state: Lock::new(state),
-            changed: Notifier::default(),
-            published: Notifier::default(),
-            delivered: Notifier::default(),
-            ended: Notifier::default(),
-            link: Link::new(id, local_addr, clock),
-            resolver: Resolver::default(),
+            delivered: state.delivered.clone(),
+            shared: Shared::new(&link, state, move |entry| entry.log(id)),
+            link,
             serving: Mutex::new(serving),
             #[cfg(feature = "metrics")]
             exporter,
-            logging: Mutex::default(),
             saving: Mutex::default(),
             #[cfg(feature = "signal")]
             is_signalled: AtomicBool::new(false),
             config,
         };
-        engine.command(|state, now| {
+        engine.shared.command(|state, now| {
             let known: Vec<_> = state.seeds.addresses().collect();
             state.contact(now, known);
         });
@@ -114,11 +98,6 @@ impl Engine {
 
     pub(crate) fn local_addr(&self) -> SocketAddr {
         self.link.local_addr
-    }
-
-    #[track_caller]
-    pub(crate) fn lock(&self) -> Locked<'_, State> {
-        self.state.lock()
     }
 
     /// Returns the time of the runtime, which may run apart from the system's in tests.
@@ -144,67 +123,7 @@ impl Engine {
 
     /// Calls a closure of the application with the node, which does not change meanwhile.
     pub(crate) fn read<R>(&self, f: impl FnOnce(&Node) -> R) -> R {
-        self.view(|state| f(&state.node))
-    }
-
-    /// Calls a closure with the state, which does not change meanwhile. The closure may ask this node again.
-    pub(crate) fn view<R>(&self, f: impl FnOnce(&State) -> R) -> R {
-        self.state.view(f)
-    }
-
-    /// Passes an input to the node, publishes its events, and notifies all waiters.
-    pub(crate) fn with<R>(&self, f: impl FnOnce(&mut State, gossip_core::Instant) -> R) -> R {
-        let mut state = self.lock();
-        let now = self.link.clock.now();
-        // Before the input: after a sleep it may be about anything that happened meanwhile.
-        state.follow_wall_clock(now, &self.link.clock);
-        let result = f(&mut state, now);
-        state.drain_events(now);
-        let served = state.serve_publishers(now);
-        let has_log = !state.log.is_empty();
-        let has_stopped = state.driver == DriverState::Stopped;
-        let has_published = std::mem::take(&mut state.has_published);
-        let has_delivered = std::mem::take(&mut state.has_delivered);
-        let subscribers = state.topic_subscribers.take_due();
-        drop(state);
-        self.changed.notify();
-        if has_stopped {
-            self.ended.notify();
-        }
-        if has_published {
-            self.published.notify();
-        }
-        if has_delivered {
-            self.delivered.notify();
-        }
-        if !served.is_empty() {
-            self.link.wake_driver();
-        }
-        subscribers.iter().chain(&served).for_each(Notifier::notify);
-        if has_log {
-            self.write_log();
-        }
-        result
-    }
-
-    /// Writes what there is to log, in its order. If a thread is at it already, that one goes on: it may be this one.
-    fn write_log(&self) {
-        while self.view(|state| !state.log.is_empty()) {
-            let _turn = match self.logging.try_lock() {
-                Ok(turn) => turn,
-                Err(TryLockError::Poisoned(turn)) => turn.into_inner(),
-                Err(TryLockError::WouldBlock) => return,
-            };
-            let log = self.lock().log.take();
-            log.into_iter().for_each(|entry| entry.log(self.link.id));
-        }
-    }
-
-    /// Passes a command to the node as [`with`](Self::with) does, and wakes the driver.
-    pub(crate) fn command<R>(&self, f: impl FnOnce(&mut State, gossip_core::Instant) -> R) -> R {
-        let result = self.with(f);
-        self.link.wake_driver();
-        result
+        self.shared.view(|state| f(&state.node))
     }
 
     /// Runs a command of the node, unless the driver has stopped.
@@ -212,38 +131,20 @@ impl Engine {
         &self,
         f: impl FnOnce(&mut Node, gossip_core::Instant) -> Result<R, CommandError>,
     ) -> Result<R, CommandError> {
-        self.command(|State { node, driver, .. }, now| match driver {
+        self.shared.command(|State { node, driver, .. }, now| match driver {
             DriverState::Running | DriverState::Leaving => f(node, now),
             DriverState::Stopping | DriverState::Stopped => Err(CommandError::Stopped),
         })
     }
 
-    /// Waits until `condition` holds. Completes with `false` if the node has stopped.
-    pub(crate) fn until(
-        self: &Arc<Self>,
-        condition: impl Fn(&State) -> bool + Send + 'static,
-    ) -> Pending<bool> {
-        let engine = Arc::clone(self);
-        Pending::new(&self.changed, move || {
-            engine.view(|state| match condition(state) {
-                false if state.driver != DriverState::Stopped => None,
-                holds => Some(holds),
-            })
-        })
-    }
-
     /// Waits until the driver has stopped.
-    pub(crate) fn stopped(self: &Arc<Self>) -> Pending<()> {
-        let engine = Arc::clone(self);
-        Pending::new(&self.ended, move || {
-            let stopped = engine.view(|state| state.driver == DriverState::Stopped);
-            stopped.then(|| engine.link.join_thread())
-        })
+    pub(crate) fn stopped(&self) -> Pending<()> {
+        self.shared.after_stop(|shared| shared.link.join_thread())
     }
 
     /// Tells the node to leave, which also ends the waiting for joins.
     pub(crate) fn leave(&self) {
-        self.command(|state, now| {
+        self.shared.command(|state, now| {
             if state.driver == DriverState::Running {
                 state.driver = DriverState::Leaving;
                 state.joins.stop();
@@ -252,21 +153,12 @@ impl Engine {
         });
     }
 
-    /// Tells the driver to stop.
-    pub(crate) fn stop(&self) {
-        self.command(|state, _| {
-            if matches!(state.driver, DriverState::Running | DriverState::Leaving) {
-                state.driver = DriverState::Stopping;
-            }
-        });
-    }
-
     /// Ends all waiting once the files are written. The driver has stopped, and its sockets are
     /// closed.
     pub(crate) fn finish(self: &Arc<Self>) {
-        self.stop();
+        self.shared.stop();
         let has_files = {
-            let mut state = self.lock();
+            let mut state = self.shared.lock();
             state.shut_down_node();
             state.snapshot_writer.is_some() || state.keys_writer.is_some()
         };
@@ -286,15 +178,12 @@ impl Engine {
     }
 
     fn end(&self) {
-        self.resolver.clear();
-        self.with(|state, _| {
-            state.driver = DriverState::Stopped;
+        self.shared.end(|state| {
             state.joins.stop();
             state.topic_subscribers.end();
+            state.has_delivered = true;
         });
         #[cfg(feature = "metrics")]
         self.export_metrics();
-        self.published.notify();
-        self.delivered.notify();
     }
 }

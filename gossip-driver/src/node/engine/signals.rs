@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use signal_hook::low_level::emulate_default_handler;
 
-use super::{DriverState, Engine};
+use super::Engine;
 use crate::seeds::resolve::on_thread;
+use crate::shared::DriverState;
 
 /// Name of the thread that waits for signals.
 const SIGNALS: &str = "gossip-signals";
@@ -50,9 +51,9 @@ impl Engine {
 
     /// Ends the node, unless it has stopped. Returns whether it ran.
     fn end_on_signal(&self) -> bool {
-        let runs = self.view(|state| state.driver != DriverState::Stopped);
+        let runs = self.shared.view(|state| state.driver != DriverState::Stopped);
         if runs && self.is_signalled.swap(true, Ordering::Relaxed) {
-            self.stop();
+            self.shared.stop();
         } else if runs {
             self.leave();
         }

@@ -1,5 +1,6 @@
 //! What a node has behind its lock.
 
+use std::mem::take;
 use std::net::SocketAddr;
 
 use gossip_core::{Instant, JoinError, NodeId, Status};
@@ -17,30 +18,12 @@ use crate::requests::member_addresses::MemberAddresses;
 use crate::seeds::Seeds;
 use crate::seeds::inquiries::Inquiries;
 use crate::seeds::joins::Joins;
+use crate::shared::{DriverState, Effects, Protocol};
 use crate::topics::publishers::Publishers;
 use crate::topics::subscribers::TopicSubscribers;
-use crate::trace::{Entry, Log};
+use crate::trace::Entry;
+use crate::wait::notifier::Notifier;
 use crate::{Member, Node, Warning};
-
-/// State of the adapter's driver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DriverState {
-    Running,
-    /// The node leaves, and begins no join any more.
-    Leaving,
-    /// It will stop, without leaving.
-    Stopping,
-    /// It has stopped and closed its sockets.
-    Stopped,
-}
-
-impl DriverState {
-    /// Returns what a reader finds: the next item, `Some(None)` if no more will come, or `None` if it has not come
-    /// yet.
-    pub(crate) fn next_or_end<T>(self, item: Option<T>) -> Option<Option<T>> {
-        item.map(Some).or((self == Self::Stopped).then_some(None))
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct State {
@@ -63,10 +46,12 @@ pub(crate) struct State {
     /// Warnings that the subscribers have not received yet.
     pub(crate) warnings: Vec<Warning>,
     /// The log lines to write once the state is unlocked.
-    pub(crate) log: Log,
+    pub(crate) log: Vec<Entry>,
     /// Whether subscribers to events have something new to read, and the readers of queries.
     pub(crate) has_published: bool,
     pub(crate) has_delivered: bool,
+    /// Notified after each event of a query.
+    pub(super) delivered: Notifier,
     pub(crate) addresses: MemberAddresses,
     pub(crate) own_address: OwnAddress,
 }
@@ -98,9 +83,10 @@ impl State {
             ),
             warning_filter: WarningFilter::default(),
             warnings: Vec::new(),
-            log: Log::default(),
+            log: Vec::new(),
             has_published: false,
             has_delivered: false,
+            delivered: Notifier::default(),
             addresses: MemberAddresses::new(),
             own_address,
             seeds: Seeds::new(clock.now(), seeds, restored, &config),
@@ -123,16 +109,6 @@ impl State {
     /// Returns whether the node has stopped, or still looks for its seeds.
     pub(crate) fn is_on_its_way(&self) -> bool {
         self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
-    }
-
-    /// Tells the node the wall clock once in a while, and at once after a step: the machine slept, somebody
-    /// set the clock, or the memory of this process was restored from an image.
-    pub(crate) fn follow_wall_clock(&mut self, now: Instant, clock: &Clock) {
-        let Some((wall, has_jumped)) = self.wall_watch.look(now, clock) else { return };
-        self.node.set_wall_clock(now, wall);
-        if has_jumped {
-            self.reseed();
-        }
     }
 
     /// Gives the node new nonces. Without entropy it keeps the present ones.
@@ -186,6 +162,41 @@ impl State {
         if runs && self.node.live_peer_count() == 0 {
             self.warnings.extend(self.warning_filter.join_failed(outcomes));
         }
+    }
+}
+
+impl Protocol for State {
+    type LogEntry = Entry;
+
+    fn driver(&self) -> DriverState {
+        self.driver
+    }
+
+    fn driver_mut(&mut self) -> &mut DriverState {
+        &mut self.driver
+    }
+
+    /// Tells the node the wall clock once in a while, and at once after a step: the machine slept, somebody
+    /// set the clock, or the memory of this process was restored from an image.
+    fn sync_wall_clock(&mut self, now: Instant, clock: &Clock) {
+        let Some((wall, has_jumped)) = self.wall_watch.look(now, clock) else { return };
+        self.node.set_wall_clock(now, wall);
+        if has_jumped {
+            self.reseed();
+        }
+    }
+
+    fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
+        self.drain_events(now);
+        let served = self.serve_publishers(now);
+        let wakes_driver = !served.is_empty();
+        let mut notifiers = self.topic_subscribers.take_due();
+        notifiers.extend(served);
+        if take(&mut self.has_delivered) {
+            notifiers.push(self.delivered.clone());
+        }
+        let (has_published, log) = (take(&mut self.has_published), take(&mut self.log));
+        Effects { has_published, wakes_driver, notifiers, log }
     }
 }
 

@@ -256,8 +256,8 @@ fn stopped_node_is_not_settled() {
 fn inputs_wake_nobody_who_waits_for_the_end() {
     let nodes = [start("127.0.0.2:7946", |builder| builder)];
     let engine = Arc::clone(nodes[0].1.guard.engine());
-    assert!(!engine.ended.is_notified_by(|| run(&nodes, Duration::from_secs(5))));
-    assert!(engine.ended.is_notified_by(|| {
+    assert!(!engine.shared.stopped.is_notified_by(|| run(&nodes, Duration::from_secs(5))));
+    assert!(engine.shared.stopped.is_notified_by(|| {
         drop(nodes);
         engine.stopped().wait();
     }));

@@ -195,7 +195,7 @@ fn query_learns_that_node_lost_events() {
     questions(&mut readers).remove(0).answer("1").unwrap();
     let open = query(&nodes).ask().unwrap();
     let late = questions(&mut readers).remove(0);
-    nodes[0].1.guard.engine().command(|state, now| {
+    nodes[0].1.guard.engine().shared.command(|state, now| {
         for _ in 0..100 {
             state.node.publish(now, Topic::new("deploy"), b"x", Order::Fifo).unwrap();
         }

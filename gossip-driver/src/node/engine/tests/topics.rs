@@ -149,7 +149,7 @@ fn subscriber_learns_that_node_lost_events() {
     let nodes = cluster(1, &super::with_short_queue());
     let [mut deploy, mut cache] =
         ["deploy", "cache"].map(|name| gossip(&nodes, 0).topic(name).subscribe());
-    nodes[0].1.guard.engine().command(|state, now| {
+    nodes[0].1.guard.engine().shared.command(|state, now| {
         for _ in 0..100 {
             state.node.publish(now, Topic::new("deploy"), b"x", Order::Fifo).unwrap();
         }
@@ -210,7 +210,7 @@ fn last_subscription_ends_reports_of_node() {
     let engine = Arc::clone(nodes[0].1.guard.engine());
     let deploy = gossip(&nodes, 0).topic("deploy");
     let is_reported = || {
-        let (node, topic) = (&mut engine.lock().node, gossip_core::Topic::new("deploy"));
+        let (node, topic) = (&mut engine.shared.lock().node, gossip_core::Topic::new("deploy"));
         node.publish(engine.now(), topic, b"now", gossip_core::Order::Fifo).unwrap();
         node.poll_message().is_some()
     };
