@@ -1,6 +1,6 @@
 //! The state of a node or a swarm member behind its lock, shared by the driver, the handles and the readers.
 
-pub(crate) mod lock;
+mod lock;
 mod log;
 
 use std::panic::{RefUnwindSafe, UnwindSafe};

@@ -100,7 +100,7 @@ impl Driven for SwarmEngine {
         let mut running = running(&members);
         let Some(oldest) = running.next() else { return };
         let other =
-            running.find(|member| member.state.view(|state| state.core.recognizes(datagram)));
+            running.find(|member| member.shared.view(|state| state.core.recognizes(datagram)));
         other.unwrap_or(oldest).handle_datagram(from.canonical(), datagram);
     }
 
@@ -124,7 +124,7 @@ impl Driven for SwarmEngine {
 
     fn poll_timeout(&self) -> Instant {
         let members = self.members();
-        let deadlines = running(&members).filter_map(|member| member.state.view(State::deadline));
+        let deadlines = running(&members).filter_map(|member| member.shared.view(State::deadline));
         let at_once = (!self.is_ending()).then_some(gossip_core::Instant::ORIGIN);
         let never = gossip_core::Instant::from_micros(u64::MAX);
         // Each running member has a deadline.
@@ -132,7 +132,7 @@ impl Driven for SwarmEngine {
     }
 
     fn handle_timeout(self: &Arc<Self>) {
-        running(&self.members()).for_each(Member::handle_timeout);
+        running(&self.members()).for_each(|member| member.handle_timeout());
         // Under the lock, so that no member is added in between.
         let members = self.lock();
         self.is_ending.store(running(&members).next().is_none(), Ordering::Release);

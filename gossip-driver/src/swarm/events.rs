@@ -18,7 +18,7 @@ reader_methods! { Events, Update, "update", "the member has stopped" }
 
 impl Events {
     pub(super) fn new(member: &Arc<Member>) -> Self {
-        let number = member.state.lock().subscribe();
+        let number = member.shared.lock().subscribe();
         Self(Reader::new(member, Subscriber(number)))
     }
 }
@@ -31,11 +31,11 @@ impl Queue<Member> for Subscriber {
     type Item = Update;
 
     fn changed<'a>(&self, member: &'a Member) -> &'a Notifier {
-        &member.published
+        &member.shared.published
     }
 
     fn next(&self, member: &Arc<Member>) -> Option<Option<Update>> {
-        let mut state = member.state.lock();
+        let mut state = member.shared.lock();
         let next = state.subscribers.take(self.0);
         state
             .driver
@@ -43,6 +43,6 @@ impl Queue<Member> for Subscriber {
     }
 
     fn close(&self, member: &Member) {
-        member.state.lock().subscribers.unsubscribe(self.0);
+        member.shared.lock().subscribers.unsubscribe(self.0);
     }
 }

@@ -13,7 +13,6 @@ use super::engine::SwarmEngine;
 use super::events::Events;
 use super::member::Member;
 use super::{Contact, Core};
-use crate::shared::DriverState;
 use crate::{Driven, Error, Pending};
 
 /// The handle of a running member of a swarm. Threads and tasks share it by cloning.
@@ -35,7 +34,7 @@ struct StopOnDrop {
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        self.member.stop();
+        self.member.shared.stop();
     }
 }
 
@@ -95,7 +94,7 @@ impl Swarm {
     /// the message would have to wait.
     pub fn try_publish(&self, payload: impl AsRef<[u8]>) -> Result<u64, PublishError> {
         let payload = payload.as_ref();
-        self.member().command(|state, now| state.publish(now, payload, self.order))
+        self.member().shared.command(|state, now| state.publish(now, payload, self.order))
     }
 
     /// Returns a handle that publishes in this order. It is [`Order::Fifo`] at first. With [`Order::None`] members
@@ -121,6 +120,7 @@ impl Swarm {
     /// Returns `false` if the message waits for no verdict: it has one, or has become a gap, or the member has stopped.
     pub fn judge(&self, ticket: Ticket, verdict: Verdict) -> bool {
         self.member()
+            .shared
             .command(|state, now| !state.is_ending() && state.core.judge(now, ticket, verdict))
     }
 
@@ -142,19 +142,13 @@ impl Swarm {
     ///
     /// `f` commands the member that it reads, or reads its events.
     pub fn read<R>(&self, f: impl FnOnce(&Core) -> R) -> R {
-        self.member().state.view(|state| f(&state.core))
+        self.member().shared.view(|state| f(&state.core))
     }
 
     /// Waits until `condition` holds, as in `swarm.until(|core| core.contacts().count() >= 3)`. Completes with `false`
     /// if the member stopped before. `condition` is called after each change, as by [`read`](Self::read).
     pub fn until(&self, condition: impl Fn(&Core) -> bool + Send + 'static) -> Pending<bool> {
-        let member = Arc::clone(self.member());
-        Pending::new(&self.member().changed, move || {
-            member.state.view(|state| {
-                let holds = condition(&state.core);
-                (holds || state.driver == DriverState::Stopped).then_some(holds)
-            })
-        })
+        self.member().shared.until(move |state| condition(&state.core))
     }
 
     /// Replaces the seeds of [`Builder::seeds`].
@@ -174,7 +168,7 @@ impl Swarm {
     /// up. Either way the socket must be bound to `0.0.0.0` or `[::]`. Each [sibling](Self::sibling) needs its own
     /// call.
     pub fn network_changed(&self) {
-        self.member().command(|state, now| state.core.network_changed(now));
+        self.member().shared.command(|state, now| state.core.network_changed(now));
     }
 
     /// Prepares a member of another swarm on the same socket. It starts at once, without a task or thread of its own.
@@ -192,7 +186,7 @@ impl Swarm {
     ///
     /// [`SealError::Known`], [`SealError::Full`], or [`SealError::NoKey`] if the member started without any.
     pub fn add_seal_key(&self, key: SealKey) -> Result<(), SealError> {
-        self.member().command(|state, _| state.core.add_seal_key(key))
+        self.member().shared.command(|state, _| state.core.add_seal_key(key))
     }
 
     /// Seals with this key from now on. Add it on all members first: no member can tell whether all others have it.
@@ -201,7 +195,7 @@ impl Swarm {
     ///
     /// [`SealError::Unknown`].
     pub fn promote_seal_key(&self, id: SealKeyId) -> Result<(), SealError> {
-        self.member().command(|state, _| state.core.promote_seal_key(id))
+        self.member().shared.command(|state, _| state.core.promote_seal_key(id))
     }
 
     /// Removes a secret key, which opens nothing any more.
@@ -210,20 +204,20 @@ impl Swarm {
     ///
     /// [`SealError::Unknown`] or [`SealError::Primary`].
     pub fn remove_seal_key(&self, id: SealKeyId) -> Result<(), SealError> {
-        self.member().command(|state, _| state.core.remove_seal_key(id))
+        self.member().shared.command(|state, _| state.core.remove_seal_key(id))
     }
 
     /// Hands the published messages over to contacts and leaves the swarm, within
     /// [`Config::leave_timeout`](super::Config::leave_timeout). Completes when [`stopped`](Self::stopped) does, with
     /// whether contacts have taken the messages. Calls of [`publish`](Self::publish) that still wait fail.
     pub fn leave(&self) -> Pending<bool> {
-        self.member().command(|state, now| state.core.leave(now));
+        self.member().shared.command(|state, now| state.core.leave(now));
         self.after_stop(Core::is_heard)
     }
 
     /// Stops without a word to the contacts. Completes as [`stopped`](Self::stopped) does.
     pub fn shutdown(&self) -> Pending<()> {
-        self.member().stop();
+        self.member().shared.stop();
         self.stopped()
     }
 
@@ -233,13 +227,12 @@ impl Swarm {
     }
 
     fn after_stop<T: Send + 'static>(&self, read: fn(&Core) -> T) -> Pending<T> {
-        let (member, engine) = (Arc::clone(self.member()), Arc::clone(&self.running.engine));
-        Pending::new(&self.member().ended, move || {
-            let has_stopped = member.state.view(|state| state.driver == DriverState::Stopped);
-            if has_stopped && engine.is_closed() {
-                engine.link().join_thread();
+        let engine = Arc::clone(&self.running.engine);
+        self.member().shared.after_stop(move |shared| {
+            if engine.is_closed() {
+                shared.link.join_thread();
             }
-            has_stopped.then(|| member.state.view(|state| read(&state.core)))
+            shared.view(|state| read(&state.core))
         })
     }
 }
