@@ -2,6 +2,7 @@
 
 mod lock;
 mod log;
+pub(crate) mod publish;
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;

@@ -13,6 +13,7 @@ use super::engine::SwarmEngine;
 use super::events::Events;
 use super::member::Member;
 use super::{Contact, Core};
+use crate::shared::publish::Publish;
 use crate::{Driven, Error, Pending};
 
 /// The handle of a running member of a swarm. Threads and tasks share it by cloning.
@@ -83,7 +84,7 @@ impl Swarm {
     ///
     /// [`PublishError::TooLarge`] with the limit; [`Stopped`](PublishError::Stopped).
     pub fn publish(&self, payload: impl AsRef<[u8]>) -> Pending<Result<u64, PublishError>> {
-        self.member().publish(payload.as_ref(), self.order)
+        self.member().shared.publish((), self.order, payload.as_ref())
     }
 
     /// Publishes as [`publish`](Self::publish) does, if the message need not wait.
@@ -94,7 +95,7 @@ impl Swarm {
     /// the message would have to wait.
     pub fn try_publish(&self, payload: impl AsRef<[u8]>) -> Result<u64, PublishError> {
         let payload = payload.as_ref();
-        self.member().shared.command(|state, now| state.publish(now, payload, self.order))
+        self.member().shared.command(|state, now| state.try_publish(now, (), self.order, payload))
     }
 
     /// Returns a handle that publishes in this order. It is [`Order::Fifo`] at first. With [`Order::None`] members

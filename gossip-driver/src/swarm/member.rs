@@ -6,8 +6,8 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gossip_core::swarm::{Local, PublishError};
-use gossip_core::{NodeId, Order};
+use gossip_core::NodeId;
+use gossip_core::swarm::Local;
 
 use super::Core;
 use super::builder::{Blocked, Settings};
@@ -15,8 +15,7 @@ use super::state::State;
 use crate::entropy::entropy;
 use crate::seeds::resolve::seed;
 use crate::shared::Shared;
-use crate::topics::publishers::{Published, Refusal};
-use crate::{Error, Link, Pending, trace};
+use crate::{Error, Link, trace};
 
 pub(super) struct Member {
     pub(super) id: NodeId,
@@ -99,30 +98,6 @@ impl Member {
         Ok(())
     }
 
-    /// Publishes a message. Without room or a contact, it waits for its turn.
-    pub(super) fn publish(
-        self: &Arc<Self>,
-        payload: &[u8],
-        order: Order,
-    ) -> Pending<Published<PublishError>> {
-        let published =
-            self.shared.command(|state, now| match state.publish(now, payload, order) {
-                Err(error) if error.is_temporary() => {
-                    Err(state.publishers.wait((), order, payload.into()))
-                }
-                published => Ok(published),
-            });
-        match published {
-            Ok(published) => Pending::ready(published),
-            Err((ticket, done)) => {
-                let waiting = Waiting { member: Arc::clone(self), ticket };
-                Pending::new(&done, move || {
-                    waiting.member.shared.lock().publishers.take(waiting.ticket)
-                })
-            }
-        }
-    }
-
     /// Returns whether the member has left or is told to stop. It may still have datagrams to send.
     pub(super) fn is_ending(&self) -> bool {
         self.is_ending.load(Ordering::Acquire)
@@ -131,19 +106,6 @@ impl Member {
     /// Ends all waiting: the driver has let the member go.
     pub(super) fn end(&self) {
         self.shared.end(|_| ());
-    }
-}
-
-/// A caller that waits to publish. Dropping it withdraws its message.
-struct Waiting {
-    member: Arc<Member>,
-    ticket: u64,
-}
-
-impl Drop for Waiting {
-    fn drop(&mut self) {
-        // The next one may be smaller, and have room.
-        self.member.shared.command(|state, _| state.publishers.withdraw((), self.ticket));
     }
 }
 

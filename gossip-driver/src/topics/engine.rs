@@ -1,24 +1,36 @@
 //! Messages to all members: publishing, and the subscribers.
 
-use std::sync::Arc;
-
 use gossip_core::{CommandError, Instant, Order, Topic};
 
-use crate::Pending;
-use crate::node::engine::{Engine, State};
+use crate::node::engine::State;
 use crate::shared::DriverState;
-use crate::topics::publishers::Published;
+use crate::shared::publish::Publish;
+use crate::topics::publishers::{Published, Publishers};
 use crate::wait::notifier::Notifier;
 
-impl State {
-    /// Publishes a message, unless others wait on its topic.
-    fn publish(&mut self, now: Instant, topic: Topic, order: Order, payload: &[u8]) -> Published {
+impl Publish for State {
+    type Topic = Topic;
+    type Error = CommandError;
+
+    fn publishers(&mut self) -> &mut Publishers {
+        &mut self.publishers
+    }
+
+    fn try_publish(
+        &mut self,
+        now: Instant,
+        topic: Topic,
+        order: Order,
+        payload: &[u8],
+    ) -> Published {
         if self.publishers.waits(topic) {
             return Err(CommandError::Busy);
         }
         self.publish_now(now, topic, order, payload)
     }
+}
 
+impl State {
     fn publish_now(
         &mut self,
         now: Instant,
@@ -48,48 +60,5 @@ impl State {
         });
         self.publishers = publishers;
         served
-    }
-}
-
-impl Engine {
-    pub(crate) fn try_publish(&self, topic: Topic, order: Order, payload: &[u8]) -> Published {
-        self.shared.command(|state, now| state.publish(now, topic, order, payload))
-    }
-
-    /// Publishes a message. If there is no room, it waits for its turn.
-    pub(crate) fn publish(
-        self: &Arc<Self>,
-        topic: Topic,
-        order: Order,
-        payload: &[u8],
-    ) -> Pending<Published> {
-        let published =
-            self.shared.command(|state, now| match state.publish(now, topic, order, payload) {
-                Err(CommandError::Busy) => Err(state.publishers.wait(topic, order, payload.into())),
-                published => Ok(published),
-            });
-        match published {
-            Ok(published) => Pending::ready(published),
-            Err((ticket, done)) => {
-                let waiting = Waiting { engine: Arc::clone(self), topic, ticket };
-                Pending::new(&done, move || {
-                    waiting.engine.shared.lock().publishers.take(waiting.ticket)
-                })
-            }
-        }
-    }
-}
-
-/// A caller that waits for room. Dropping it withdraws its message.
-struct Waiting {
-    engine: Arc<Engine>,
-    topic: Topic,
-    ticket: u64,
-}
-
-impl Drop for Waiting {
-    fn drop(&mut self) {
-        let Self { engine, topic, ticket } = self;
-        engine.shared.lock().publishers.withdraw(*topic, *ticket);
     }
 }

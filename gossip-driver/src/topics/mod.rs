@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use gossip_core::{CommandError, Topic};
 
+use crate::shared::publish::Publish;
 use crate::{Engine, Pending};
 
 pub use gossip_core::Order;
@@ -97,7 +98,7 @@ impl TopicHandle {
     /// [`BroadcastConfig::max_payload`](gossip_core::BroadcastConfig::max_payload);
     /// [`Stopped`](CommandError::Stopped).
     pub fn publish(&self, payload: impl AsRef<[u8]>) -> Pending<Result<u64, CommandError>> {
-        self.engine.publish(self.topic, self.order, payload.as_ref())
+        self.engine.shared.publish(self.topic, self.order, payload.as_ref())
     }
 
     /// Publishes as [`publish`](Self::publish) does, if there is room at once.
@@ -107,7 +108,10 @@ impl TopicHandle {
     /// The same as of [`publish`](Self::publish), and [`CommandError::Busy`] if the message would have
     /// to wait.
     pub fn try_publish(&self, payload: impl AsRef<[u8]>) -> Result<u64, CommandError> {
-        self.engine.try_publish(self.topic, self.order, payload.as_ref())
+        let payload = payload.as_ref();
+        self.engine
+            .shared
+            .command(|state, now| state.try_publish(now, self.topic, self.order, payload))
     }
 
     /// Subscribes to the messages that arrive from now on. The subscriber may lag by

@@ -101,13 +101,15 @@ impl<T: Copy + PartialEq, E: Refusal> Publishers<T, E> {
         self.outcomes.remove(&ticket)
     }
 
-    /// Withdraws a message of a topic: its caller waits no longer.
-    pub(crate) fn withdraw(&mut self, topic: T, ticket: u64) {
+    /// Withdraws a message of a topic, or drops its outcome. Returns whether the message still waited.
+    pub(crate) fn withdraw(&mut self, topic: T, ticket: u64) -> bool {
         self.outcomes.remove(&ticket);
-        if let Some((_, queue)) = self.topics.iter_mut().find(|(known, _)| *known == topic) {
-            queue.retain(|waiting| waiting.ticket != ticket);
-        }
+        let queue = self.topics.iter_mut().find(|(known, _)| *known == topic);
+        let withdrawn = queue.and_then(|(_, queue)| {
+            queue.remove(queue.iter().position(|waiting| waiting.ticket == ticket)?)
+        });
         self.topics.retain(|(_, queue)| !queue.is_empty());
+        withdrawn.is_some()
     }
 }
 

@@ -124,6 +124,18 @@ fn large_payload_delays_no_other_topic() {
 }
 
 #[test]
+fn withdrawal_lets_the_next_message_out_at_once() {
+    let nodes = cluster(2, &Config::lan());
+    let deploy = gossip(&nodes, 0).topic("deploy");
+    let large = vec![b'x'; 50_000];
+    assert_eq!(gossip(&nodes, 0).topic("cache").publish(&large).wait(), Ok(1));
+    let (withdrawn, small) = (deploy.publish(&large), deploy.publish("small"));
+    assert_eq!(deploy.try_publish("early"), Err(CommandError::Busy));
+    drop(withdrawn);
+    assert!(matches!(small.wait_timeout(Duration::ZERO), Some(Ok(_))));
+}
+
+#[test]
 fn slow_subscriber_gets_gap_of_each_publisher() {
     let nodes = cluster(3, &Config::lan());
     let mut slow = gossip(&nodes, 2).topic("deploy").subscribe_with_capacity(2 * (128 + 1));
