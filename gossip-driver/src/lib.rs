@@ -17,7 +17,7 @@
 //! | `ERROR` | the thread that drives the node panicked, perhaps in the application |
 //! | `WARN` | matters for an operator: each [`Warning`], accusations, a full table or store, a conflict, lost events, the files, seeds without a cluster name |
 //! | `INFO` | the start with all addresses, and changes of the membership |
-//! | `DEBUG` | changes of keys, contacts in a swarm, gaps, slow readers of topics and questions, refused input and connections, failed requests, socket errors, repeated warnings |
+//! | `DEBUG` | changes of keys, peers in a swarm, gaps, slow readers of topics and questions, refused input and connections, failed requests, socket errors, repeated warnings |
 //! | `TRACE` | every packet |
 //!
 //! The module [`metrics`] describes the counters and gauges of a node.

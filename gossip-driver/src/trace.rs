@@ -22,8 +22,8 @@ pub(crate) enum Entry {
     Update(Arc<Update>, Option<String>),
     /// This node advertises another address than before.
     Address { before: SocketAddr, advertised: SocketAddr },
-    /// Others hold this node suspect or dead.
-    Accused { advertised: SocketAddr, dead: bool, is_news: bool },
+    /// Others mark this node as suspect or dead.
+    Accused { advertised: SocketAddr, dead: bool, is_new: bool },
     /// Messages of a topic are missing.
     Missing { topic: Topic, origin: NodeId, first: u64, last: u64 },
     /// This number of subscribers of a topic begin to miss messages.
@@ -46,7 +46,7 @@ impl Entry {
             Self::Address { before, advertised } => {
                 info!(%node, %before, %advertised, "others reach us at another address");
             }
-            Self::Accused { advertised, dead, is_news } => accused(node, advertised, dead, is_news),
+            Self::Accused { advertised, dead, is_new } => accused(node, advertised, dead, is_new),
             Self::Missing { topic, origin, first, last } => {
                 debug!(%node, %topic, %origin, first, last, "messages are missing");
             }
@@ -84,9 +84,9 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
     }
 }
 
-/// Logs an accusation: as a warning if it is news.
-fn accused(node: NodeId, advertised: SocketAddr, dead: bool, is_news: bool) {
-    if is_news {
+/// Logs an accusation: as a warning if it is new.
+fn accused(node: NodeId, advertised: SocketAddr, dead: bool, is_new: bool) {
+    if is_new {
         let verdict = if dead { "dead" } else { "suspect" };
         warn!(%node, %advertised, "other members hold us {verdict}: they get no answers from this address");
     } else {
@@ -140,7 +140,7 @@ pub(crate) fn keys_file(node: NodeId, error: &KeysFileError) {
     warn!(%node, error = %Report(error), "keys file");
 }
 
-pub(crate) fn keys_set_aside(node: NodeId, file: &Path) {
+pub(crate) fn keys_moved_aside(node: NodeId, file: &Path) {
     warn!(%node, file = %file.display(), "the old keys file is kept here, and used again once the cluster has its name");
 }
 
@@ -225,7 +225,7 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Local(LocalEvent::Conflict { address }) => {
             warn!(%node, %address, "another process has our id and the better claim to it");
         }
-        // The caller logs it, since only the first one is news.
+        // The caller logs it, since only the first one is a warning.
         Event::Local(LocalEvent::Accused { .. }) => {}
         Event::Seal(event) => info!(%node, "{event}"),
         Event::Local(LocalEvent::Left) => info!(%node, "left"),

@@ -42,11 +42,11 @@ impl Clock {
 
     /// Returns the time of the node, which never goes back.
     pub(crate) fn now(&self) -> gossip_core::Instant {
-        gossip_core::Instant::from_micros(self.awake() + self.suspend.slept())
+        gossip_core::Instant::from_micros(self.monotonic_micros() + self.suspend.suspended_micros())
     }
 
     /// Returns the microseconds that the runtime has counted, which never decrease.
-    fn awake(&self) -> u64 {
+    fn monotonic_micros(&self) -> u64 {
         let now = (self.time)().saturating_duration_since(self.start);
         let now = now.as_micros() as u64 + self.ahead();
         now.max(self.latest.fetch_max(now, Ordering::Relaxed))
@@ -54,13 +54,13 @@ impl Clock {
 
     /// Returns the same time as an instant of the runtime.
     pub(crate) fn instant(&self) -> Instant {
-        self.start + Duration::from_micros(self.awake())
+        self.start + Duration::from_micros(self.monotonic_micros())
     }
 
     /// Returns the wall clock in milliseconds since 1970, or `None` if it is not set. It moves with the time of
     /// the runtime.
     pub(crate) fn wall(&self) -> Option<u64> {
-        let wall = set_wall_clock()?;
+        let wall = valid_wall_clock()?;
         let (runtime, system) = (self.instant(), Instant::now());
         let ahead = runtime.saturating_duration_since(system).as_millis() as u64;
         let behind = system.saturating_duration_since(runtime).as_millis() as u64;
@@ -73,7 +73,7 @@ impl Clock {
     /// Returns whether the time of the runtime runs apart from the system's.
     pub(crate) fn is_simulated(&self) -> bool {
         let (before, runtime, after) = (Instant::now(), (self.time)(), Instant::now());
-        // A thread may pause between two looks.
+        // A thread may pause between two reads.
         let apart =
             before.saturating_duration_since(runtime).max(runtime.saturating_duration_since(after));
         apart > Duration::from_millis(1)
@@ -85,7 +85,7 @@ impl Clock {
     }
 
     #[cfg(test)]
-    pub(crate) fn set_wall_forward(&self, by: Duration) {
+    pub(crate) fn advance_wall_clock(&self, by: Duration) {
         self.wall_ahead.fetch_add(by.as_millis() as u64, Ordering::Relaxed);
     }
 
@@ -98,27 +98,27 @@ impl Clock {
     }
 
     /// Converts an instant of the core, at most a day ahead, to one of the runtime.
-    pub(crate) fn at(&self, instant: gossip_core::Instant) -> Instant {
+    pub(crate) fn to_runtime_instant(&self, instant: gossip_core::Instant) -> Instant {
         const DAY: u64 = 86_400_000_000;
-        let awake = instant.as_micros().saturating_sub(self.suspend.slept());
-        self.start + Duration::from_micros(awake.min(self.awake() + DAY))
+        let awake = instant.as_micros().saturating_sub(self.suspend.suspended_micros());
+        self.start + Duration::from_micros(awake.min(self.monotonic_micros() + DAY))
     }
 }
 
 /// Time after which the node is told the wall clock again.
-const WALL_CLOCK: Duration = Duration::from_secs(60);
+const SYNC_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Milliseconds by which the wall clock may run apart from the node's before it is told at once. Where the node's clock
 /// misses a sleep, that is how the node learns its own age.
-const STEP: u64 = 50;
+const STEP_MILLIS: u64 = 50;
 
 /// Milliseconds from which on such a step is a jump.
-const JUMP: u64 = 1_000;
+const JUMP_MILLIS: u64 = 1_000;
 
 /// Follows the wall clock, and notices its jumps. A sleep counts as one: a hibernated machine may resume from the
 /// same image twice.
 #[derive(Debug)]
-pub(crate) struct WallWatch {
+pub(crate) struct WallClockMonitor {
     /// When to tell the wall clock again.
     due: gossip_core::Instant,
     /// The wall clock at the origin of the node's time, in milliseconds, as it was last.
@@ -127,22 +127,26 @@ pub(crate) struct WallWatch {
     slept: u64,
 }
 
-impl WallWatch {
+impl WallClockMonitor {
     pub(crate) fn new(clock: &Clock) -> Self {
         let origin = clock.wall().map(|wall| wall_origin(clock.now(), wall));
-        Self { due: clock.now() + WALL_CLOCK, origin, slept: clock.suspend.slept() }
+        Self { due: clock.now() + SYNC_INTERVAL, origin, slept: clock.suspend.suspended_micros() }
     }
 
     /// Returns the wall clock and whether it has jumped: at once after a step, and otherwise once in a while.
-    pub(crate) fn look(&mut self, now: gossip_core::Instant, clock: &Clock) -> Option<(u64, bool)> {
+    pub(crate) fn poll_change(
+        &mut self,
+        now: gossip_core::Instant,
+        clock: &Clock,
+    ) -> Option<(u64, bool)> {
         let wall = clock.wall()?;
         let origin = wall_origin(now, wall);
-        let slept = clock.suspend.last_slept();
-        let has_slept = slept - self.slept > JUMP * 1_000;
+        let slept = clock.suspend.cached_suspended_micros();
+        let has_slept = slept - self.slept > JUMP_MILLIS * 1_000;
         let step = self.origin.map_or(u64::MAX, |known| known.abs_diff(origin));
-        let has_jumped = has_slept || step > JUMP;
-        (has_jumped || step > STEP || self.due <= now).then(|| {
-            *self = Self { due: now + WALL_CLOCK, origin: Some(origin), slept };
+        let has_jumped = has_slept || step > JUMP_MILLIS;
+        (has_jumped || step > STEP_MILLIS || self.due <= now).then(|| {
+            *self = Self { due: now + SYNC_INTERVAL, origin: Some(origin), slept };
             (wall, has_jumped)
         })
     }
@@ -154,10 +158,10 @@ fn wall_origin(now: gossip_core::Instant, wall: u64) -> u64 {
 }
 
 /// Milliseconds by which a plausible epoch in a snapshot may exceed the wall clock: two years.
-const MAX_AHEAD: u64 = 2 * 365 * 86_400_000;
+const MAX_EPOCH_SKEW: u64 = 2 * 365 * 86_400_000;
 
 /// The first of January 2026. An earlier wall clock is not set, and tells nothing about an epoch.
-const EARLIEST: u64 = 1_767_225_600_000;
+const MIN_VALID_WALL_CLOCK: u64 = 1_767_225_600_000;
 
 /// Returns the milliseconds since 1970 as an epoch.
 pub(crate) fn wall_clock() -> Epoch {
@@ -166,22 +170,22 @@ pub(crate) fn wall_clock() -> Epoch {
 }
 
 /// Returns the milliseconds since 1970, or `None` if the clock is not set.
-pub(crate) fn set_wall_clock() -> Option<u64> {
-    Some(wall_clock().get()).filter(|&wall| wall >= EARLIEST)
+pub(crate) fn valid_wall_clock() -> Option<u64> {
+    Some(wall_clock().get()).filter(|&wall| wall >= MIN_VALID_WALL_CLOCK)
 }
 
 /// Returns the epoch of a life that follows the one `before`: the `given` one or else the wall
 /// clock, and larger than the epoch before.
-pub(crate) fn following(wall: Epoch, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
+pub(crate) fn choose_epoch(wall: Epoch, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
     given.unwrap_or(wall).max(before.map_or(Epoch::default(), next))
 }
 
 /// Returns the epoch to which an epoch in a snapshot is reduced, if it is implausible: a damaged or
 /// forged file would otherwise use up the epochs of the node's id.
-pub(crate) fn reduced(wall: Epoch, given: Option<Epoch>, before: Epoch) -> Option<Epoch> {
+pub(crate) fn clamp_epoch(wall: Epoch, given: Option<Epoch>, before: Epoch) -> Option<Epoch> {
     let expected = given.map_or(wall, |given| given.max(wall));
     let ahead = before.get().saturating_sub(expected.get());
-    (wall.get() >= EARLIEST && ahead > MAX_AHEAD).then_some(expected)
+    (wall.get() >= MIN_VALID_WALL_CLOCK && ahead > MAX_EPOCH_SKEW).then_some(expected)
 }
 
 /// Returns the next epoch, or the last one again.
@@ -213,7 +217,7 @@ mod tests {
     /// Suspends the machine: only the boot clock and the wall clock go on.
     fn suspend(clock: &Clock, time: Duration) {
         SLEPT.set(SLEPT.get() + time);
-        clock.set_wall_forward(time);
+        clock.advance_wall_clock(time);
     }
 
     #[test]
@@ -223,9 +227,9 @@ mod tests {
         suspend(&clock, HOUR);
         let now = clock.now();
         assert!(now > deadline && now < deadline + HOUR);
-        assert!(clock.at(deadline) <= Instant::now(), "it passed during the sleep");
+        assert!(clock.to_runtime_instant(deadline) <= Instant::now(), "it passed during the sleep");
         assert!(clock.instant() <= Instant::now());
-        let wait = clock.at(now + HOUR) - clock.instant();
+        let wait = clock.to_runtime_instant(now + HOUR) - clock.instant();
         assert!(wait > HOUR / 2 && wait <= HOUR, "{wait:?}");
         let ahead = Duration::from_millis(clock.wall().unwrap() - wall_clock().get());
         assert!(ahead.abs_diff(HOUR) < HOUR / 2, "the wall clock counts it once");
@@ -240,14 +244,15 @@ mod tests {
         while begin.elapsed() < Duration::from_millis(30) {
             assert_eq!(clock.now(), gossip_core::Instant::ORIGIN);
         }
-        assert_eq!(clock.at(clock.now() + HOUR), *START + HOUR);
+        assert_eq!(clock.to_runtime_instant(clock.now() + HOUR), *START + HOUR);
     }
 
     #[test]
     fn sleep_is_reported_once_as_a_jump() {
         let clock = suspendable();
-        let mut watch = WallWatch::new(&clock);
-        let mut has_jumped = || watch.look(clock.now(), &clock).is_some_and(|(_, jumped)| jumped);
+        let mut watch = WallClockMonitor::new(&clock);
+        let mut has_jumped =
+            || watch.poll_change(clock.now(), &clock).is_some_and(|(_, jumped)| jumped);
         assert!(!has_jumped());
         suspend(&clock, HOUR);
         assert_eq!([has_jumped(), has_jumped()], [true, false]);
@@ -256,9 +261,9 @@ mod tests {
     #[test]
     fn short_step_is_told_at_once_and_is_no_jump() {
         let clock = Clock::new(|| *START);
-        let mut watch = WallWatch::new(&clock);
-        clock.set_wall_forward(Duration::from_millis(JUMP / 2));
-        assert_eq!(watch.look(clock.now(), &clock).map(|(_, jumped)| jumped), Some(false));
+        let mut watch = WallClockMonitor::new(&clock);
+        clock.advance_wall_clock(Duration::from_millis(JUMP_MILLIS / 2));
+        assert_eq!(watch.poll_change(clock.now(), &clock).map(|(_, jumped)| jumped), Some(false));
     }
 
     #[test]
@@ -266,10 +271,10 @@ mod tests {
         let clock = Clock::new(Instant::now);
         let before = Instant::now();
         let now = clock.now();
-        assert!(clock.at(now) <= Instant::now());
+        assert!(clock.to_runtime_instant(now) <= Instant::now());
         // The core counts whole microseconds.
-        assert!(clock.at(now) + Duration::from_micros(1) >= before);
-        assert!(clock.at(gossip_core::Instant::from_micros(u64::MAX)) > before);
+        assert!(clock.to_runtime_instant(now) + Duration::from_micros(1) >= before);
+        assert!(clock.to_runtime_instant(gossip_core::Instant::from_micros(u64::MAX)) > before);
     }
 
     #[test]
@@ -293,24 +298,24 @@ mod tests {
     #[test]
     fn epoch_exceeds_the_one_before() {
         let wall = epoch(1_000);
-        assert_eq!(following(wall, None, None), wall);
-        assert_eq!(following(wall, None, Some(epoch(10))), wall);
-        assert_eq!(following(wall, None, Some(wall)), epoch(1_001));
-        assert_eq!(following(wall, Some(epoch(1)), Some(epoch(10))), epoch(11));
-        assert_eq!(following(wall, Some(epoch(20)), Some(epoch(10))), epoch(20));
-        assert_eq!(following(wall, None, Some(Epoch::MAX)), Epoch::MAX);
+        assert_eq!(choose_epoch(wall, None, None), wall);
+        assert_eq!(choose_epoch(wall, None, Some(epoch(10))), wall);
+        assert_eq!(choose_epoch(wall, None, Some(wall)), epoch(1_001));
+        assert_eq!(choose_epoch(wall, Some(epoch(1)), Some(epoch(10))), epoch(11));
+        assert_eq!(choose_epoch(wall, Some(epoch(20)), Some(epoch(10))), epoch(20));
+        assert_eq!(choose_epoch(wall, None, Some(Epoch::MAX)), Epoch::MAX);
     }
 
     #[test]
     fn epoch_years_ahead_is_reduced() {
-        let wall = epoch(EARLIEST);
-        let limit = epoch(EARLIEST + MAX_AHEAD);
-        assert_eq!(reduced(wall, None, limit), None);
-        assert_eq!(reduced(wall, None, next(limit)), Some(wall));
-        assert_eq!(reduced(wall, Some(epoch(1)), Epoch::MAX), Some(wall));
-        assert_eq!(reduced(wall, Some(limit), next(limit)), None, "such epochs are given");
-        let unset = epoch(EARLIEST - 1);
-        assert_eq!(reduced(unset, None, next(limit)), None, "the clock may be years behind");
+        let wall = epoch(MIN_VALID_WALL_CLOCK);
+        let limit = epoch(MIN_VALID_WALL_CLOCK + MAX_EPOCH_SKEW);
+        assert_eq!(clamp_epoch(wall, None, limit), None);
+        assert_eq!(clamp_epoch(wall, None, next(limit)), Some(wall));
+        assert_eq!(clamp_epoch(wall, Some(epoch(1)), Epoch::MAX), Some(wall));
+        assert_eq!(clamp_epoch(wall, Some(limit), next(limit)), None, "such epochs are given");
+        let unset = epoch(MIN_VALID_WALL_CLOCK - 1);
+        assert_eq!(clamp_epoch(unset, None, next(limit)), None, "the clock may be years behind");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// Microseconds for which a measurement is reused. A longer sleep outdates it.
-const FRESH: u64 = 10_000;
+const CACHE_MICROS: u64 = 10_000;
 
 /// Measures sleep: the time that the boot clock has counted and [`Instant`] has not.
 #[derive(Debug)]
@@ -33,21 +33,21 @@ impl Suspend {
     }
 
     /// Returns the microseconds slept since the creation, which never decrease. Most calls read only the boot clock.
-    pub(crate) fn slept(&self) -> u64 {
+    pub(crate) fn suspended_micros(&self) -> u64 {
         if let Some((start, now)) = self.boot_start.zip((self.boot_clock)()) {
             let passed = now.saturating_sub(start);
             let micros = passed.as_micros() as u64;
-            if micros >= self.measured.load(Ordering::Acquire) + FRESH {
+            if micros >= self.measured.load(Ordering::Acquire) + CACHE_MICROS {
                 let slept = passed.saturating_sub(self.start.elapsed());
                 self.slept.fetch_max(slept.as_micros() as u64, Ordering::Relaxed);
                 self.measured.store(micros, Ordering::Release);
             }
         }
-        self.last_slept()
+        self.cached_suspended_micros()
     }
 
-    /// Returns the last result of [`slept`](Self::slept), without reading a clock.
-    pub(crate) fn last_slept(&self) -> u64 {
+    /// Returns the last result of [`suspended_micros`](Self::suspended_micros), without reading a clock.
+    pub(crate) fn cached_suspended_micros(&self) -> u64 {
         self.slept.load(Ordering::Relaxed)
     }
 }

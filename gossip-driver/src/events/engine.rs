@@ -14,7 +14,7 @@ impl State {
     /// Publishes the events of the node, and the warnings.
     pub(crate) fn drain_events(&mut self, now: Instant) {
         while let Some(event) = self.next_event() {
-            self.note_event(&event, now);
+            self.track_event(&event, now);
             match event {
                 Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                     self.log.push(Entry::Missing { topic, origin, first, last });
@@ -35,7 +35,8 @@ impl State {
                     self.log.push(Entry::Update(Arc::new(Update::Lagged { lost }), None));
                 }
                 event => {
-                    let name = named(&event).and_then(|id| self.node.member(id)?.tag("name"));
+                    let name =
+                        member_id_of(&event).and_then(|id| self.node.member(id)?.tag("name"));
                     let name = name.map(str::to_owned);
                     self.publish_update(Update::Event(event), name);
                 }
@@ -74,23 +75,23 @@ impl State {
     }
 
     /// Notes what concerns the watchers of keys, the joins, the warnings and the addresses of members.
-    fn note_event(&mut self, event: &Event, now: Instant) {
+    fn track_event(&mut self, event: &Event, now: Instant) {
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
             self.addresses.changed();
         }
         match event {
-            Event::Key(event) => self.key_watchers.note(&self.node, event),
+            Event::Key(event) => self.key_watchers.handle_event(&self.node, event),
             Event::Lagged { .. } => self.key_watchers.lost(&self.node),
             Event::Member(MemberEvent::Up { .. }) => {
-                self.warning_filter.has_peers();
-                // The first one may come by another way than the one that the node has assumed.
+                self.warning_filter.on_peer_up();
+                // The first one may come by another route than the one that the node has assumed.
                 let is_local = self.node.local().address().ip().is_loopback();
                 if is_local || self.node.live_peer_count() == 1 {
-                    self.find_address(now, true, &[]);
+                    self.update_address(now, true, &[]);
                 }
             }
             Event::Join(JoinEvent::Finished { id, outcomes }) => {
-                self.inquiries.finished(*id);
+                self.seed_probes.finished(*id);
                 self.joins.finished(*id, outcomes);
                 self.warn_of_failed_join(outcomes);
             }
@@ -98,10 +99,10 @@ impl State {
                 if *dead {
                     self.reseed();
                 }
-                let is_news = self.warning_filter.accused(now, *dead);
+                let is_new = self.warning_filter.on_accused(now, *dead);
                 let advertised = *self.node.local().address();
-                self.log.push(Entry::Accused { advertised, dead: *dead, is_news });
-                self.find_address(now, true, &[]);
+                self.log.push(Entry::Accused { advertised, dead: *dead, is_new });
+                self.update_address(now, true, &[]);
             }
             // The memory of this process may have been copied or restored. Others then refuse its old
             // nonces.
@@ -113,7 +114,7 @@ impl State {
 }
 
 /// Returns the member of an event that has its id alone.
-fn named(event: &Event) -> Option<&NodeId> {
+fn member_id_of(event: &Event) -> Option<&NodeId> {
     match event {
         Event::Detector(
             DetectorEvent::DatagramsBlocked { id }

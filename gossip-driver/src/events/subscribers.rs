@@ -57,7 +57,7 @@ struct Queue<U> {
     lost: u64,
 }
 
-impl<U: Carrier> Queue<U> {
+impl<U: HasPayload> Queue<U> {
     fn has_room(&self, bytes: usize) -> bool {
         let fits = bytes == 0 || self.bytes == 0 || self.bytes + bytes <= MAX_BYTES;
         self.lost == 0 && self.updates.len() < self.capacity && fits
@@ -71,11 +71,11 @@ impl<U: Carrier> Queue<U> {
 }
 
 /// An update that may carry a payload.
-pub(crate) trait Carrier: Clone {
+pub(crate) trait HasPayload: Clone {
     fn payload_len(&self) -> usize;
 }
 
-impl Carrier for Update {
+impl HasPayload for Update {
     fn payload_len(&self) -> usize {
         match self {
             Self::Event(Event::Message(MessageEvent::Received { payload, .. })) => payload.len(),
@@ -97,7 +97,7 @@ impl<U> Default for Subscribers<U> {
     }
 }
 
-impl<U: Carrier> Subscribers<U> {
+impl<U: HasPayload> Subscribers<U> {
     /// Adds an empty queue. Returns its key.
     pub(crate) fn add(&mut self, capacity: usize) -> u64 {
         let key = self.next;

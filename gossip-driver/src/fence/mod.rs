@@ -164,7 +164,7 @@ impl<K: ?Sized, S> Fence<K, S> {
     pub fn flush<R>(&self, clear: impl FnOnce() -> R) -> R {
         // A generation of the whole fence would be one more place that all fills share.
         for stripe in &self.stripes {
-            stripe.raise();
+            stripe.bump_generation();
         }
         clear()
     }
@@ -192,7 +192,7 @@ impl<K: Hash + ?Sized, S: BuildHasher> Fence<K, S> {
     /// The caller is the closure of a `fill`, of any fence.
     #[track_caller]
     pub fn invalidate<R>(&self, key: &K, remove: impl FnOnce() -> R) -> R {
-        self.stripes[self.stripe(key)].raise();
+        self.stripes[self.stripe(key)].bump_generation();
         remove()
     }
 
@@ -240,7 +240,7 @@ impl Stripe {
 
     /// Ends the present generation, after the fill that may be running.
     #[track_caller]
-    fn raise(&self) {
+    fn bump_generation(&self) {
         let _locked = self.lock();
         self.generation.fetch_add(1, Ordering::Release);
     }

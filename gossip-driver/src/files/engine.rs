@@ -6,17 +6,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::node::engine::Engine;
-use crate::seeds::resolve::on_thread;
+use crate::seeds::resolve::spawn_thread;
 use crate::{Snapshot, trace};
 
 /// Time between two pages of keys, for the driver.
-const PAUSE: Duration = Duration::from_micros(100);
+const PAGE_PAUSE: Duration = Duration::from_micros(100);
 
 impl Engine {
     /// Writes files on a thread of its own, since a disk may take long.
-    pub(crate) fn on_file_thread(self: &Arc<Self>, write: fn(&Self)) {
+    pub(crate) fn spawn_file_write(self: &Arc<Self>, write: fn(&Self)) {
         let engine = Arc::clone(self);
-        if on_thread("gossip-files", move || write(&engine)).is_err() {
+        if spawn_thread("gossip-files", move || write(&engine)).is_err() {
             write(self);
         }
     }
@@ -34,7 +34,7 @@ impl Engine {
     /// Writes the snapshot, if there is a file for it.
     pub(crate) fn save_snapshot(&self) {
         // Writers take turns. Each writes the state at its turn.
-        let _turn = self.saving();
+        let _turn = self.lock_files();
         let Some((path, snapshot)) = self.next_snapshot() else { return };
         let result = snapshot.save(&path);
         if let Err(error) = &result {
@@ -43,7 +43,7 @@ impl Engine {
         // The command wakes the driver, which otherwise does not know of the next period.
         self.shared.command(|state, now| {
             if let Some(snapshot_writer) = &mut state.snapshot_writer {
-                snapshot_writer.done(now, snapshot, result);
+                snapshot_writer.finish_write(now, snapshot, result);
             }
         });
     }
@@ -51,7 +51,7 @@ impl Engine {
     /// Writes the shared keys, if there is a file for them.
     pub(crate) fn save_keys(&self) {
         // Writers take turns. Each writes the state at its turn.
-        let _turn = self.saving();
+        let _turn = self.lock_files();
         let begin = Instant::now();
         let (file, mut export) = {
             let state = self.shared.lock();
@@ -63,7 +63,7 @@ impl Engine {
         };
         while export.read(&self.shared.lock().node, self.link.clock.now()) {
             // A thread that locks again at once leaves the driver no turn.
-            thread::sleep(PAUSE);
+            thread::sleep(PAGE_PAUSE);
         }
         let result = export.save(&file);
         if let Err(error) = &result {
@@ -72,7 +72,7 @@ impl Engine {
         // The command wakes the driver, which otherwise does not know of the next period.
         self.shared.command(|state, now| {
             if let Some(writer) = &mut state.keys_writer {
-                writer.done(now, begin.elapsed(), result);
+                writer.finish_write(now, begin.elapsed(), result);
             }
         });
     }

@@ -8,7 +8,7 @@ use crc::{CRC_32_ISCSI, Crc, Digest};
 use gossip_core::Config;
 
 use crate::KeysFileError;
-use crate::files::{beside, read, replace};
+use crate::files::{read, replace, with_suffix};
 
 /// First byte of a file: the version of its format. Version 1 covers files with and without a history; any further
 /// change of the bytes needs a new version.
@@ -27,7 +27,7 @@ const EMPTY: u64 = 64;
 const PER_KEY: u64 = 1_024;
 
 /// Number of files that were moved aside among which a node looks for its own.
-const MAX_ASIDE: usize = 16;
+const MAX_MOVED: usize = 16;
 
 /// The file of [`Builder::keys_file`](crate::Builder::keys_file). Applications do not need it; tests
 /// and tools do.
@@ -113,20 +113,20 @@ impl KeysFile {
     }
 
     /// Moves the file aside, beside those that were moved before. Returns its new path.
-    pub(crate) fn set_aside(&self) -> Result<PathBuf, KeysFileError> {
-        let free = self.aside().find(|path| !path.exists()).expect("there are names enough");
+    pub(crate) fn move_aside(&self) -> Result<PathBuf, KeysFileError> {
+        let free = self.moved_paths().find(|path| !path.exists()).expect("there are names enough");
         let moved = std::fs::rename(&self.path, &free);
         moved.map(|()| free).map_err(|source| self.failed("move aside", source))
     }
 
     /// Takes back the last file of this cluster that was moved aside: somebody may have started the node with the name of
     /// another one for a while. Returns whether there is such a file.
-    pub(crate) fn take_back(&self) -> Result<bool, KeysFileError> {
+    pub(crate) fn restore_moved(&self) -> Result<bool, KeysFileError> {
         let is_own = |path: &PathBuf| {
             let file = Self { path: path.clone(), ..self.clone() };
             matches!(file.load(), Ok(Some(_)))
         };
-        let Some(own) = self.aside().take(MAX_ASIDE).filter(is_own).last() else {
+        let Some(own) = self.moved_paths().take(MAX_MOVED).filter(is_own).last() else {
             return Ok(false);
         };
         let moved = std::fs::rename(own, &self.path);
@@ -135,23 +135,23 @@ impl KeysFile {
 
     /// Returns the copy of an old file whose keys are in quarantine.
     pub(crate) fn quarantined(&self) -> Self {
-        Self { path: beside(&self.path, ".quarantined"), ..self.clone() }
+        Self { path: with_suffix(&self.path, ".quarantined"), ..self.clone() }
     }
 
     /// Renames that copy, so that the next start begins no quarantine.
     pub(crate) fn end_quarantine(&self) -> Result<(), KeysFileError> {
         let copy = self.quarantined();
-        match std::fs::rename(&copy.path, beside(&self.path, ".old")) {
+        match std::fs::rename(&copy.path, with_suffix(&self.path, ".old")) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             moved => moved.map_err(|source| copy.failed("move aside", source)),
         }
     }
 
     /// Iterates over the paths of files that are not used.
-    fn aside(&self) -> impl Iterator<Item = PathBuf> {
+    fn moved_paths(&self) -> impl Iterator<Item = PathBuf> {
         let names = (2..).map(|number| format!(".unused.{number}"));
         let names = std::iter::once(".unused".to_owned()).chain(names);
-        names.map(|name| beside(&self.path, &name))
+        names.map(|name| with_suffix(&self.path, &name))
     }
 
     pub(crate) fn path(&self) -> &Path {

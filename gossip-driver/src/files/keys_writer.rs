@@ -9,14 +9,14 @@ use crate::clock::Clock;
 use crate::{KeysFile, KeysFileError, Node, SavedKeys, trace};
 
 /// Time between two checks whether the file is out of date.
-const PERIOD: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Factor by which the time between two writes exceeds the time that a write takes.
-const REST: u32 = 20;
+const IDLE_FACTOR: u32 = 20;
 
 /// Part of the grace period after which the file is written anew: removed keys and those with a time to live
 /// go on from the age that it tells.
-const FRESH: u32 = 8;
+const REWRITES_PER_GRACE: u32 = 8;
 
 /// The file of the shared keys of a node.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl KeysWriter {
             file,
             written: None,
             has_quarantined_file: false,
-            deadline: Some(now + PERIOD),
+            deadline: Some(now + CHECK_INTERVAL),
             error: None,
         };
         match writer.restore(clock, node) {
@@ -85,22 +85,22 @@ impl KeysWriter {
             Err(error @ KeysFileError::File { .. }) => return Err(error),
             Err(error) => {
                 trace::keys_file(node.local().id(), &error);
-                trace::keys_set_aside(node.local().id(), &writer.file.set_aside()?);
+                trace::keys_moved_aside(node.local().id(), &writer.file.move_aside()?);
                 writer.error = Some(Arc::new(error));
-                if writer.file.take_back()? {
+                if writer.file.restore_moved()? {
                     match writer.restore(clock, node) {
                         Ok(restored) => trace::keys_restored(node.local().id(), restored),
-                        Err(_) => drop(writer.file.set_aside()?),
+                        Err(_) => drop(writer.file.move_aside()?),
                     }
                 }
             }
         }
-        // Their changes are no news to anybody: no subscriber is there yet.
+        // Their changes need no events: no subscriber is there yet.
         while node.poll_event().is_some() {}
         let mut export = writer.export(node, now, clock.wall());
         while export.read(node, now) {}
         let saved = export.save(&writer.file)?;
-        writer.done(clock.now(), Duration::ZERO, Ok(saved));
+        writer.finish_write(clock.now(), Duration::ZERO, Ok(saved));
         Ok(writer)
     }
 
@@ -175,24 +175,24 @@ impl KeysWriter {
         if self.deadline.is_none_or(|deadline| deadline > now) {
             return false;
         }
-        let fresh = node.config().keys.grace / FRESH;
+        let fresh = node.config().keys.grace / REWRITES_PER_GRACE;
         let is_stale = self.written.is_none_or(|(fingerprint, at)| {
             now.saturating_duration_since(at) >= fresh
                 || fingerprint != node.keys().shared_fingerprint()
                 || self.ends_quarantine(node)
         });
-        self.deadline = (!is_stale).then_some(now + PERIOD);
+        self.deadline = (!is_stale).then_some(now + CHECK_INTERVAL);
         is_stale
     }
 
     /// Notes the end of a write that took this long.
-    pub(crate) fn done(
+    pub(crate) fn finish_write(
         &mut self,
         now: Instant,
         took: Duration,
         result: Result<Export, KeysFileError>,
     ) {
-        self.deadline = Some(now + PERIOD.max(REST * took));
+        self.deadline = Some(now + CHECK_INTERVAL.max(IDLE_FACTOR * took));
         match result {
             Ok(Export { fingerprint, at, ends_quarantine, .. }) => {
                 self.written = Some((fingerprint, at));
@@ -305,7 +305,7 @@ mod tests {
         let now = writer.deadline().unwrap();
         assert!(writer.is_stale(now, &decided));
         let result = writer.export(&decided, now, clock.wall()).save(&writer.file);
-        writer.done(now, Duration::ZERO, result);
+        writer.finish_write(now, Duration::ZERO, result);
         assert_eq!((copy("keys.quarantined"), copy("keys.old")), (None, Some(old.into())));
         assert!(!writer.is_stale(writer.deadline().unwrap(), &decided));
         assert!(!start().0.keys().has_quarantine());
@@ -357,7 +357,7 @@ mod tests {
         let mut export = writer.export(&node, now, clock.wall());
         while export.read(&node, now) {}
         let result = export.save(&writer.file);
-        writer.done(now, Duration::from_secs(1), result);
+        writer.finish_write(now, Duration::from_secs(1), result);
         assert_eq!(writer.deadline(), Some(now + Duration::from_secs(20)));
         now = now + Duration::from_secs(20);
         assert!(!writer.is_stale(now, &node));

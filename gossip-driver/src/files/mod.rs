@@ -16,7 +16,7 @@ pub use self::keys_file::{KeysFile, SavedKeys};
 pub use self::snapshot::Snapshot;
 
 /// Appends a suffix to the file name of `path`.
-pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
@@ -34,7 +34,7 @@ pub(crate) fn read(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 /// first written to a file of the same name with `.new` added. On Unix only the owner may read and
 /// write the file.
 pub(crate) fn replace(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
-    let new = beside(path, ".new");
+    let new = with_suffix(path, ".new");
     // A process that was killed may have left a file with other permissions.
     match fs::remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -10,7 +10,7 @@ use crc::{CRC_32_ISCSI, Crc};
 use gossip_core::{Epoch, NodeId, Status};
 use serde::Deserialize;
 
-use crate::files::{beside, read, replace};
+use crate::files::{read, replace, with_suffix};
 use crate::{Node, SnapshotError};
 
 /// First byte of a file: the version of its format.
@@ -90,7 +90,7 @@ impl Snapshot {
     ) -> Result<(Option<Self>, Option<SnapshotError>), SnapshotError> {
         match Self::load(path) {
             Err(damaged @ SnapshotError::Damaged(_)) => {
-                let aside = beside(path, ".damaged");
+                let aside = with_suffix(path, ".damaged");
                 fs::rename(path, aside).map_err(|source| failed(path, "move aside", source))?;
                 Ok((None, Some(damaged)))
             }
@@ -208,7 +208,7 @@ mod tests {
 
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("snapshot");
-        for left in [&file, &beside(&file, ".new")] {
+        for left in [&file, &with_suffix(&file, ".new")] {
             fs::write(left, "").unwrap();
             fs::set_permissions(left, fs::Permissions::from_mode(0o666)).unwrap();
         }

@@ -61,7 +61,7 @@ impl SnapshotWriter {
         snapshot
     }
 
-    pub(crate) fn done(
+    pub(crate) fn finish_write(
         &mut self,
         now: Instant,
         written: Snapshot,
@@ -103,11 +103,11 @@ mod tests {
         assert!(snapshot_writer.is_stale(deadline, &node, &restored));
         assert_eq!(snapshot_writer.deadline(), None, "not again while it is being done");
         let full = SnapshotError::Damaged("snapshot".into());
-        snapshot_writer.done(deadline, current.clone(), Err(full));
+        snapshot_writer.finish_write(deadline, current.clone(), Err(full));
         assert!(snapshot_writer.error.is_some());
         let deadline = snapshot_writer.deadline().unwrap();
         assert!(snapshot_writer.is_stale(deadline, &node, &restored), "it has not been written");
-        snapshot_writer.done(deadline, current.clone(), Ok(()));
+        snapshot_writer.finish_write(deadline, current.clone(), Ok(()));
         assert_eq!(snapshot_writer.written, current);
     }
 

@@ -126,7 +126,9 @@ impl<'a> Keys<'a> {
     /// itself. Another member may then be stopped.
     #[must_use]
     pub fn is_caught_up(self) -> bool {
-        self.0.shared.view(|state| state.node.keys().is_caught_up() && !state.is_on_its_way())
+        self.0
+            .shared
+            .view(|state| state.node.keys().is_caught_up() && !state.is_joining_or_stopped())
     }
 
     /// Waits until three peers, or all of a smaller cluster, have what this node wrote before the call, and this node
@@ -136,9 +138,9 @@ impl<'a> Keys<'a> {
     /// stopped before.
     pub fn settled(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));
-        self.0
-            .shared
-            .until(move |state| state.node.keys().has_passed(barrier) && !state.is_on_its_way())
+        self.0.shared.until(move |state| {
+            state.node.keys().has_passed(barrier) && !state.is_joining_or_stopped()
+        })
     }
 
     /// Follows the keys that begin with `prefix`, of all owners and shared: first those that are there,

@@ -46,11 +46,11 @@ impl Display for KeyChange {
 }
 
 /// The owner of a key, if it has one, and the key.
-type Name = (Option<NodeId>, Arc<[u8]>);
+type KeyId = (Option<NodeId>, Arc<[u8]>);
 
 /// A key that a watcher has seen, or will see.
 #[derive(Debug)]
-struct Seen {
+struct KeyState {
     /// Its place in the queue, if it is dirty.
     ticket: Option<u64>,
     /// Whether the watcher knows a value.
@@ -63,8 +63,8 @@ struct Seen {
 #[derive(Debug)]
 struct Watcher {
     prefix: Vec<u8>,
-    seen: BTreeMap<Name, Seen>,
-    dirty: BTreeMap<u64, Name>,
+    seen: BTreeMap<KeyId, KeyState>,
+    dirty: BTreeMap<u64, KeyId>,
     next: u64,
     /// The first ticket behind the keys that were there at the beginning, until [`KeyChange::Ready`] is yielded.
     ready: Option<u64>,
@@ -86,17 +86,17 @@ impl Watcher {
         }
     }
 
-    fn mark_name(&mut self, name: Name, is_present: bool) {
+    fn mark_name(&mut self, name: KeyId, is_present: bool) {
         match self.seen.get_mut(&name) {
-            Some(&mut Seen { ticket: Some(ticket), is_known: false }) if !is_present => {
+            Some(&mut KeyState { ticket: Some(ticket), is_known: false }) if !is_present => {
                 self.dirty.remove(&ticket);
                 self.seen.remove(&name);
                 return;
             }
-            Some(Seen { ticket: Some(_), .. }) => return,
+            Some(KeyState { ticket: Some(_), .. }) => return,
             Some(seen) => seen.ticket = Some(self.next),
             None if is_present => {
-                let seen = Seen { ticket: Some(self.next), is_known: false };
+                let seen = KeyState { ticket: Some(self.next), is_known: false };
                 self.seen.insert(name.clone(), seen);
             }
             None => return,
@@ -116,8 +116,8 @@ impl Watcher {
 
     /// Marks the keys that the watcher has seen, of this owner or of all.
     fn mark_seen(&mut self, node: &Node, owner: Option<NodeId>) {
-        let is_of = |name: &&Name| owner.is_none() || name.0 == owner;
-        let names: Vec<Name> = self.seen.keys().filter(is_of).cloned().collect();
+        let is_of = |name: &&KeyId| owner.is_none() || name.0 == owner;
+        let names: Vec<KeyId> = self.seen.keys().filter(is_of).cloned().collect();
         for name in names {
             let is_present = find(node, name.0, &name.1).is_some();
             self.mark_name(name, is_present);
@@ -135,7 +135,7 @@ impl Watcher {
             let (owner, key) = (name.0, &name.1);
             if let Some(value) = find(node, owner, key) {
                 let change = KeyChange::Set(value.into());
-                self.seen.insert(name, Seen { ticket: None, is_known: true });
+                self.seen.insert(name, KeyState { ticket: None, is_known: true });
                 return Some(change);
             }
             if self.seen.remove(&name).is_some_and(|seen| seen.is_known) {
@@ -172,7 +172,7 @@ impl KeyWatchers {
     }
 
     /// Notes an event of the node.
-    pub(crate) fn note(&mut self, node: &Node, event: &KeyEvent) {
+    pub(crate) fn handle_event(&mut self, node: &Node, event: &KeyEvent) {
         for watcher in self.watchers.values_mut() {
             match event {
                 KeyEvent::Changed { owner, key } | KeyEvent::Removed { owner, key } => {
@@ -242,7 +242,7 @@ mod tests {
         fn drain_events(&mut self) {
             while let Some(event) = self.node.poll_event() {
                 match event {
-                    Event::Key(event) => self.watchers.note(&self.node, &event),
+                    Event::Key(event) => self.watchers.handle_event(&self.node, &event),
                     Event::Lagged { .. } => self.watchers.lost(&self.node),
                     other => panic!("{other:?}"),
                 }
@@ -333,7 +333,7 @@ mod tests {
         let owner = watched.node.local().id();
         watched.node.remove_key(NOW, Scope::Own, b"a/own").unwrap();
         while watched.node.poll_event().is_some() {}
-        watched.watchers.note(&watched.node, &KeyEvent::Voided { owner });
+        watched.watchers.handle_event(&watched.node, &KeyEvent::Voided { owner });
         assert_eq!(watched.drain(), ["a/own gone"]);
     }
 

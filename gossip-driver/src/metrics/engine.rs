@@ -1,24 +1,24 @@
 //! The part of the engine for metrics.
 
-use super::{Metric, Reading};
+use super::{Metric, MetricsSnapshot};
 use crate::node::engine::Engine;
 
 impl Engine {
     /// Returns all counters and gauges.
     pub(crate) fn metrics(&self) -> Vec<Metric> {
-        self.reading().list()
+        self.metrics_snapshot().list()
     }
 
-    fn reading(&self) -> Reading {
+    fn metrics_snapshot(&self) -> MetricsSnapshot {
         let connections = self.connection_stats();
         self.shared.view(|state| {
-            Reading::new(&state.node, state.is_settled(), &connections, &self.link.sockets)
+            MetricsSnapshot::new(&state.node, state.is_settled(), &connections, &self.link.sockets)
         })
     }
 
     /// Exports the metrics.
     #[cfg(feature = "metrics")]
     pub(crate) fn export_metrics(&self) {
-        self.exporter.export(self.now(), &self.reading());
+        self.exporter.export(self.now(), &self.metrics_snapshot());
     }
 }

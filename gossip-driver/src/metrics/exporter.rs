@@ -6,11 +6,11 @@ use std::time::Duration;
 use gossip_core::Instant;
 use metrics::{Counter, Gauge, Label, counter, gauge};
 
-use super::{Kind, Metric, Reading};
+use super::{Kind, Metric, MetricsSnapshot};
 use crate::Node;
 
 /// Time between two exports.
-const PERIOD: Duration = Duration::from_secs(1);
+const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The export of the metrics of a node.
 #[derive(Debug)]
@@ -31,9 +31,9 @@ impl Exporter {
     /// Registers the metrics of a node with the recorder.
     pub(crate) fn new(node: &Node) -> Self {
         let id = Label::new("node", node.local().id().to_string());
-        let reading = Reading::new(node, false, &Default::default(), &Default::default());
+        let snapshot = MetricsSnapshot::new(node, false, &Default::default(), &Default::default());
         let mut values = Vec::new();
-        for metric in list(&reading) {
+        for metric in list(&snapshot) {
             for sample in &metric.samples {
                 let labels =
                     sample.labels.iter().map(|(key, value)| Label::new(*key, value.clone()));
@@ -53,9 +53,9 @@ impl Exporter {
     }
 
     /// Exports the present values.
-    pub(crate) fn export(&self, now: Instant, reading: &Reading) {
-        self.due.store((now + PERIOD).as_micros(), Ordering::Relaxed);
-        for (value, now) in self.values.iter().zip(values(reading)) {
+    pub(crate) fn export(&self, now: Instant, snapshot: &MetricsSnapshot) {
+        self.due.store((now + EXPORT_INTERVAL).as_micros(), Ordering::Relaxed);
+        for (value, now) in self.values.iter().zip(values(snapshot)) {
             match value {
                 Value::Counter(counter) => counter.absolute(now as u64),
                 Value::Gauge(gauge) => gauge.set(now),
@@ -65,24 +65,24 @@ impl Exporter {
 }
 
 /// Lists the metrics, and those that embedded nodes may be watched by under old names.
-fn list(reading: &Reading) -> Vec<Metric> {
-    let mut metrics = reading.list();
+fn list(snapshot: &MetricsSnapshot) -> Vec<Metric> {
+    let mut metrics = snapshot.list();
     // The sum of `gossip_members` over all series is still the number of members.
     if let Some(by_status) = metrics.iter_mut().find(|metric| metric.name == "gossip_members") {
         by_status.name = "gossip_members_by_status".into();
     }
-    metrics.push(Metric::new(Kind::Gauge, "gossip_members", "", reading.member_count()));
-    metrics.extend(reading.counters_of_bytes().map(|(group, name, value)| {
+    metrics.push(Metric::new(Kind::Gauge, "gossip_members", "", snapshot.member_count()));
+    metrics.extend(snapshot.counters_of_bytes().map(|(group, name, value)| {
         Metric::new(Kind::Counter, format!("gossip_{group}_{name}"), "", value)
     }));
     metrics
 }
 
 /// Returns the values of all samples of [`list`], in its order: names take time and memory.
-fn values(reading: &Reading) -> Vec<f64> {
-    let mut values = reading.values();
-    values.push(reading.member_count());
-    values.extend(reading.counters_of_bytes().map(|(.., value)| value));
+fn values(snapshot: &MetricsSnapshot) -> Vec<f64> {
+    let mut values = snapshot.values();
+    values.push(snapshot.member_count());
+    values.extend(snapshot.counters_of_bytes().map(|(.., value)| value));
     values
 }
 
@@ -107,10 +107,10 @@ mod tests {
         }
         node.publish(Instant::ORIGIN, Topic::new("deploy"), b"now", Order::Fifo).unwrap();
         let connections = ConnectionStats { displaced: 2, ..ConnectionStats::default() };
-        let reading = Reading::new(&node, true, &connections, &SocketStats::default());
-        let listed = list(&reading);
+        let snapshot = MetricsSnapshot::new(&node, true, &connections, &SocketStats::default());
+        let listed = list(&snapshot);
         let samples = listed.iter().flat_map(|metric| &metric.samples).map(|sample| sample.value);
-        assert_eq!(values(&reading), samples.collect::<Vec<_>>());
+        assert_eq!(values(&snapshot), samples.collect::<Vec<_>>());
     }
 
     #[test]
@@ -128,7 +128,8 @@ mod tests {
         let connections = ConnectionStats { displaced: 2, ..ConnectionStats::default() };
         let sockets = SocketStats::default();
         sockets.full.store(3, Ordering::Relaxed);
-        exporter.export(now, &Reading::new(&node, node.is_settled(), &connections, &sockets));
+        exporter
+            .export(now, &MetricsSnapshot::new(&node, node.is_settled(), &connections, &sockets));
         let published = recorder.snapshotter().snapshot().into_vec();
         let value = |name: &str, label: Option<(&str, &str)>| {
             let mut named = published.iter().filter_map(|(key, .., value)| {

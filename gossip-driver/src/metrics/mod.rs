@@ -44,7 +44,7 @@ use crate::sockets::SocketStats;
 
 /// The values of all metrics at one time. It is taken while the node is locked, and listed after it.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct MetricsSnapshot {
     /// By name, with the meaning.
     gauges: Vec<(&'static str, &'static str, usize)>,
     members: [(Status, usize); 5],
@@ -54,7 +54,7 @@ pub(crate) struct Reading {
     received: MessageStats,
 }
 
-impl Reading {
+impl MetricsSnapshot {
     pub(crate) fn new(
         node: &Node,
         is_settled: bool,
@@ -181,8 +181,8 @@ mod tests {
         let address = "10.0.0.1:1".parse().unwrap();
         let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
         let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
-        let reading = Reading::new(&node, true, &Default::default(), &Default::default());
-        let text: String = reading.list().iter().map(ToString::to_string).collect();
+        let snapshot = MetricsSnapshot::new(&node, true, &Default::default(), &Default::default());
+        let text: String = snapshot.list().iter().map(ToString::to_string).collect();
         let traffic = "# TYPE gossip_traffic_datagram_sent_bytes counter\n\
             # UNIT gossip_traffic_datagram_sent_bytes bytes\n\
             # HELP gossip_traffic_datagram_sent_bytes datagram bytes sent, of the group traffic.\n\
@@ -196,7 +196,7 @@ mod tests {
         let traffic = "# HELP gossip_traffic_datagram_sent_bytes_total datagram bytes sent, of the group traffic.\n\
             # TYPE gossip_traffic_datagram_sent_bytes_total counter\n\
             gossip_traffic_datagram_sent_bytes_total 0\n";
-        let text: String = reading.list().iter().map(Metric::to_prometheus).collect();
+        let text: String = snapshot.list().iter().map(Metric::to_prometheus).collect();
         assert!(text.contains(traffic) && !text.contains("# UNIT"), "{text}");
         let info = Metric::new(Kind::Info, "gossip_node", "A node.", 1.0).to_prometheus();
         assert_eq!(

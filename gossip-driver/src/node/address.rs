@@ -9,12 +9,12 @@ use crate::AddressError;
 use crate::sockets::route::default_source;
 
 /// The constructor of an error.
-type Refusal = fn(SocketAddr) -> AddressError;
+type MakeError = fn(SocketAddr) -> AddressError;
 
 /// Returns the canonical form of an address that a node may advertise.
 pub(crate) fn advertisable(address: SocketAddr) -> Result<SocketAddr, AddressError> {
     let canonical = address.canonical();
-    let refuse: Refusal = match canonical.ip() {
+    let refuse: MakeError = match canonical.ip() {
         ip if ip.is_unspecified() => AddressError::Unspecified,
         ip if ip.is_multicast() => AddressError::Multicast,
         IpAddr::V4(ip) if ip.is_broadcast() => AddressError::Broadcast,
@@ -25,42 +25,42 @@ pub(crate) fn advertisable(address: SocketAddr) -> Result<SocketAddr, AddressErr
     Err(refuse(address))
 }
 
-/// Addresses of no machine (RFC 5737 and RFC 3849). The way to them is the one to most others.
-const ELSEWHERE: [SocketAddr; 2] = [
+/// Addresses of no machine (RFC 5737 and RFC 3849). The route to them is the default route.
+const DEFAULT_ROUTE_TARGETS: [SocketAddr; 2] = [
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9),
     SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)), 9),
 ];
 
-/// Number of others to which one look finds the way.
-const WAYS: usize = 16;
+/// Number of route lookups in one check.
+const MAX_ROUTE_LOOKUPS: usize = 16;
 
-/// Time between two looks of a node that has an address.
-const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two checks of a node that has an address.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The address of a node's sockets, and whether the node finds the one to advertise by itself.
 #[derive(Debug)]
-pub(crate) struct OwnAddress {
+pub(crate) struct LocalAddress {
     pub(crate) bound: SocketAddr,
-    is_given: bool,
-    next_look: Instant,
+    is_explicit: bool,
+    next_check: Instant,
 }
 
-impl OwnAddress {
+impl LocalAddress {
     /// Notes the address of the sockets, and whether the application gives the one to advertise.
-    pub(crate) fn new(bound: SocketAddr, is_given: bool) -> Self {
-        Self { bound, is_given, next_look: Instant::ORIGIN }
+    pub(crate) fn new(bound: SocketAddr, is_explicit: bool) -> Self {
+        Self { bound, is_explicit, next_check: Instant::ORIGIN }
     }
 
     /// Notes that the application gives the address from now on.
-    pub(crate) fn give(&mut self) {
-        self.is_given = true;
+    pub(crate) fn set_explicit(&mut self) {
+        self.is_explicit = true;
     }
 
-    /// Returns the address to begin with. It is loopback as long as there is no way to another machine.
-    pub(crate) fn first(&self, seeds: &[SocketAddr]) -> SocketAddr {
+    /// Returns the address to begin with. It is loopback as long as there is no route to another machine.
+    pub(crate) fn initial_address(&self, seeds: &[SocketAddr]) -> SocketAddr {
         let remote = seeds.iter().filter(|seed| !seed.ip().is_loopback());
-        let mut ways = remote.chain(&ELSEWHERE).chain(seeds);
-        ways.find_map(|to| self.source(*to)).unwrap_or_else(|| {
+        let mut targets = remote.chain(&DEFAULT_ROUTE_TARGETS).chain(seeds);
+        targets.find_map(|to| self.source(*to)).unwrap_or_else(|| {
             let ip = match self.bound {
                 SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
                 SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
@@ -69,34 +69,34 @@ impl OwnAddress {
         })
     }
 
-    /// Returns whether it is time to look again. A node on loopback looks before all that it may send, since
+    /// Returns whether it is time to check again. A node on loopback checks before each send, since
     /// no other machine should hear of that address.
-    pub(crate) fn is_due(&mut self, now: Instant, present: SocketAddr) -> bool {
-        let is_due = self.next_look <= now || present.ip().is_loopback();
+    pub(crate) fn is_due(&mut self, now: Instant, current: SocketAddr) -> bool {
+        let is_due = self.next_check <= now || current.ip().is_loopback();
         if is_due {
-            self.next_look = now + PERIOD;
+            self.next_check = now + CHECK_INTERVAL;
         }
         is_due
     }
 
-    /// Returns the address to advertise instead of the `present` one, if this host reaches more of the
-    /// `others` from there. Without a doubt the present one stays if it reaches the first of them.
-    pub(crate) fn better(
+    /// Returns the address to advertise instead of the `current` one, if this host reaches more of the
+    /// `others` from there. Unless `recheck` is set, the current one stays if it reaches the first of them.
+    pub(crate) fn better_address(
         &self,
-        present: SocketAddr,
-        is_doubted: bool,
+        current: SocketAddr,
+        recheck: bool,
         others: impl Iterator<Item = SocketAddr>,
     ) -> Option<SocketAddr> {
-        if self.is_given {
+        if self.is_explicit {
             return None;
         }
-        let remote = others.filter(|other| *other != present && !other.ip().is_loopback());
-        let mut sources = remote.take(WAYS).filter_map(|other| self.source(other));
-        let first = sources.next().filter(|first| is_doubted || *first != present)?;
-        chosen(present, &Vec::from_iter(std::iter::once(first).chain(sources)))
+        let remote = others.filter(|other| *other != current && !other.ip().is_loopback());
+        let mut sources = remote.take(MAX_ROUTE_LOOKUPS).filter_map(|other| self.source(other));
+        let first = sources.next().filter(|first| recheck || *first != current)?;
+        most_common_source(current, &Vec::from_iter(std::iter::once(first).chain(sources)))
     }
 
-    /// Returns the address of this host from which the node sends to another one, if there is a way.
+    /// Returns the address of this host from which the node sends to another one, if there is a route.
     fn source(&self, to: SocketAddr) -> Option<SocketAddr> {
         if to.is_ipv6() && self.bound.is_ipv4() {
             return None;
@@ -105,11 +105,11 @@ impl OwnAddress {
     }
 }
 
-/// Returns the address that is there most often, unless the `present` one is there as often.
-fn chosen(present: SocketAddr, sources: &[SocketAddr]) -> Option<SocketAddr> {
+/// Returns the address that is there most often, unless the `current` one is there as often.
+fn most_common_source(current: SocketAddr, sources: &[SocketAddr]) -> Option<SocketAddr> {
     let count = |address| sources.iter().filter(|source| **source == address).count();
     let most = sources.iter().copied().rev().max_by_key(|source| count(*source))?;
-    (count(most) > count(present)).then_some(most)
+    (count(most) > count(current)).then_some(most)
 }
 
 #[cfg(test)]
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn address_of_no_single_host_is_refused() {
-        let refused: [(&str, Refusal); 10] = [
+        let refused: [(&str, MakeError); 10] = [
             ("0.0.0.0:1", AddressError::Unspecified),
             ("[::]:1", AddressError::Unspecified),
             ("[::ffff:0.0.0.0]:1", AddressError::Unspecified),
@@ -159,27 +159,27 @@ mod tests {
     #[test]
     fn address_that_reaches_most_others_is_chosen() {
         let [docker, lan, wan] = ["172.17.0.1:1", "10.1.0.1:1", "10.2.0.1:1"].map(address);
-        assert_eq!(chosen(docker, &[]), None);
-        assert_eq!(chosen(docker, &[docker, lan]), None);
-        assert_eq!(chosen(docker, &[lan, docker]), None);
-        assert_eq!(chosen(docker, &[docker, lan, lan]), Some(lan));
-        assert_eq!(chosen(docker, &[lan, wan]), Some(lan));
+        assert_eq!(most_common_source(docker, &[]), None);
+        assert_eq!(most_common_source(docker, &[docker, lan]), None);
+        assert_eq!(most_common_source(docker, &[lan, docker]), None);
+        assert_eq!(most_common_source(docker, &[docker, lan, lan]), Some(lan));
+        assert_eq!(most_common_source(docker, &[lan, wan]), Some(lan));
     }
 
     #[test]
-    fn way_begins_in_the_family_of_the_socket() {
+    fn source_is_in_the_family_of_the_socket() {
         let [four, six] =
-            ["0.0.0.0:7", "[::]:7"].map(|bound| OwnAddress::new(address(bound), false));
+            ["0.0.0.0:7", "[::]:7"].map(|bound| LocalAddress::new(address(bound), false));
         assert_eq!(four.source(address("127.0.0.1:9")), Some(address("127.0.0.1:7")));
         assert_eq!(six.source(address("127.0.0.1:9")), Some(address("127.0.0.1:7")));
         assert_eq!(four.source(address("[::1]:9")), None);
     }
 
     #[test]
-    fn node_on_loopback_always_looks() {
-        let mut own = OwnAddress::new(address("0.0.0.0:7"), false);
+    fn node_on_loopback_always_checks() {
+        let mut own = LocalAddress::new(address("0.0.0.0:7"), false);
         let at = |millis| Instant::ORIGIN + Duration::from_millis(millis);
-        let mut due = |millis, present| own.is_due(at(millis), address(present));
+        let mut due = |millis, current| own.is_due(at(millis), address(current));
         assert!(due(0, "10.0.0.1:7"));
         assert!(!due(999, "10.0.0.1:7"));
         assert!(due(999, "127.0.0.1:7"));
@@ -187,9 +187,9 @@ mod tests {
     }
 
     #[test]
-    fn loopback_is_no_way_to_others() {
-        let own = OwnAddress::new(address("0.0.0.0:7"), false);
+    fn loopback_is_no_route_to_others() {
+        let own = LocalAddress::new(address("0.0.0.0:7"), false);
         let local = || [address("127.0.0.2:9")].into_iter();
-        assert_eq!(own.better(address("10.0.0.1:7"), true, local()), None);
+        assert_eq!(own.better_address(address("10.0.0.1:7"), true, local()), None);
     }
 }

@@ -429,7 +429,7 @@ impl Gossip {
     /// [`SetAddressError::Command`] with [`CommandError::Stopped`].
     pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
         let address = advertisable(address)?;
-        self.engine().shared.lock().own_address.give();
+        self.engine().shared.lock().local_address.set_explicit();
         Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
     }
 
@@ -465,7 +465,7 @@ impl Gossip {
 
     /// Removes a departed member before its
     /// [`MembersConfig::retention`](gossip_core::MembersConfig::retention) is over: here, and on all
-    /// members that the news reaches.
+    /// members that the update reaches.
     ///
     /// # Errors
     ///

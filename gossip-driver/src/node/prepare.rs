@@ -13,10 +13,13 @@ use crate::clock::Clock;
 use crate::entropy::entropy;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
-use crate::node::address::OwnAddress;
+use crate::node::address::LocalAddress;
 use crate::node::address::advertisable;
 use crate::node::engine::State;
-use crate::seeds::resolve::{PORT, RESOLVER, complete, literal, on_thread, resolve, seed};
+use crate::seeds::resolve::{
+    DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seed, resolve, spawn_thread,
+    with_default_port,
+};
 use crate::wait::notifier::Notifier;
 use crate::{
     AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot, SnapshotError,
@@ -54,7 +57,7 @@ impl Options {
     ///
     /// Completes with an [`Error`].
     pub fn prepare(self) -> Pending<Result<Prepared, Error>> {
-        let is_literal = |address: &String| literal(address).is_some();
+        let is_literal = |address: &String| parse_literal(address).is_some();
         let literal = is_literal(&self.bind) && self.advertise.as_ref().is_none_or(is_literal);
         if literal && self.snapshot.is_none() && self.keys_file.is_none() {
             return Pending::ready(self.prepare_blocking());
@@ -69,8 +72,8 @@ impl Options {
 
     /// Resolves the names of the options, and completes the seeds.
     fn resolve(&self) -> Result<Addresses, Error> {
-        let seeds = self.seeds.iter().map(|text| seed(text)).collect::<Result<_, _>>()?;
-        let bind = resolve_named(&self.bind, PORT)?;
+        let seeds = self.seeds.iter().map(|text| parse_seed(text)).collect::<Result<_, _>>()?;
+        let bind = resolve_named(&self.bind, DEFAULT_PORT)?;
         // Port 0 stands for the bound one.
         let advertise = self.advertise.as_ref().map(|name| resolve_named(name, 0)).transpose()?;
         let is_anywhere =
@@ -93,23 +96,26 @@ impl Options {
     }
 
     /// Returns the address to advertise at first, and how the node finds a later one.
-    fn own_address(
+    fn local_address(
         &self,
         bound: SocketAddr,
         advertise: Option<&[SocketAddr]>,
         seeds: &[String],
-    ) -> (OwnAddress, SocketAddr) {
-        let literal = |text: &String| complete(text, 0).is_ok_and(|text| literal(&text).is_some());
+    ) -> (LocalAddress, SocketAddr) {
+        let literal = |text: &String| {
+            with_default_port(text, 0).is_ok_and(|text| parse_literal(&text).is_some())
+        };
         let is_named = !self.advertise.as_ref().is_some_and(literal);
         // Many hosts resolve their own name to loopback, which is of no use to other machines.
         let is_useful = |address: &SocketAddr| {
             !is_named || !address.ip().is_loopback() || bound.ip().is_loopback()
         };
-        let given = advertise.map(|addresses| advertised(addresses, bound)).filter(is_useful);
+        let given =
+            advertise.map(|addresses| choose_advertised(addresses, bound)).filter(is_useful);
         let given = given.or_else(|| (!bound.ip().is_unspecified()).then_some(bound));
-        let own = OwnAddress::new(bound, given.is_some());
+        let own = LocalAddress::new(bound, given.is_some());
         let seeds = || seeds.iter().filter_map(|seed| seed.parse().ok()).collect::<Vec<_>>();
-        let address = given.unwrap_or_else(|| own.first(&seeds()));
+        let address = given.unwrap_or_else(|| own.initial_address(&seeds()));
         (own, address)
     }
 
@@ -117,7 +123,7 @@ impl Options {
         let Addresses { bind, advertise, seeds } = addresses;
         let (udp, tcp) = sockets::bind_any(&bind, self.config.requests.enabled)?;
         let local_addr = udp.local_addr().map_err(Error::System)?;
-        let (own_address, address) = self.own_address(local_addr, advertise.as_deref(), &seeds);
+        let (local_address, address) = self.local_address(local_addr, advertise.as_deref(), &seeds);
         let address = advertisable(address).map_err(Error::Address)?;
         let (before, error) = match &self.snapshot {
             Some(path) => Snapshot::recover(path)?,
@@ -145,12 +151,14 @@ impl Options {
         }
         trace::started(&node, local_addr, &self.cluster, &seeds);
         let restored = Snapshot::new(id, epoch, members);
-        let snapshot_writer =
-            self.snapshot.map(|path| write_first(&clock, path, &restored, error)).transpose()?;
+        let snapshot_writer = self
+            .snapshot
+            .map(|path| write_initial_snapshot(&clock, path, &restored, error))
+            .transpose()?;
         let keys_file = self.keys_file.map(|path| KeysFile::new(path, self.cluster, node.config()));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
-        let mut state = State::new(&clock, node, own_address, seeds, restored.members);
+        let mut state = State::new(&clock, node, local_address, seeds, restored.members);
         (state.snapshot_writer, state.keys_writer) = (snapshot_writer, keys_writer);
         let engine = Arc::new(Engine::new(clock, state));
         Ok(Prepared {
@@ -170,7 +178,7 @@ pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static
 ) -> Pending<Result<P, Error>> {
     let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
     let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
-    let preparing = on_thread(RESOLVER, move || {
+    let preparing = spawn_thread(RESOLVER_THREAD, move || {
         let addresses = resolve(&options);
         // A caller that gave up may need the port for its next try.
         let Some(slot) = slot.upgrade() else { return };
@@ -189,18 +197,18 @@ pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static
 /// Returns the epoch of a life after the one `before`, in the snapshot.
 fn next_epoch(id: NodeId, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
     let wall = clock::wall_clock();
-    let plausible = |stored| match clock::reduced(wall, given, stored) {
+    let plausible = |stored| match clock::clamp_epoch(wall, given, stored) {
         Some(to) => {
             trace::epoch_reduced(id, stored, to);
             to
         }
         None => stored,
     };
-    clock::following(wall, given, before.map(plausible))
+    clock::choose_epoch(wall, given, before.map(plausible))
 }
 
 /// Writes the snapshot of this life before any other node hears of it.
-fn write_first(
+fn write_initial_snapshot(
     clock: &Clock,
     path: PathBuf,
     snapshot: &Snapshot,
@@ -213,17 +221,17 @@ fn write_first(
     Ok(SnapshotWriter::new(clock.now(), path, snapshot.clone(), damaged))
 }
 
-pub(crate) fn resolve_named(name: &str, usual_port: u16) -> Result<Vec<SocketAddr>, Error> {
-    let addresses = resolve(&complete(name, usual_port)?);
+pub(crate) fn resolve_named(name: &str, default_port: u16) -> Result<Vec<SocketAddr>, Error> {
+    let addresses = resolve(&with_default_port(name, default_port)?);
     addresses.map_err(|source| Error::Resolve { name: name.to_owned(), source })
 }
 
 /// Returns the address of a name to advertise: best one that the socket hears, and that other machines reach.
-fn advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr {
-    let hears = |address: &SocketAddr| {
+fn choose_advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr {
+    let is_bound_to = |address: &SocketAddr| {
         address.is_ipv4() == bound.is_ipv4() || (bound.is_ipv6() && bound.ip().is_unspecified())
     };
-    let flaws = |address: &&SocketAddr| (!hears(address), address.ip().is_loopback());
+    let flaws = |address: &&SocketAddr| (!is_bound_to(address), address.ip().is_loopback());
     let best = addresses.iter().min_by_key(flaws);
     let mut best = *best.expect("a name resolves to at least one address");
     if best.port() == 0 {
@@ -245,13 +253,13 @@ pub(crate) fn random_id() -> Result<NodeId, Error> {
 mod tests {
     use super::*;
     use crate::Builder;
-    use crate::testing::logged::warnings_of;
+    use crate::testing::logged::capture_warnings;
 
     /// Starts a node on a free port with these options, and stops it. Returns its epoch, and what
     /// the start warned of.
     fn start(set: impl FnOnce(Builder<Options>) -> Builder<Options>) -> (Epoch, Vec<String>) {
         let options = set(Builder::new("127.0.0.1:0", |options| options)).start();
-        let (prepared, warnings) = warnings_of(|| options.prepare_blocking().unwrap());
+        let (prepared, warnings) = capture_warnings(|| options.prepare_blocking().unwrap());
         let handle = prepared.handle.clone();
         drop(prepared);
         handle.shutdown().wait();
@@ -262,8 +270,8 @@ mod tests {
     fn advertised_port_zero_is_the_bound_port() {
         let address = |text: &str| text.parse::<SocketAddr>().unwrap();
         let bound = address("0.0.0.0:7946");
-        assert_eq!(advertised(&[address("10.0.0.1:0")], bound), address("10.0.0.1:7946"));
-        assert_eq!(advertised(&[address("10.0.0.1:1")], bound), address("10.0.0.1:1"));
+        assert_eq!(choose_advertised(&[address("10.0.0.1:0")], bound), address("10.0.0.1:7946"));
+        assert_eq!(choose_advertised(&[address("10.0.0.1:1")], bound), address("10.0.0.1:1"));
     }
 
     #[test]
@@ -276,10 +284,10 @@ mod tests {
             ("[fd00::1]:1", "[fd00::1]:1"),
             ("[::]:1", "[fd00::1]:1"),
         ] {
-            let advertised = advertised(&addresses, bound.parse().unwrap());
+            let advertised = choose_advertised(&addresses, bound.parse().unwrap());
             assert_eq!(advertised.to_string(), best, "bound to {bound}");
         }
-        let none = advertised(&addresses[..2], "0.0.0.0:1".parse().unwrap());
+        let none = choose_advertised(&addresses[..2], "0.0.0.0:1".parse().unwrap());
         assert_eq!(none, addresses[1], "a translation may lead to the socket");
     }
 
@@ -287,8 +295,9 @@ mod tests {
     fn host_name_of_loopback_is_not_advertised() {
         let builder = Builder::new("0.0.0.0:0", |options| options).advertise("localhost");
         let prepared = builder.start().prepare_blocking().unwrap();
-        let way_out = OwnAddress::new(prepared.udp.local_addr().unwrap(), false).first(&[]);
-        assert_eq!(*prepared.handle.local().address(), way_out);
+        let default_route =
+            LocalAddress::new(prepared.udp.local_addr().unwrap(), false).initial_address(&[]);
+        assert_eq!(*prepared.handle.local().address(), default_route);
     }
 
     #[test]

@@ -38,22 +38,22 @@ impl<T: PartialEq> Watch<T> {
     /// Waits until the value differs, and keeps the new one for [`get`](Self::get). Returns `false` if
     /// the node stopped and the value is final. Cancel safe.
     pub async fn changed(&mut self) -> bool {
-        self.differs().await
+        self.next_change().await
     }
 
     /// Blocks until the value differs, for plain threads. Returns `false` as
     /// [`changed`](Self::changed) does, and also after `timeout`.
     pub fn wait_timeout(&mut self, timeout: Duration) -> bool {
-        self.differs().wait(Instant::now().checked_add(timeout)).unwrap_or(false)
+        self.next_change().wait(Instant::now().checked_add(timeout)).unwrap_or(false)
     }
 
     /// Blocks until the value differs, for plain threads. Returns `false` as
     /// [`changed`](Self::changed) does.
     pub fn wait(&mut self) -> bool {
-        self.differs().wait(None).unwrap_or(false)
+        self.next_change().wait(None).unwrap_or(false)
     }
 
-    fn differs(&mut self) -> Until<impl FnMut() -> Option<bool> + Unpin> {
+    fn next_change(&mut self) -> Until<impl FnMut() -> Option<bool> + Unpin> {
         let Self { engine, compute, value } = self;
         until(&engine.shared.changed, || {
             let (next, driver) = engine.shared.view(|state| (compute(&state.node), state.driver));

@@ -21,13 +21,13 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
 #[must_use = "dropping the answers ends the query"]
-pub struct Answers(Reader<Asked>);
+pub struct Answers(Reader<AnswerQueue>);
 
 reader_methods! { Answers, (NodeId, Vec<u8>), "answer", "the query has ended" }
 
 impl Answers {
     pub(crate) fn new(engine: &Arc<Engine>, id: QueryId) -> Self {
-        Self(Reader::new(engine, Asked(id)))
+        Self(Reader::new(engine, AnswerQueue(id)))
     }
 
     /// Returns how the query ended, or `None` if it goes on. Once [`next`](Self::next) has returned
@@ -47,9 +47,9 @@ impl fmt::Debug for Answers {
 }
 
 /// A query that was asked.
-struct Asked(QueryId);
+struct AnswerQueue(QueryId);
 
-impl Queue for Asked {
+impl Queue for AnswerQueue {
     type Item = Answer;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {

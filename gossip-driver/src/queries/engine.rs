@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Instant, QueryEvent, QueryId, QuestionId, Targets, Topic};
 
-use super::queues::Waiting;
+use super::queues::QueuedQuestion;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -14,7 +14,7 @@ impl State {
     pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
         match event {
             QueryEvent::Asked { question: id, topic, from, payload } => {
-                if let Some(id) = self.queries.asked(topic, Waiting { id, from, payload }) {
+                if let Some(id) = self.queries.asked(topic, QueuedQuestion { id, from, payload }) {
                     self.log.push(Entry::QuestionDeclined(topic));
                     // Its asker may wait no longer.
                     let _ = self.node.decline(now, id);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gossip_core::{CommandError, NodeId, QuestionId, Topic};
 
-use super::queues::{MAX_QUESTIONS, Waiting};
+use super::queues::{MAX_QUESTIONS, QueuedQuestion};
 use crate::Gossip;
 use crate::node::engine::{Engine, State};
 use crate::wait::notifier::Notifier;
@@ -40,7 +40,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 /// ```
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
-pub struct Questions(Reader<Asked>);
+pub struct Questions(Reader<QuestionQueue>);
 
 reader_methods! { Questions, Question, "question", "the node has stopped" }
 
@@ -57,7 +57,7 @@ impl Gossip {
         let State { node, queries, .. } = &mut *self.engine().shared.lock();
         queries.add_reader(topic);
         node.accept_queries(topic);
-        Questions(Reader::new(self.engine(), Asked(topic)))
+        Questions(Reader::new(self.engine(), QuestionQueue(topic)))
     }
 }
 
@@ -68,9 +68,9 @@ impl fmt::Debug for Questions {
 }
 
 /// The topic of the questions.
-struct Asked(Topic);
+struct QuestionQueue(Topic);
 
-impl Queue for Asked {
+impl Queue for QuestionQueue {
     type Item = Question;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
@@ -111,8 +111,8 @@ pub struct Question {
 }
 
 impl Question {
-    fn new(engine: Arc<Engine>, waiting: Waiting) -> Self {
-        let Waiting { id, from, payload } = waiting;
+    fn new(engine: Arc<Engine>, waiting: QueuedQuestion) -> Self {
+        let QueuedQuestion { id, from, payload } = waiting;
         Self { from, payload, engine, id, answered: false }
     }
 

@@ -41,7 +41,7 @@ pub enum QueryEnd {
 
 /// A question that waits to be read.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct QueuedQuestion {
     pub(crate) id: QuestionId,
     pub(crate) from: NodeId,
     pub(crate) payload: Vec<u8>,
@@ -60,7 +60,7 @@ struct Answers {
 #[derive(Debug, Default)]
 struct Questions {
     readers: usize,
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<QueuedQuestion>,
 }
 
 /// The queues of all queries and questions.
@@ -138,7 +138,7 @@ impl QueryQueues {
     }
 
     /// Removes a reader. Returns the questions that nobody will read if it was the last of its topic.
-    pub(crate) fn remove_reader(&mut self, topic: Topic) -> Option<VecDeque<Waiting>> {
+    pub(crate) fn remove_reader(&mut self, topic: Topic) -> Option<VecDeque<QueuedQuestion>> {
         let questions = self.questions.get_mut(&topic)?;
         questions.readers -= 1;
         if questions.readers > 0 {
@@ -149,7 +149,7 @@ impl QueryQueues {
 
     /// Keeps a question until it is read. Returns a question that has no room: the oldest, whose asker
     /// has waited longest, or this one if nobody reads them.
-    pub(crate) fn asked(&mut self, topic: Topic, question: Waiting) -> Option<QuestionId> {
+    pub(crate) fn asked(&mut self, topic: Topic, question: QueuedQuestion) -> Option<QuestionId> {
         let Some(Questions { waiting, .. }) = self.questions.get_mut(&topic) else {
             return Some(question.id);
         };
@@ -165,7 +165,7 @@ impl QueryQueues {
         &mut self,
         topic: Topic,
         is_open: impl Fn(&QuestionId) -> bool,
-    ) -> Option<Waiting> {
+    ) -> Option<QueuedQuestion> {
         let waiting = &mut self.questions.get_mut(&topic)?.waiting;
         std::iter::from_fn(|| waiting.pop_front()).find(|question| is_open(&question.id))
     }
@@ -229,7 +229,7 @@ mod tests {
     fn full_topic_gives_back_oldest_question() {
         let (_, id) = ids();
         let (mut queues, topic) = (QueryQueues::default(), Topic::new("disk?"));
-        let waiting = |number| Waiting { id, from: member(number), payload: Vec::new() };
+        let waiting = |number| QueuedQuestion { id, from: member(number), payload: Vec::new() };
         assert_eq!(queues.asked(topic, waiting(1)), Some(id), "nobody reads it");
         queues.add_reader(topic);
         let returned = |number| queues.asked(topic, waiting(number)).is_some();

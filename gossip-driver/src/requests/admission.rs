@@ -4,9 +4,9 @@
 //! is at its IP address. Otherwise it is a *non-member*: an IPv4 address, or an IPv6 network of 64
 //! bits. No address is exempt, loopback included.
 //!
-//! - **Slots.** A node serves [`SLOTS`] connections at a time. Non-members together take at most half
+//! - **Slots.** A node serves [`MAX_CONNECTIONS`] connections at a time. Non-members together take at most half
 //!   of them, so the other half stays free for members.
-//! - **Shares.** A non-member has at most [`SHARE`] connections. Its next one displaces the one that
+//! - **Shares.** A non-member has at most [`MAX_PER_SOURCE`] connections. Its next one displaces the one that
 //!   has been silent longest. Members of one host share an address, so their source has that share
 //!   per member. It may take more while slots are free, because one member may send
 //!   `requests.max_in_flight` requests at once.
@@ -14,13 +14,13 @@
 //!   source above its share, or else one within it. A non-member displaces no member within its share.
 //!   In each class the source with the most connections per member loses the connection that has
 //!   been silent longest.
-//! - **Waiting.** While all slots are taken, newcomers wait in the backlog for up to [`GRACE`], so
+//! - **Waiting.** While all slots are taken, newcomers wait in the backlog for up to [`BACKLOG_WAIT`], so
 //!   that a burst of honest requests is served and not displaced. A connection that has been silent
 //!   for that time ends the waiting.
-//! - **Speed.** A connection has [`PATIENCE`] for its first bytes. Then its bytes must arrive at
-//!   [`RATE`] on average, and its reply must leave at that rate. The request and its reply together
+//! - **Speed.** A connection has [`FIRST_BYTE_TIMEOUT`] for its first bytes. Then its bytes must arrive at
+//!   [`MIN_RATE`] on average, and its reply must leave at that rate. The request and its reply together
 //!   last at most `requests.timeout`.
-//! - **Memory.** All frames that are arriving hold at most [`BUDGET`] bytes, or one frame of
+//! - **Memory.** All frames that are arriving hold at most [`MEMORY_BUDGET`] bytes, or one frame of
 //!   `requests.max_frame` if that is more. Above that, connections close: non-members before members,
 //!   and the longest silent first. The bytes of a non-member close no member's connection.
 
@@ -31,25 +31,25 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
 /// Number of connections to serve at the same time.
-const SLOTS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 
 /// Number of connections of non-members among them.
-const NON_MEMBERS: usize = SLOTS / 2;
+const MAX_NON_MEMBERS: usize = MAX_CONNECTIONS / 2;
 
 /// Number of connections of one non-member, or per member at an address.
-const SHARE: usize = 4;
+const MAX_PER_SOURCE: usize = 4;
 
 /// Time for which a newcomer waits for a free slot.
-const GRACE: Duration = Duration::from_millis(100);
+const BACKLOG_WAIT: Duration = Duration::from_millis(100);
 
 /// Time for the first bytes of a request, and for those of its reply.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Minimum speed, in bytes per second.
-const RATE: usize = 16 << 10;
+const MIN_RATE: usize = 16 << 10;
 
 /// Default budget for the bytes of all requests that are arriving.
-const BUDGET: usize = 16 << 20;
+const MEMORY_BUDGET: usize = 16 << 20;
 
 /// Counters of connections on which other nodes make requests, since the node's start. They only
 /// grow.
@@ -133,7 +133,7 @@ impl Admission {
             next: 0,
             last_admitted: None,
             timeout,
-            budget: BUDGET.max(max_frame),
+            budget: MEMORY_BUDGET.max(max_frame),
             stats: ConnectionStats::default(),
         }
     }
@@ -144,11 +144,11 @@ impl Admission {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(crate) fn waiting_until(&self) -> Option<Instant> {
-        if self.connections.len() < SLOTS {
+        if self.connections.len() < MAX_CONNECTIONS {
             return None;
         }
         let silences = self.connections.values().map(|connection| connection.progress);
-        silences.chain(self.last_admitted).min().map(|since| since + GRACE)
+        silences.chain(self.last_admitted).min().map(|since| since + BACKLOG_WAIT)
     }
 
     /// Gives a slot to a connection from an address with this number of members. Returns `None` if
@@ -182,7 +182,7 @@ impl Admission {
     ) -> Vec<ConnectionId> {
         let mut closed = Vec::new();
         let Some(connection) = self.connections.get_mut(&id) else { return closed };
-        connection.note(now, bytes);
+        connection.record_progress(now, bytes);
         connection.held += bytes;
         while self.held() > self.budget {
             let Some(victim) = self.holder_to_close(id) else { break };
@@ -202,7 +202,7 @@ impl Admission {
     /// Notes that the request is complete and its bytes are no longer held. The reply begins.
     pub(crate) fn request_complete(&mut self, now: Instant, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
-            (connection.began, connection.moved, connection.held) = (now, 0, 0);
+            (connection.began, connection.transferred, connection.held) = (now, 0, 0);
             connection.progress = now;
         }
     }
@@ -210,7 +210,7 @@ impl Admission {
     /// Notes bytes of a reply that the peer's side took.
     pub(crate) fn sent(&mut self, now: Instant, id: ConnectionId, bytes: usize) {
         if let Some(connection) = self.connections.get_mut(&id) {
-            connection.note(now, bytes);
+            connection.record_progress(now, bytes);
         }
     }
 
@@ -240,18 +240,18 @@ impl Admission {
     }
 
     fn has_slot_for(&self, source: Source) -> bool {
-        let free = self.connections.len() < SLOTS;
+        let free = self.connections.len() < MAX_CONNECTIONS;
         if source.is_member() {
             return free;
         }
         let is_non_member = |connection: &&Connection| !connection.source.is_member();
         let non_members = self.connections.values().filter(is_non_member).count();
-        free && non_members < NON_MEMBERS && self.count(source) < SHARE
+        free && non_members < MAX_NON_MEMBERS && self.count(source) < MAX_PER_SOURCE
     }
 
     /// Returns the connection that a newcomer displaces, if it may displace one.
     fn victim(&self, newcomer: Source) -> Option<ConnectionId> {
-        let replaces_own = !newcomer.is_member() && self.count(newcomer) >= SHARE;
+        let replaces_own = !newcomer.is_member() && self.count(newcomer) >= MAX_PER_SOURCE;
         let ranked = self.connections.iter().filter_map(|(&id, connection)| {
             let count = self.count(connection.source);
             let class = connection.class(count);
@@ -321,7 +321,7 @@ struct Connection {
     /// The time at which the request or the reply began.
     began: Instant,
     /// Number of its bytes so far.
-    moved: usize,
+    transferred: usize,
     /// Number of bytes of the request in memory.
     held: usize,
     /// The time since which the connection is silent.
@@ -331,23 +331,23 @@ struct Connection {
 impl Connection {
     fn new(now: Instant, source: Source, members: usize) -> Self {
         let members = members.max(1);
-        Self { source, members, admitted: now, began: now, moved: 0, held: 0, progress: now }
+        Self { source, members, admitted: now, began: now, transferred: 0, held: 0, progress: now }
     }
 
-    fn note(&mut self, now: Instant, bytes: usize) {
-        self.moved += bytes;
+    fn record_progress(&mut self, now: Instant, bytes: usize) {
+        self.transferred += bytes;
         self.progress = now;
     }
 
     fn deadline(&self, timeout: Duration) -> Instant {
-        let at_rate = Duration::from_secs_f64(self.moved as f64 / RATE as f64);
-        (self.began + PATIENCE + at_rate).min(self.admitted + timeout)
+        let at_rate = Duration::from_secs_f64(self.transferred as f64 / MIN_RATE as f64);
+        (self.began + FIRST_BYTE_TIMEOUT + at_rate).min(self.admitted + timeout)
     }
 
     fn class(&self, connections: usize) -> Class {
         match self.source {
             Source::NonMember(_) => Class::NonMember,
-            Source::Member(_) if connections > SHARE * self.members => Class::AboveShare,
+            Source::Member(_) if connections > MAX_PER_SOURCE * self.members => Class::AboveShare,
             Source::Member(_) => Class::WithinShare,
         }
     }

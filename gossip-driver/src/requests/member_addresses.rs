@@ -8,7 +8,7 @@ use crate::Node;
 
 /// Least time between two counts, for each live member. Non-members connect as often as they like, and a count takes long
 /// in a large table.
-const PERIOD: Duration = Duration::from_micros(1);
+const RECOUNT_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
 
 /// The number of live members at each IP address, this node excepted.
 #[derive(Debug)]
@@ -31,7 +31,8 @@ impl MemberAddresses {
 
     /// Returns the number of members at an address.
     pub(crate) fn members_at(&mut self, now: Instant, ip: IpAddr, node: &Node) -> usize {
-        let period = PERIOD * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
+        let period =
+            RECOUNT_INTERVAL_PER_MEMBER * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
         if self.changed && self.counted.is_none_or(|counted| now >= counted + period) {
             (self.changed, self.counted) = (false, Some(now));
             self.count(node);
@@ -83,7 +84,7 @@ mod tests {
         admit(&mut node, 2, "10.0.0.2:1");
         admit(&mut node, 3, "10.0.0.2:2");
         admit(&mut node, 4, "10.0.0.1:2");
-        let period = 3 * PERIOD;
+        let period = 3 * RECOUNT_INTERVAL_PER_MEMBER;
         assert_eq!(addresses.members_at(start + period, others, &node), 0, "no change is noted");
         addresses.changed();
         assert_eq!(addresses.members_at(start + period / 2, others, &node), 0, "it is too early");

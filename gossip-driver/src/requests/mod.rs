@@ -1,9 +1,9 @@
 //! The connections on which other nodes make requests.
 
 pub(crate) mod admission;
+pub(crate) mod connections;
 pub mod frame;
 pub(crate) mod member_addresses;
-pub(crate) mod serving;
 
 use std::future::{Future, poll_fn};
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use std::time::Instant;
 use gossip_core::Address;
 
 use self::admission::{Closed, ConnectionId, ConnectionStats};
-use self::serving::{Gate, Serving};
+use self::connections::{CloseSignal, Connections};
 use crate::node::engine::{Engine, State};
 use crate::trace;
 use crate::wait::notifier::Notifier;
@@ -23,7 +23,7 @@ use crate::wait::until;
 
 /// Number of bytes that a connection may send before its frame must look readable. A shorter frame is
 /// complete, and gets an answer.
-const BEGINNING: usize = 64;
+const HEADER_CHECK_BYTES: usize = 64;
 
 /// A connection on which this node serves a request. Dropping it frees its slot.
 ///
@@ -53,7 +53,7 @@ pub struct Served {
     engine: Arc<Engine>,
     from: SocketAddr,
     id: ConnectionId,
-    gate: Arc<Gate>,
+    close_signal: Arc<CloseSignal>,
 }
 
 impl Served {
@@ -64,20 +64,21 @@ impl Served {
     ///
     /// The adapter must close the connection.
     pub fn received(&self, bytes: usize, frame: &[u8]) -> Result<(), Closed> {
-        let is_long = frame.len() > BEGINNING && frame.len().saturating_sub(bytes) <= BEGINNING;
+        let is_long = frame.len() > HEADER_CHECK_BYTES
+            && frame.len().saturating_sub(bytes) <= HEADER_CHECK_BYTES;
         let is_refused = is_long && self.engine.read(|node| node.check_frame(frame).is_err());
-        let mut serving = self.engine.serving();
+        let mut connections = self.engine.connections();
         let mut closed = Vec::new();
         if is_refused {
-            serving.admission.unreadable(self.id);
-            closed.extend(serving.close(self.id, Closed::Unreadable));
+            connections.admission.unreadable(self.id);
+            closed.extend(connections.close(self.id, Closed::Unreadable));
         }
-        for id in serving.admission.received(self.engine.instant(), self.id, bytes) {
-            closed.extend(serving.close(id, Closed::OverBudget));
+        for id in connections.admission.received(self.engine.instant(), self.id, bytes) {
+            closed.extend(connections.close(id, Closed::OverBudget));
         }
-        drop(serving);
+        drop(connections);
         closed.iter().for_each(Notifier::notify);
-        self.open()
+        self.check_open()
     }
 
     /// Handles the request. Returns the frame of the reply, if there is one; an empty one refuses the
@@ -86,7 +87,7 @@ impl Served {
     pub fn handle_request(&self, mut frame: Vec<u8>) -> Option<Vec<u8>> {
         let reply = self.engine.handle_request(self.from, &mut frame);
         drop(frame);
-        self.engine.serving().admission.request_complete(self.engine.instant(), self.id);
+        self.engine.connections().admission.request_complete(self.engine.instant(), self.id);
         reply
     }
 
@@ -96,8 +97,8 @@ impl Served {
     ///
     /// The adapter must close the connection.
     pub fn sent(&self, bytes: usize) -> Result<(), Closed> {
-        self.engine.serving().admission.sent(self.engine.instant(), self.id, bytes);
-        self.open()
+        self.engine.connections().admission.sent(self.engine.instant(), self.id, bytes);
+        self.check_open()
     }
 
     /// Returns the time at which the peer will be too slow, if no further bytes move.
@@ -106,13 +107,13 @@ impl Served {
     ///
     /// The adapter must close the connection.
     pub fn deadline(&self) -> Result<Instant, Closed> {
-        let mut serving = self.engine.serving();
-        self.open()?;
-        if let Some(deadline) = serving.admission.deadline(self.engine.instant(), self.id) {
+        let mut connections = self.engine.connections();
+        self.check_open()?;
+        if let Some(deadline) = connections.admission.deadline(self.engine.instant(), self.id) {
             return Ok(deadline);
         }
-        let closed = serving.close(self.id, Closed::TooSlow);
-        drop(serving);
+        let closed = connections.close(self.id, Closed::TooSlow);
+        drop(connections);
         closed.iter().for_each(Notifier::notify);
         Err(Closed::TooSlow)
     }
@@ -125,7 +126,7 @@ impl Served {
                 Err(closed) => return closed,
             };
             let mut slept = pin!(sleep(deadline));
-            let mut closed = until(&self.gate.changed, || self.open().err());
+            let mut closed = until(&self.close_signal.changed, || self.check_open().err());
             poll_fn(|cx| {
                 let closed = pin!(&mut closed).poll(cx).is_ready();
                 if closed || slept.as_mut().poll(cx).is_ready() {
@@ -137,18 +138,18 @@ impl Served {
         }
     }
 
-    fn open(&self) -> Result<(), Closed> {
-        self.gate.closed.get().map_or(Ok(()), |&closed| Err(closed))
+    fn check_open(&self) -> Result<(), Closed> {
+        self.close_signal.closed.get().map_or(Ok(()), |&closed| Err(closed))
     }
 }
 
 impl Drop for Served {
     fn drop(&mut self) {
-        let mut serving = self.engine.serving();
-        serving.admission.release(self.id);
-        serving.gates.remove(&self.id);
-        drop(serving);
-        if let Err(closed) = self.open() {
+        let mut connections = self.engine.connections();
+        connections.admission.release(self.id);
+        connections.close_signals.remove(&self.id);
+        drop(connections);
+        if let Err(closed) = self.check_open() {
             trace::connection_closed(self.engine.id(), self.from, closed);
         }
     }
@@ -159,7 +160,7 @@ impl Engine {
     /// before. `None` means that the adapter may accept one now.
     #[must_use]
     pub fn waiting_until(&self) -> Option<Instant> {
-        let until = self.serving().admission.waiting_until();
+        let until = self.connections().admission.waiting_until();
         until.filter(|&until| until > self.instant())
     }
 
@@ -172,25 +173,25 @@ impl Engine {
             let State { node, addresses, .. } = &mut *self.shared.lock();
             addresses.members_at(now, from.ip(), node)
         };
-        let mut serving = self.serving();
-        let Some(admitted) = serving.admission.admit(now, from.ip(), members) else {
-            drop(serving);
+        let mut connections = self.connections();
+        let Some(admitted) = connections.admission.admit(now, from.ip(), members) else {
+            drop(connections);
             trace::connection_refused(self.id(), from);
             return None;
         };
-        let displaced = admitted.displaced.and_then(|id| serving.close(id, Closed::Displaced));
-        let gate = Arc::<Gate>::default();
-        serving.gates.insert(admitted.id, Arc::clone(&gate));
-        drop(serving);
+        let displaced = admitted.displaced.and_then(|id| connections.close(id, Closed::Displaced));
+        let close_signal = Arc::<CloseSignal>::default();
+        connections.close_signals.insert(admitted.id, Arc::clone(&close_signal));
+        drop(connections);
         displaced.iter().for_each(Notifier::notify);
-        Some(Served { engine: Arc::clone(self), from, id: admitted.id, gate })
+        Some(Served { engine: Arc::clone(self), from, id: admitted.id, close_signal })
     }
 
     pub(crate) fn connection_stats(&self) -> ConnectionStats {
-        self.serving().admission.stats()
+        self.connections().admission.stats()
     }
 
-    fn serving(&self) -> MutexGuard<'_, Serving> {
-        self.serving.lock().unwrap_or_else(PoisonError::into_inner)
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! The part of the engine for seeds: joins, the resolution of names, and questions to silent seeds.
+//! The part of the engine for seeds: joins, the resolution of names, and probes of silent seeds.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use gossip_core::{Instant, JoinError, JoinId};
 
-use super::inquiries::refuses;
 use super::joins::SeedSlot;
 use super::live_peers;
-use super::resolve::{self, literal, resolve_seed};
+use super::probes::is_other_cluster;
+use super::resolve::{self, parse_literal, resolve_seed};
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -17,11 +17,11 @@ use crate::{Error, Pending, SeedError, SeedOutcome};
 
 impl State {
     /// Joins through a resolved seed, unless the node is about to stop.
-    fn ask(&mut self, now: Instant, slot: SeedSlot, addresses: Vec<SocketAddr>) {
+    fn join_resolved(&mut self, now: Instant, slot: SeedSlot, addresses: Vec<SocketAddr>) {
         if self.driver != DriverState::Running {
             return;
         }
-        self.find_address(now, true, &addresses);
+        self.update_address(now, true, &addresses);
         let id = self.begin_join(now, addresses);
         self.joins.asked(now, slot, id);
     }
@@ -42,27 +42,27 @@ impl Engine {
         let seeds = if running { seeds } else { Vec::new() };
         for (index, seed) in seeds.into_iter().enumerate() {
             let slot = SeedSlot { ticket, index };
-            let Ok(seed) = resolve::seed(&seed) else {
+            let Ok(seed) = resolve::parse_seed(&seed) else {
                 self.shared.update(|state, _| {
-                    state.note_resolution(&seed, &Err(io::Error::other(SeedError::NoPort)));
+                    state.report_resolution(&seed, &Err(io::Error::other(SeedError::NoPort)));
                     state.joins.failed(slot, SeedError::NoPort);
                 });
                 continue;
             };
-            match literal(&seed) {
+            match parse_literal(&seed) {
                 Some(address) => {
-                    self.shared.command(|state, now| state.ask(now, slot, vec![address]));
+                    self.shared.command(|state, now| state.join_resolved(now, slot, vec![address]));
                 }
-                None => self.resolve_and_ask(slot, seed),
+                None => self.resolve_and_join(slot, seed),
             }
         }
-        let waiting = Waiting { engine: Arc::clone(self), ticket };
+        let waiting = JoinGuard { engine: Arc::clone(self), ticket };
         Pending::new(&self.shared.changed, move || {
             waiting.engine.shared.lock().joins.take(waiting.ticket)
         })
     }
 
-    fn resolve_and_ask(self: &Arc<Self>, slot: SeedSlot, seed: String) {
+    fn resolve_and_join(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
         let deadline = self.link.clock.now() + self.config.join.timeout;
         let resolving = self.shared.resolver.run(move || {
@@ -72,9 +72,9 @@ impl Engine {
             }
             let result = resolve_seed(&seed);
             engine.shared.command(|state, now| {
-                state.note_resolution(&seed, &result);
+                state.report_resolution(&seed, &result);
                 match result {
-                    Ok(addresses) => state.ask(now, slot, addresses),
+                    Ok(addresses) => state.join_resolved(now, slot, addresses),
                     Err(error) => state.joins.failed(slot, SeedError::Resolve(error)),
                 }
             });
@@ -86,12 +86,12 @@ impl Engine {
 }
 
 /// A caller that waits for a join. Dropping it drops the join's entry.
-struct Waiting {
+struct JoinGuard {
     engine: Arc<Engine>,
     ticket: u64,
 }
 
-impl Drop for Waiting {
+impl Drop for JoinGuard {
     fn drop(&mut self) {
         self.engine.shared.lock().joins.forget(self.ticket);
     }
@@ -99,8 +99,8 @@ impl Drop for Waiting {
 
 impl State {
     /// Joins through `fresh` addresses at once and tells the node all seeds, unless it is about to stop.
-    pub(crate) fn contact(&mut self, now: Instant, fresh: Vec<SocketAddr>) {
-        self.find_address(now, true, &[]);
+    pub(crate) fn apply_seeds(&mut self, now: Instant, fresh: Vec<SocketAddr>) {
+        self.update_address(now, true, &[]);
         if self.driver != DriverState::Running {
             return;
         }
@@ -112,12 +112,12 @@ impl State {
     }
 
     /// Warns of a name that does not resolve, once for each reason.
-    pub(crate) fn note_resolution(&mut self, name: &str, result: &io::Result<Vec<SocketAddr>>) {
+    pub(crate) fn report_resolution(&mut self, name: &str, result: &io::Result<Vec<SocketAddr>>) {
         match result {
-            Ok(_) => self.warning_filter.resolved(name),
+            Ok(_) => self.warning_filter.on_resolved(name),
             Err(error) => {
                 self.log.push(Entry::Unresolved(name.to_owned(), error.to_string()));
-                let warning = self.warning_filter.unresolved(name, error.to_string());
+                let warning = self.warning_filter.on_unresolved(name, error.to_string());
                 self.warnings.extend(warning);
             }
         }
@@ -127,10 +127,10 @@ impl State {
 impl Engine {
     /// Replaces the configured seeds.
     pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
-        let seeds = seeds.iter().map(|text| resolve::seed(text)).collect::<Result<_, _>>()?;
+        let seeds = seeds.iter().map(|text| resolve::parse_seed(text)).collect::<Result<_, _>>()?;
         self.shared.command(|state, now| {
             let fresh = state.seeds.replace(now, seeds);
-            state.contact(now, fresh);
+            state.apply_seeds(now, fresh);
         });
         Ok(())
     }
@@ -145,9 +145,9 @@ impl Engine {
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {
         self.shared.command(|state, now| {
-            state.note_resolution(name, &result);
+            state.report_resolution(name, &result);
             let fresh = state.seeds.resolved(now, &state.node, name, result);
-            state.contact(now, fresh);
+            state.apply_seeds(now, fresh);
         });
     }
 }
@@ -157,43 +157,44 @@ impl State {
     pub(crate) fn begin_join(&mut self, now: Instant, addresses: Vec<SocketAddr>) -> JoinId {
         let id = self.node.join(now, addresses.iter().copied());
         // A join through its own address may be over already.
-        self.inquiries.begin(now, id, addresses);
+        self.seed_probes.begin(now, id, addresses);
         id
     }
 
-    /// Takes the seeds to ask now, and the frame to send to each.
-    pub(crate) fn take_inquiries(&mut self, now: Instant) -> (Vec<SocketAddr>, Vec<u8>) {
-        let Self { node, inquiries, seeds, .. } = self;
-        if inquiries.deadline().is_none_or(|deadline| deadline > now) {
+    /// Takes the seeds to probe now, and the frame to send to each.
+    pub(crate) fn take_seed_probes(&mut self, now: Instant) -> (Vec<SocketAddr>, Vec<u8>) {
+        let Self { node, seed_probes, seeds, .. } = self;
+        if seed_probes.deadline().is_none_or(|deadline| deadline > now) {
             return Default::default();
         }
         let (own, live) = (*node.local().address(), live_peers(node));
         let configured = seeds.addresses().filter(|_| live.is_empty());
-        let due = inquiries.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
+        let due =
+            seed_probes.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
         (due, node.empty_frame())
     }
 }
 
 impl Engine {
-    /// Asks these seeds on other threads.
-    pub(crate) fn inquire(self: &Arc<Self>, seeds: Vec<SocketAddr>, frame: &[u8]) {
+    /// Probes these seeds on other threads.
+    pub(crate) fn probe_seeds(self: &Arc<Self>, seeds: Vec<SocketAddr>, frame: &[u8]) {
         let limit = self.config.join.timeout / 4;
         for seed in seeds {
             let (engine, frame) = (Arc::clone(self), frame.to_vec());
             let asking = self.shared.resolver.run(move || {
-                let refused = refuses(engine.link.reachable(seed), frame, limit);
-                engine.inquired(refused.is_ok_and(|refused| refused).then_some(seed));
+                let refused = is_other_cluster(engine.link.reachable(seed), frame, limit);
+                engine.finish_seed_probe(refused.is_ok_and(|refused| refused).then_some(seed));
             });
             if asking.is_err() {
-                self.inquired(None);
+                self.finish_seed_probe(None);
             }
         }
     }
 
-    /// Notes the end of a question to a seed, which is of another cluster if it is given.
-    fn inquired(&self, foreign: Option<SocketAddr>) {
+    /// Notes the end of a probe of a seed, which is of another cluster if it is given.
+    fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
         self.shared.update(|state, _| {
-            state.inquiries.answered();
+            state.seed_probes.probe_finished();
             if let Some(seed) = foreign {
                 state.node.handle_foreign(&seed);
                 state.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);

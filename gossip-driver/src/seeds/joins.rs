@@ -109,8 +109,8 @@ impl Joins {
         let mut seeds = self.in_progress.values_mut().flatten();
         if let Some((_, progress)) = seeds.find(|(_, progress)| is_it(progress)) {
             let mut results = outcomes.iter().map(|&(_, result)| result);
-            let telling = |result: &Result<_, _>| *result != Err(JoinError::NoAnswer);
-            let result = results.clone().find(Result::is_ok).or_else(|| results.find(telling));
+            let is_specific = |result: &Result<_, _>| *result != Err(JoinError::NoAnswer);
+            let result = results.clone().find(Result::is_ok).or_else(|| results.find(is_specific));
             let result = result.unwrap_or(Err(JoinError::NoAnswer));
             *progress = Progress::Done(result.map_err(SeedError::from));
         }

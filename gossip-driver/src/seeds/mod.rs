@@ -1,8 +1,8 @@
 //! Seeds, through which a node finds its cluster: those that are configured, and members of a former life.
 
 mod engine;
-pub(crate) mod inquiries;
 pub(crate) mod joins;
+pub(crate) mod probes;
 pub(crate) mod resolve;
 #[cfg(feature = "srv")]
 mod srv;
@@ -18,7 +18,7 @@ use std::time::Duration;
 use gossip_core::{Address, Config, Instant};
 
 use crate::Node;
-use crate::seeds::resolve::literal;
+use crate::seeds::resolve::parse_literal;
 
 pub use gossip_core::{JoinError, JoinId};
 
@@ -28,7 +28,7 @@ pub use self::joins::SeedOutcome;
 ///
 /// A name can show other nodes than before, whether or not its former addresses still serve: it may
 /// stand for the whole cluster, for a part that changes with each query, or for another half.
-const SELDOM: u32 = 8;
+const REFRESH_INTERVALS: u32 = 8;
 
 /// The seeds, with the addresses of their last resolution.
 #[derive(Debug, Default)]
@@ -58,7 +58,7 @@ struct Seed {
 
 impl Seed {
     fn new(now: Instant, name: String, timeout: Duration) -> Self {
-        let address = literal(&name).map(Address::canonical);
+        let address = parse_literal(&name).map(Address::canonical);
         let next = address.is_none().then_some(now);
         let joining_until = next.map(|now| now + timeout);
         Self { name, addresses: Vec::from_iter(address), next, joining_until }
@@ -108,8 +108,8 @@ impl Seeds {
                 |place| before.swap_remove(place),
             ));
         }
-        // A name that a thread resolves has no time yet, and the next look stays as it was.
-        let has_names = self.seeds.iter().any(|seed| literal(&seed.name).is_none());
+        // A name that a thread resolves has no time yet, and the next check stays as it was.
+        let has_names = self.seeds.iter().any(|seed| parse_literal(&seed.name).is_none());
         let times = self.seeds.iter().filter_map(|seed| seed.next).chain(self.deadline);
         self.deadline = times.min().filter(|_| has_names);
         fresh
@@ -153,7 +153,7 @@ impl Seeds {
     }
 
     /// Takes the names to resolve now. Those without another live member at their addresses are
-    /// resolved at each interval, and the others after [`SELDOM`] intervals.
+    /// resolved at each interval, and the others after [`REFRESH_INTERVALS`] intervals.
     pub(crate) fn take_names(&mut self, now: Instant, node: &Node) -> Vec<String> {
         let live = LazyCell::new(|| live_peers(node));
         self.take_due(now, node.config().join.reconnect_interval, |address| live.contains(address))
@@ -188,7 +188,8 @@ impl Seeds {
         name: &str,
         result: io::Result<Vec<SocketAddr>>,
     ) -> Vec<SocketAddr> {
-        let mut fresh = self.note(now, node.config().join.reconnect_interval, name, result);
+        let mut fresh =
+            self.set_addresses(now, node.config().join.reconnect_interval, name, result);
         let (own, live) = (*node.local().address(), live_peers(node));
         fresh.retain(|address| *address != own && !live.contains(address));
         fresh
@@ -196,7 +197,7 @@ impl Seeds {
 
     /// Notes the addresses of a name, and returns the new ones. A name that did not resolve keeps its former
     /// addresses.
-    pub(crate) fn note(
+    pub(crate) fn set_addresses(
         &mut self,
         now: Instant,
         interval: Duration,
@@ -206,7 +207,7 @@ impl Seeds {
         let Some(seed) = self.seeds.iter_mut().find(|seed| seed.name == name) else {
             return Vec::new();
         };
-        seed.next = Some(now + SELDOM * interval);
+        seed.next = Some(now + REFRESH_INTERVALS * interval);
         let Ok(addresses) = result else { return Vec::new() };
         seed.joining_until = None;
         let addresses = addresses.into_iter().map(Address::canonical).collect();

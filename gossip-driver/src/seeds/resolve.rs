@@ -13,36 +13,37 @@ use super::srv;
 use crate::Error;
 
 /// Parses an address. Returns `None` for a name.
-pub(crate) fn literal(text: &str) -> Option<SocketAddr> {
+pub(crate) fn parse_literal(text: &str) -> Option<SocketAddr> {
     text.parse().ok()
 }
 
 /// The port of a node where a text names none.
-pub(crate) const PORT: u16 = 7946;
+pub(crate) const DEFAULT_PORT: u16 = 7946;
 
-/// Returns `text` as `host:port`. A host alone gets the `usual` port. An IPv6 address needs brackets only
+/// Returns `text` as `host:port`. A host alone gets the `default_port` port. An IPv6 address needs brackets only
 /// before a port.
 ///
 /// # Errors
 ///
 /// [`Error::NoPort`]
-pub(crate) fn complete(text: &str, usual: u16) -> Result<String, Error> {
-    let whole = literal(text).map(|_| text.to_owned());
-    let whole = whole.or_else(|| host_alone(text, usual)).or_else(|| host_and_port(text));
+pub(crate) fn with_default_port(text: &str, default_port: u16) -> Result<String, Error> {
+    let whole = parse_literal(text).map(|_| text.to_owned());
+    let whole =
+        whole.or_else(|| parse_bare_host(text, default_port)).or_else(|| parse_host_port(text));
     whole.ok_or_else(|| Error::NoPort { name: text.to_owned() })
 }
 
-fn host_alone(text: &str, usual: u16) -> Option<String> {
+fn parse_bare_host(text: &str, default_port: u16) -> Option<String> {
     let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     if let Ok(ip) = bare.parse::<IpAddr>() {
         // `fd00::1:7946` is an address, but most likely meant as one with a port.
-        let is_clear = bare != text || !text.ends_with(&format!(":{PORT}"));
-        return is_clear.then(|| SocketAddr::new(ip, usual).to_string());
+        let is_clear = bare != text || !text.ends_with(&format!(":{DEFAULT_PORT}"));
+        return is_clear.then(|| SocketAddr::new(ip, default_port).to_string());
     }
-    is_name(text).then(|| format!("{text}:{usual}"))
+    is_name(text).then(|| format!("{text}:{default_port}"))
 }
 
-fn host_and_port(text: &str) -> Option<String> {
+fn parse_host_port(text: &str) -> Option<String> {
     let (host, port) = text.rsplit_once(':')?;
     let port: u16 = port.parse().ok()?;
     (is_name(host) || host.starts_with('[')).then(|| format!("{host}:{port}"))
@@ -57,11 +58,11 @@ fn is_name(host: &str) -> bool {
 /// # Errors
 ///
 /// [`Error::NoPort`], also for port 0.
-pub(crate) fn seed(text: &str) -> Result<String, Error> {
+pub(crate) fn parse_seed(text: &str) -> Result<String, Error> {
     if is_service(text) {
         return Ok(text.to_owned());
     }
-    let seed = complete(text, PORT)?;
+    let seed = with_default_port(text, DEFAULT_PORT)?;
     if seed.ends_with(":0") { Err(Error::NoPort { name: text.to_owned() }) } else { Ok(seed) }
 }
 
@@ -78,7 +79,7 @@ pub(crate) fn resolve_seed(seed: &str) -> io::Result<Vec<SocketAddr>> {
         return resolve(seed);
     }
     #[cfg(feature = "srv")]
-    return resolve_any(&srv::hosts(seed)?);
+    return resolve_any(&srv::lookup_hosts(seed)?);
     #[cfg(not(feature = "srv"))]
     Err(io::Error::new(io::ErrorKind::Unsupported, "SRV records need the feature `srv`"))
 }
@@ -108,11 +109,11 @@ pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 /// Name of the threads that resolve names.
-pub(crate) const RESOLVER: &str = "gossip-resolver";
+pub(crate) const RESOLVER_THREAD: &str = "gossip-resolver";
 
 /// Runs a call that may block on a thread of its own. The system's resolver and its files can be
 /// neither awaited nor cancelled.
-pub(crate) fn on_thread(name: &str, f: impl FnOnce() + Send + 'static) -> io::Result<()> {
+pub(crate) fn spawn_thread(name: &str, f: impl FnOnce() + Send + 'static) -> io::Result<()> {
     thread::Builder::new().name(name.into()).spawn(f).map(drop)
 }
 
@@ -141,7 +142,7 @@ impl Resolver {
         let mut pool = self.lock();
         if pool.threads < Self::MAX_THREADS {
             let resolver = self.clone();
-            match on_thread(RESOLVER, move || resolver.work()) {
+            match spawn_thread(RESOLVER_THREAD, move || resolver.work()) {
                 Ok(()) => pool.threads += 1,
                 Err(error) if pool.threads == 0 => return Err(error),
                 // The threads that run take this job, too.
@@ -210,9 +211,9 @@ mod tests {
     #[test]
     fn addresses_need_no_resolver() {
         let address = "127.0.0.1:7946".parse().unwrap();
-        assert_eq!(literal("127.0.0.1:7946"), Some(address));
+        assert_eq!(parse_literal("127.0.0.1:7946"), Some(address));
         assert_eq!(resolve("127.0.0.1:7946").unwrap(), [address]);
-        assert_eq!(literal("[::1]:7946").unwrap().port(), 7946);
+        assert_eq!(parse_literal("[::1]:7946").unwrap().port(), 7946);
     }
 
     #[test]
@@ -229,22 +230,22 @@ mod tests {
             ("localhost:1", "localhost:1"),
             ("seed.example.org", "seed.example.org:7946"),
         ] {
-            assert_eq!(complete(text, 7946).unwrap(), whole);
-            assert_eq!(seed(text).unwrap(), whole);
+            assert_eq!(with_default_port(text, 7946).unwrap(), whole);
+            assert_eq!(parse_seed(text).unwrap(), whole);
         }
-        assert_eq!(complete("fd00::1", 0).unwrap(), "[fd00::1]:0");
-        assert_eq!(complete("localhost", 0).unwrap(), "localhost:0");
+        assert_eq!(with_default_port("fd00::1", 0).unwrap(), "[fd00::1]:0");
+        assert_eq!(with_default_port("localhost", 0).unwrap(), "localhost:0");
     }
 
     #[test]
     fn services_have_no_port() {
         for text in ["_gossip._udp.example.org", "_a._b"] {
-            assert_eq!(seed(text).unwrap(), text);
+            assert_eq!(parse_seed(text).unwrap(), text);
         }
         for text in ["_gossip.example.org", "a._udp.example.org"] {
-            assert_eq!(seed(text).unwrap(), format!("{text}:7946"));
+            assert_eq!(parse_seed(text).unwrap(), format!("{text}:7946"));
         }
-        assert_eq!(seed("_gossip._udp.example.org:1").unwrap(), "_gossip._udp.example.org:1");
+        assert_eq!(parse_seed("_gossip._udp.example.org:1").unwrap(), "_gossip._udp.example.org:1");
     }
 
     #[cfg(feature = "srv")]
@@ -261,11 +262,14 @@ mod tests {
             ["", "no port", "fd00::1:7946", ":1", "a:", "a:http", "a:65536", "http://10.0.0.1:1"];
         let is_named = |result, text| matches!(result, Err(Error::NoPort { name }) if name == text);
         for text in wrong {
-            assert!(is_named(complete(text, 1), text) && is_named(seed(text), text), "{text}");
+            assert!(
+                is_named(with_default_port(text, 1), text) && is_named(parse_seed(text), text),
+                "{text}"
+            );
         }
         for text in ["10.0.0.1:0", "[::]:0", "localhost:0"] {
-            assert_eq!(complete(text, 1).unwrap(), text);
-            assert!(is_named(seed(text), text), "{text}");
+            assert_eq!(with_default_port(text, 1).unwrap(), text);
+            assert!(is_named(parse_seed(text), text), "{text}");
         }
     }
 

@@ -10,15 +10,16 @@ use domain::resolv::stub::conf::ResolvConf;
 
 /// Returns the hosts of a service as `host:port`. Blocks until a name server of the system knows, or all are silent for
 /// too long.
-pub(super) fn hosts(service: &str) -> io::Result<Vec<String>> {
-    ask_all(ResolvConf::default(), service)
+pub(super) fn lookup_hosts(service: &str) -> io::Result<Vec<String>> {
+    query_servers(ResolvConf::default(), service)
 }
 
 /// Asks one server after the other, because one that refuses says nothing about the service.
-fn ask_all(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
+fn query_servers(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
     let mut outcome = Err(io::Error::other("the system has no name server"));
     for server in &system.servers {
-        outcome = ask(ResolvConf { servers: vec![server.clone()], ..system.clone() }, service);
+        outcome =
+            query_server(ResolvConf { servers: vec![server.clone()], ..system.clone() }, service);
         if outcome.as_ref().map_or_else(|error| error.kind() == io::ErrorKind::NotFound, |_| true) {
             break;
         }
@@ -26,7 +27,7 @@ fn ask_all(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
     outcome
 }
 
-fn ask(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
+fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
     let name = Name::vec_from_str(service).map_err(io::Error::other)?;
     let answer = StubResolver::run_with_conf(servers, |resolver| async move {
         resolver.query((name, Rtype::SRV)).await
@@ -79,7 +80,7 @@ mod tests {
     fn learned(servers: Vec<ServerConf>) -> io::Result<Vec<String>> {
         let mut system = ResolvConf::new();
         system.servers = servers;
-        ask_all(system, "_gossip._udp.example.org")
+        query_servers(system, "_gossip._udp.example.org")
     }
 
     #[test]

@@ -140,8 +140,8 @@ fn name_of_live_member_is_resolved_seldom() {
     let (mut seeds, mut node) = (seeds(&["all:1"]), node());
     meet(&mut node, "10.0.0.2:2");
     let shown = ["10.0.0.1:1", "10.0.0.2:2"];
-    let times = intervals(&mut seeds, &node, 3 * SELDOM, "all:1", &shown);
-    assert_eq!(times, [0, SELDOM, 2 * SELDOM]);
+    let times = intervals(&mut seeds, &node, 3 * REFRESH_INTERVALS, "all:1", &shown);
+    assert_eq!(times, [0, REFRESH_INTERVALS, 2 * REFRESH_INTERVALS]);
 }
 
 #[test]

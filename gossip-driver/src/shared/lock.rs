@@ -1,4 +1,4 @@
-//! The lock of a node's state.
+//! The lock of a protocol's state.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -7,20 +7,20 @@ use parking_lot::{RwLock, RwLockWriteGuard};
 
 /// Time after which a closure that commands another node gives up: another closure there may wait for this
 /// one.
-const PATIENCE: Duration = Duration::from_secs(5);
+const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// The locks under which this thread runs closures of the application, the outermost first.
-    static VIEWED: RefCell<Vec<*const ()>> = const { RefCell::new(Vec::new()) };
+    static READ_LOCKS: RefCell<Vec<*const ()>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Calls a closure with the locks under which this thread runs closures. A thread that ends runs none.
-fn viewed<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
-    let viewed = VIEWED.try_with(|viewed| call(&mut viewed.borrow_mut()));
-    viewed.unwrap_or_else(|_| call(&mut Vec::new()))
+fn with_read_locks<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
+    let held = READ_LOCKS.try_with(|held| call(&mut held.borrow_mut()));
+    held.unwrap_or_else(|_| call(&mut Vec::new()))
 }
 
-/// The state of a node. Either one thread changes it, or many read it.
+/// The state of a node or a swarm member. Either one thread changes it, or many read it.
 ///
 /// Only closures of the application run under the lock, and they only read. Log lines, metrics and wakers run
 /// after it. A closure may ask this node again, and others. So a reader that is within a closure passes the
@@ -40,22 +40,25 @@ impl<S> Lock<S> {
     #[track_caller]
     pub(crate) fn lock(&self) -> Locked<'_, S> {
         let own = self.address();
-        let (is_free, is_viewed) = viewed(|viewed| (viewed.is_empty(), viewed.contains(&own)));
-        if is_free {
+        let (holds_none, is_reentrant) =
+            with_read_locks(|held| (held.is_empty(), held.contains(&own)));
+        if holds_none {
             return self.0.write();
         }
         assert!(
-            !is_viewed,
+            !is_reentrant,
             "a closure of `read`, `until` or `watch` commands its own node: it may only ask it"
         );
-        self.0.try_write_for(PATIENCE).expect("closures of two nodes command each other's node")
+        self.0
+            .try_write_for(DEADLOCK_TIMEOUT)
+            .expect("closures of two nodes command each other's node")
     }
 
     /// Calls a closure of the application with the state.
     pub(crate) fn view<R>(&self, f: impl FnOnce(&S) -> R) -> R {
-        let is_free = viewed(|viewed| viewed.is_empty());
-        let state = if is_free { self.0.read() } else { self.0.read_recursive() };
-        let _viewing = Viewing::begin(self.address());
+        let holds_none = with_read_locks(|held| held.is_empty());
+        let state = if holds_none { self.0.read() } else { self.0.read_recursive() };
+        let _scope = ReadScope::begin(self.address());
         f(&state)
     }
 
@@ -68,17 +71,17 @@ impl<S> Lock<S> {
 pub(crate) type Locked<'l, S> = RwLockWriteGuard<'l, S>;
 
 /// A closure that runs on this thread.
-struct Viewing;
+struct ReadScope;
 
-impl Viewing {
+impl ReadScope {
     fn begin(lock: *const ()) -> Self {
-        viewed(|viewed| viewed.push(lock));
+        with_read_locks(|held| held.push(lock));
         Self
     }
 }
 
-impl Drop for Viewing {
+impl Drop for ReadScope {
     fn drop(&mut self) {
-        viewed(Vec::pop);
+        with_read_locks(Vec::pop);
     }
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use gossip_core::{Instant, Order};
 
 use super::{Protocol, Shared};
-use crate::topics::publishers::{Published, Publishers, Refusal};
+use crate::topics::publishers::{Published, Publishers, Retryable};
 use crate::wait::Pending;
 
 /// A protocol that publishes messages.
 pub(crate) trait Publish: Protocol {
     type Topic: Copy + PartialEq + Send;
-    type Error: Refusal + Send;
+    type Error: Retryable + Send;
 
     fn publishers(&mut self) -> &mut Publishers<Self::Topic, Self::Error>;
 
@@ -36,7 +36,7 @@ impl<S: Publish> Shared<S> {
         let published =
             self.command(|state, now| match state.try_publish(now, topic, order, payload) {
                 Err(error) if error.is_temporary() => {
-                    Err(state.publishers().wait(topic, order, payload.into()))
+                    Err(state.publishers().enqueue(topic, order, payload.into()))
                 }
                 published => Ok(published),
             });

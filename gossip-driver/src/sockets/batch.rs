@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use super::sources::Source;
 use crate::Engine;
 
-/// Bytes of a train at most: it passes the system as one IP packet. Linux takes 64 datagrams in one, which is a whole
-/// batch.
-const MAX_TRAIN: usize = 65_000;
+/// Maximum size of one GSO send, which passes the kernel as one IP packet. Linux takes 64 datagrams in one, which is a
+/// whole batch.
+const MAX_GSO_BYTES: usize = 65_000;
 
 /// The datagrams that wait for the socket, in their order.
 #[derive(Debug)]
@@ -15,23 +15,23 @@ pub(crate) struct Batch {
     bytes: Vec<u8>,
     /// Bytes that the next datagram may need.
     budget: usize,
-    datagrams: Vec<Place>,
+    datagrams: Vec<Slot>,
     /// The number of those that have left.
     sent: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Slot {
     from: Option<Source>,
     to: SocketAddr,
     start: usize,
     len: usize,
 }
 
-/// Datagrams for one address, one behind the other. All have the same size, but the last may be shorter. A system can
-/// carry them as one packet, and cut that as late as possible.
+/// GSO segments: consecutive datagrams for one address. All have the same size, but the last may be shorter. The kernel
+/// carries them as one packet, and splits that as late as possible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Train<'b> {
+pub(crate) struct Segments<'b> {
     /// The source address, unless the system chooses it.
     pub(super) from: Option<Source>,
     pub(super) to: SocketAddr,
@@ -42,7 +42,7 @@ pub(crate) struct Train<'b> {
 
 impl Batch {
     pub(super) fn new(budget: usize) -> Self {
-        Self { bytes: vec![0; MAX_TRAIN + budget], budget, datagrams: Vec::new(), sent: 0 }
+        Self { bytes: vec![0; MAX_GSO_BYTES + budget], budget, datagrams: Vec::new(), sent: 0 }
     }
 
     /// Replaces the content by up to `limit` datagrams, which `poll` writes, each with the `source` for its receiver.
@@ -56,11 +56,11 @@ impl Batch {
         self.datagrams.clear();
         self.sent = 0;
         let mut start = 0;
-        while self.datagrams.len() < limit.min(Engine::BATCH) && start <= MAX_TRAIN {
+        while self.datagrams.len() < limit.min(Engine::BATCH) && start <= MAX_GSO_BYTES {
             let Some((len, to)) = poll(&mut self.bytes[start..][..self.budget]) else {
                 return false;
             };
-            self.datagrams.push(Place { from: source(to), to, start, len });
+            self.datagrams.push(Slot { from: source(to), to, start, len });
             start += len;
         }
         true
@@ -76,20 +76,26 @@ impl Batch {
         self.sent += count;
     }
 
-    /// Iterates over the datagrams that wait, in trains of at most `longest`.
-    pub(super) fn trains(&self, longest: usize) -> impl Iterator<Item = Train<'_>> {
+    /// Iterates over the datagrams that wait, in groups of at most `max_segments`.
+    pub(super) fn segments(&self, max_segments: usize) -> impl Iterator<Item = Segments<'_>> {
         let mut rest = &self.datagrams[self.sent..];
         std::iter::from_fn(move || {
-            let Place { from, to, start, len: size } = *rest.first()?;
-            let follows = |pair: &&[Place]| {
+            let Slot { from, to, start, len: size } = *rest.first()?;
+            let follows = |pair: &&[Slot]| {
                 let (before, next) = (pair[0], pair[1]);
-                let fits = next.len <= size && next.start + next.len - start <= MAX_TRAIN;
+                let fits = next.len <= size && next.start + next.len - start <= MAX_GSO_BYTES;
                 next.to == to && before.len == size && fits
             };
-            let count = 1 + rest.windows(2).take(longest - 1).take_while(follows).count();
+            let count = 1 + rest.windows(2).take(max_segments - 1).take_while(follows).count();
             let last = rest[count - 1];
             rest = &rest[count..];
-            Some(Train { from, to, bytes: &self.bytes[start..last.start + last.len], size, count })
+            Some(Segments {
+                from,
+                to,
+                bytes: &self.bytes[start..last.start + last.len],
+                size,
+                count,
+            })
         })
     }
 }
@@ -125,16 +131,16 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn train_ends_with_its_receiver_or_its_size() {
+    fn segments_end_with_their_receiver_or_size() {
         let datagrams = [(1, 9), (1, 9), (1, 5), (1, 5), (1, 9), (2, 9), (2, 9)];
         let batch = batch(&datagrams.map(|(to, len)| (port(to), len)));
-        assert_eq!(batch.trains(64).map(|train| train.count).collect::<Vec<_>>(), [3, 1, 1, 2]);
-        assert_eq!(batch.trains(1).count(), datagrams.len());
+        assert_eq!(batch.segments(64).map(|group| group.count).collect::<Vec<_>>(), [3, 1, 1, 2]);
+        assert_eq!(batch.segments(1).count(), datagrams.len());
     }
 
     proptest! {
         #[test]
-        fn trains_are_cut_into_the_datagrams(
+        fn segments_split_into_the_datagrams(
             datagrams in prop::collection::vec((1..3u16, prop::sample::select(vec![7, 1_200, 30_000])), 1..80),
             sent in 0..2usize,
         ) {
@@ -144,8 +150,8 @@ pub(super) mod tests {
             let expected: Vec<_> = taken.map(|(number, &(to, len))| (to, vec![number; len])).collect();
             batch.advance(sent);
             let mut cut = Vec::new();
-            for Train { to, bytes, size, count, .. } in batch.trains(Engine::BATCH) {
-                prop_assert!(bytes.len() <= MAX_TRAIN && bytes.len().div_ceil(size) == count);
+            for Segments { to, bytes, size, count, .. } in batch.segments(Engine::BATCH) {
+                prop_assert!(bytes.len() <= MAX_GSO_BYTES && bytes.len().div_ceil(size) == count);
                 cut.extend(bytes.chunks(size).map(|datagram| (to, datagram.to_vec())));
             }
             prop_assert_eq!(cut, expected);

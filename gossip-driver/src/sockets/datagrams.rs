@@ -8,21 +8,21 @@ use std::time::{Duration, Instant};
 
 use socket2::{SockRef, Socket};
 
-use super::batch::{Batch, Train};
-use super::offload::{Arrival, Offload};
+use super::batch::{Batch, Segments};
+use super::offload::{Offload, RecvMeta};
 use super::route::default_source;
 use super::sources::Sources;
 use crate::{Backoff, Driven, Engine};
 
 /// Pause after which a datagram is tried again that the socket had no room for.
-const FULL: Duration = Duration::from_millis(1);
+const RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// Time after which a node that ends waits no longer for room.
-const PATIENCE: Duration = Duration::from_millis(100);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Time for which the driver reads on while answers wait, so that they can share datagrams and system calls. It is short
 /// beside the time after which their receivers ask again.
-const GATHERING: Duration = Duration::from_millis(1);
+const COALESCE_WINDOW: Duration = Duration::from_millis(1);
 
 /// The way of datagrams between a node and its socket, for an adapter. On Linux many share one system call, and
 /// a socket that is bound to all addresses of its host replies from the one that was called.
@@ -40,13 +40,13 @@ pub struct Datagrams<E = Engine> {
     /// The size of the next batch. It is small after the socket was full: nothing overtakes a batch, not even a ping.
     limit: usize,
     /// The wait of the first datagram in the batch, if the socket had no room for it.
-    held: Option<Held>,
+    blocked: Option<Blocked>,
     /// Pauses after errors of reading.
     reading: Backoff,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Held {
+struct Blocked {
     since: Instant,
     next: Instant,
 }
@@ -62,7 +62,7 @@ impl<E: Driven> Datagrams<E> {
             batch: Batch::new(engine.datagram_budget()),
             sources: Sources::new(engine.link().instant(), default_source),
             limit: Engine::BATCH,
-            held: None,
+            blocked: None,
             reading: Backoff::new(),
         }
     }
@@ -91,20 +91,20 @@ impl<E: Driven> Datagrams<E> {
         self.update_sources();
         let (offload, socket) = (self.offload, socket.into());
         let read = |buf: &mut [u8]| {
-            let single = |(len, from)| Arrival { from, to: None, len, size: len };
+            let single = |(len, from)| RecvMeta { from, to: None, len, size: len };
             offload.receive(&socket, buf).unwrap_or_else(|| recv_from(buf).map(single))
         };
         self.receive_by(limit, read, || sender(offload, &socket))
     }
 
     fn send_by(&mut self, mut send: impl FnMut(&Batch) -> io::Result<Sent>) -> bool {
-        if self.held.is_some_and(|held| held.next > self.engine.link().instant()) {
+        if self.blocked.is_some_and(|blocked| blocked.next > self.engine.link().instant()) {
             return false;
         }
-        let has_more = self.held.is_some() || self.fill();
+        let has_more = self.blocked.is_some() || self.fill();
         let link = self.engine.link();
         while self.batch.len() > 0 {
-            let held = self.held.take();
+            let blocked = self.blocked.take();
             match send(&self.batch) {
                 Ok(Sent::Datagrams(count)) => self.batch.advance(count),
                 Ok(Sent::WithoutSource { to }) => {
@@ -113,9 +113,10 @@ impl<E: Driven> Datagrams<E> {
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     let now = link.instant();
-                    link.sockets.full.fetch_add(held.is_none().into(), Ordering::Relaxed);
-                    let since = held.map_or(now, |held| held.since);
-                    (self.held, self.limit) = (Some(Held { since, next: now + FULL }), 1);
+                    link.sockets.full.fetch_add(blocked.is_none().into(), Ordering::Relaxed);
+                    let since = blocked.map_or(now, |blocked| blocked.since);
+                    (self.blocked, self.limit) =
+                        (Some(Blocked { since, next: now + RETRY_DELAY }), 1);
                     return false;
                 }
                 Err(error) => {
@@ -152,12 +153,12 @@ impl<E: Driven> Datagrams<E> {
     fn receive_by<S: FnMut(&Batch) -> io::Result<Sent>>(
         &mut self,
         limit: usize,
-        mut read: impl FnMut(&mut [u8]) -> io::Result<Arrival>,
+        mut read: impl FnMut(&mut [u8]) -> io::Result<RecvMeta>,
         sender: impl Fn() -> S,
     ) -> bool {
-        let (mut count, mut due) = (0, self.engine.link().instant() + GATHERING);
+        let (mut count, mut due) = (0, self.engine.link().instant() + COALESCE_WINDOW);
         let has_more = loop {
-            let Arrival { from, to, len, size } = match read(&mut self.received) {
+            let RecvMeta { from, to, len, size } = match read(&mut self.received) {
                 Ok(arrival) => arrival,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break false,
                 Err(error) => {
@@ -176,7 +177,7 @@ impl<E: Driven> Datagrams<E> {
                 let now = self.engine.link().instant();
                 if now >= due {
                     self.send_by(sender());
-                    due = now + GATHERING;
+                    due = now + COALESCE_WINDOW;
                 }
             }
             if count >= limit {
@@ -203,13 +204,14 @@ impl<E: Driven> Datagrams<E> {
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         let reading = self.reading.until_after(self.engine.link().instant());
-        reading.into_iter().chain(self.held.map(|held| held.next)).min()
+        reading.into_iter().chain(self.blocked.map(|blocked| blocked.next)).min()
     }
 
     /// Returns whether a node that ends still waits for room in the socket.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
-        self.held.is_some_and(|held| self.engine.link().instant() < held.since + PATIENCE)
+        self.blocked
+            .is_some_and(|blocked| self.engine.link().instant() < blocked.since + DRAIN_TIMEOUT)
     }
 }
 
@@ -224,13 +226,13 @@ enum Sent {
 
 /// Returns a function that sends the first datagrams of a batch. Its error is that of the first one.
 ///
-/// A system may refuse together what it takes singly: a train on a path with a smaller MTU, or through IPsec. So after
+/// A system may refuse together what it takes singly: GSO on a path with a smaller MTU, or through IPsec. So after
 /// any such error the datagrams of this batch leave one by one.
 fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result<Sent> {
     let is_refusal = |error: &io::Error| error.kind() != ErrorKind::WouldBlock;
     let mut is_refused = false;
     move |batch| {
-        let Some(first) = batch.trains(1).next() else { return Ok(Sent::Datagrams(0)) };
+        let Some(first) = batch.segments(1).next() else { return Ok(Sent::Datagrams(0)) };
         // The call for one datagram would allocate for its source.
         if (batch.len() > 1 || first.from.is_some()) && !is_refused {
             match offload.send(socket, batch) {
@@ -241,7 +243,7 @@ fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result
         match offload.send_one(socket, first) {
             // The host may have lost the address or its route. The error for that varies by family and kernel.
             Err(error) if is_refusal(&error) && first.from.is_some() => {
-                offload.send_one(socket, Train { from: None, ..first })?;
+                offload.send_one(socket, Segments { from: None, ..first })?;
                 Ok(Sent::WithoutSource { to: first.to })
             }
             outcome => outcome.map(Sent::Datagrams),

@@ -37,8 +37,8 @@ impl SocketStats {
 /// Number of connections that may wait until the node accepts them. The system has a limit of its own.
 const BACKLOG: i32 = 4_096;
 
-/// Bytes of datagrams that may wait until the node reads them: a flight of messages. Linux adds as much for its own
-/// accounts, up to a limit of the system. Behind many more, pings would wait too long.
+/// Bytes of datagrams that may wait until the node reads them: a congestion window of messages. Linux adds as much for
+/// its own accounts, up to a limit of the system. Behind many more, pings would wait too long.
 const RECEIVE_BUFFER: usize = 256 << 10;
 
 /// Binds UDP and TCP to one port of the first address that is available.

@@ -108,9 +108,9 @@ impl<S: 'static> Builder<S> {
     /// Sets the members through which this one finds the swarm, at the start and after a split. They are written
     /// as the [seeds of a node](crate::Builder::seeds) are.
     ///
-    /// Names are resolved in the background: every [`Config::reconnect_interval`] while the member has no contact or
+    /// Names are resolved in the background: every [`Config::reconnect_interval`] while the member has no peer or
     /// the name no address, and otherwise after eight intervals. The member gives a [`Warning`](crate::Warning) if
-    /// a name does not resolve, or if it has no contact after one interval.
+    /// a name does not resolve, or if it has no peer after one interval.
     pub fn seeds<T: ToString>(mut self, seeds: impl IntoIterator<Item = T>) -> Self {
         self.settings.seeds = seeds.into_iter().map(|seed| seed.to_string()).collect();
         self

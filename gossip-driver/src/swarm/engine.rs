@@ -18,8 +18,8 @@ pub struct SwarmEngine {
     /// The oldest first. The driver works on a copy, so that nothing foreign runs under this lock.
     members: Mutex<Members>,
     /// The place of the member that is next to send, so that a busy swarm holds up no other.
-    turn: AtomicUsize,
-    /// Whether the driver has found no running member. It sends once more after that, so no goodbye is lost.
+    next_sender: AtomicUsize,
+    /// Whether the driver has found no running member. It sends once more after that, so no leave message is lost.
     is_ending: AtomicBool,
     is_closed: AtomicBool,
 }
@@ -36,7 +36,7 @@ impl SwarmEngine {
         Self {
             link,
             members: Mutex::default(),
-            turn: AtomicUsize::new(0),
+            next_sender: AtomicUsize::new(0),
             is_ending: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
         }
@@ -106,13 +106,13 @@ impl Driven for SwarmEngine {
 
     fn poll_datagram(&self, buf: &mut [u8]) -> Option<(usize, SocketAddr)> {
         let members = self.members();
-        let turn = self.turn.load(Ordering::Relaxed);
-        for place in (turn..turn + members.len()).map(|place| place % members.len()) {
-            let member = &members[place];
-            // In this order: a member that ends between the two may have last words.
+        let next_sender = self.next_sender.load(Ordering::Relaxed);
+        for index in (next_sender..next_sender + members.len()).map(|index| index % members.len()) {
+            let member = &members[index];
+            // In this order: a member that ends between the two may still have datagrams to send.
             let is_ending = member.is_ending();
             if let Some(datagram) = member.poll_datagram(buf) {
-                self.turn.store(place + 1, Ordering::Relaxed);
+                self.next_sender.store(index + 1, Ordering::Relaxed);
                 return Some(datagram);
             }
             if is_ending {
@@ -128,7 +128,7 @@ impl Driven for SwarmEngine {
         let at_once = (!self.is_ending()).then_some(gossip_core::Instant::ORIGIN);
         let never = gossip_core::Instant::from_micros(u64::MAX);
         // Each running member has a deadline.
-        self.link.clock.at(deadlines.min().or(at_once).unwrap_or(never))
+        self.link.clock.to_runtime_instant(deadlines.min().or(at_once).unwrap_or(never))
     }
 
     fn handle_timeout(self: &Arc<Self>) {

@@ -76,8 +76,8 @@ impl Swarm {
     /// queued, which is mostly at the call. **Await [`leave`](Self::leave) before the program ends**, or its last messages
     /// may never get out.
     ///
-    /// It waits while the member has no contact, however long that is, and while it is ahead of its
-    /// [pace](super::Config::bytes_per_second). Messages leave in the order of the calls.
+    /// It waits while the member has no peer, however long that is, and while it is ahead of its
+    /// [rate limit](super::Config::bytes_per_second). Messages leave in the order of the calls.
     /// **Dropping the `Pending` withdraws a message that still waits.**
     ///
     /// # Errors
@@ -208,15 +208,15 @@ impl Swarm {
         self.member().shared.command(|state, _| state.core.remove_seal_key(id))
     }
 
-    /// Hands the published messages over to contacts and leaves the swarm, within
+    /// Hands the published messages over to peers and leaves the swarm, within
     /// [`Config::leave_timeout`](super::Config::leave_timeout). Completes when [`stopped`](Self::stopped) does, with
-    /// whether contacts have taken the messages. Calls of [`publish`](Self::publish) that still wait fail.
+    /// whether peers have taken the messages. Calls of [`publish`](Self::publish) that still wait fail.
     pub fn leave(&self) -> Pending<bool> {
         self.member().shared.command(|state, now| state.core.leave(now));
         self.after_stop(Core::is_heard)
     }
 
-    /// Stops without a word to the contacts. Completes as [`stopped`](Self::stopped) does.
+    /// Stops without notifying its peers. Completes as [`stopped`](Self::stopped) does.
     pub fn shutdown(&self) -> Pending<()> {
         self.member().shared.stop();
         self.stopped()

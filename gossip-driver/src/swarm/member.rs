@@ -13,7 +13,7 @@ use super::Core;
 use super::builder::{Blocked, Settings};
 use super::state::State;
 use crate::entropy::entropy;
-use crate::seeds::resolve::seed;
+use crate::seeds::resolve::parse_seed;
 use crate::shared::Shared;
 use crate::{Error, Link, trace};
 
@@ -92,8 +92,10 @@ impl Member {
     }
 
     pub(super) fn set_seeds(&self, seeds: impl IntoIterator<Item: ToString>) -> Result<(), Error> {
-        let seeds =
-            seeds.into_iter().map(|text| seed(&text.to_string())).collect::<Result<_, _>>()?;
+        let seeds = seeds
+            .into_iter()
+            .map(|text| parse_seed(&text.to_string()))
+            .collect::<Result<_, _>>()?;
         self.shared.command(|state, now| state.set_seeds(now, seeds));
         Ok(())
     }

@@ -28,11 +28,11 @@ pub use self::update::Update;
 /// The protocol's state of a member, as [`Swarm::read`] and [`Swarm::until`] show it.
 pub type Core = gossip_core::Swarm<SocketAddr>;
 
-/// A member with which this one exchanges datagrams.
+/// A peer: a member with which this one exchanges datagrams.
 pub type Contact = gossip_core::swarm::Contact<SocketAddr>;
 
 /// An event of a member.
 pub type Event = gossip_core::swarm::Event<SocketAddr>;
 
-/// A change of the contacts.
+/// A change of the peers.
 pub type ContactEvent = gossip_core::swarm::ContactEvent<SocketAddr>;

@@ -8,7 +8,7 @@ use super::engine::SwarmEngine;
 use super::handle::Swarm;
 use crate::clock::Clock;
 use crate::node::prepare::{prepare_on_thread, resolve_named};
-use crate::seeds::resolve::{PORT, literal};
+use crate::seeds::resolve::{DEFAULT_PORT, parse_literal};
 use crate::{DriverGuard, Error, Link, Pending, Prepared, sockets};
 
 impl Options {
@@ -18,8 +18,8 @@ impl Options {
     ///
     /// Completes with an [`Error`].
     pub fn prepare(self) -> Pending<Result<Prepared<Swarm, SwarmEngine>, Error>> {
-        let resolve = |options: &Self| resolve_named(&options.bind, PORT);
-        match literal(&self.bind) {
+        let resolve = |options: &Self| resolve_named(&options.bind, DEFAULT_PORT);
+        match parse_literal(&self.bind) {
             Some(address) => Pending::ready(self.prepare_at(vec![address])),
             None => prepare_on_thread(self, resolve, Self::prepare_at),
         }

@@ -8,13 +8,13 @@ use tracing::{debug, info, warn};
 
 use super::Event;
 use crate::Warning;
-use crate::events::subscribers::Carrier;
+use crate::events::subscribers::HasPayload;
 
 /// An item of [`Events`](super::Events).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Update {
-    /// The next event: a message, a gap or a change of the contacts, for instance.
+    /// The next event: a message, a gap or a change of the peers, for instance.
     Event(Event),
     /// A warning, which is also logged.
     Warning(Warning),
@@ -46,7 +46,7 @@ impl Update {
     }
 }
 
-impl Carrier for Update {
+impl HasPayload for Update {
     fn payload_len(&self) -> usize {
         match self {
             Self::Event(Event::Message(message) | Event::Pending { message, .. }) => {

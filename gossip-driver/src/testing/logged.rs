@@ -9,7 +9,7 @@ use tracing::{Event, Level};
 use crate::testing::listener::Listener;
 
 /// Calls `f`. Returns its result, and what this thread logged with level INFO, WARN or ERROR.
-pub(crate) fn logged_by<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>) {
+pub(crate) fn capture_logs<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>) {
     let lines = Arc::<Mutex<Vec<_>>>::default();
     let collected = Arc::clone(&lines);
     let collect = move |event: &Event<'_>| {
@@ -23,8 +23,8 @@ pub(crate) fn logged_by<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>) {
 }
 
 /// Calls `f`. Returns its result, and what this thread logged with level WARN.
-pub(crate) fn warnings_of<R>(f: impl FnOnce() -> R) -> (R, Vec<String>) {
-    let (result, lines) = logged_by(f);
+pub(crate) fn capture_warnings<R>(f: impl FnOnce() -> R) -> (R, Vec<String>) {
+    let (result, lines) = capture_logs(f);
     let warnings = lines.into_iter().filter(|(level, _)| *level == Level::WARN);
     (result, warnings.map(|(_, line)| line).collect())
 }

@@ -23,7 +23,7 @@ impl Publish for State {
         order: Order,
         payload: &[u8],
     ) -> Published {
-        if self.publishers.waits(topic) {
+        if self.publishers.has_queued(topic) {
             return Err(CommandError::Busy);
         }
         self.publish_now(now, topic, order, payload)

@@ -9,13 +9,13 @@ use crate::wait::notifier::Notifier;
 /// The outcome of publishing: the sequence number.
 pub(crate) type Published<E = CommandError> = Result<u64, E>;
 
-/// An error of publishing.
-pub(crate) trait Refusal {
+/// An error of publishing that may be temporary.
+pub(crate) trait Retryable {
     /// Returns whether the same message can be published later.
     fn is_temporary(&self) -> bool;
 }
 
-impl Refusal for CommandError {
+impl Retryable for CommandError {
     fn is_temporary(&self) -> bool {
         *self == Self::Busy
     }
@@ -23,7 +23,7 @@ impl Refusal for CommandError {
 
 /// A message that waits.
 #[derive(Debug)]
-struct Waiting {
+struct QueuedMessage {
     ticket: u64,
     order: Order,
     payload: Box<[u8]>,
@@ -32,11 +32,11 @@ struct Waiting {
 }
 
 /// The messages that wait, in the order of the calls on each topic. The topics take turns, so that a
-/// large payload delays only its own topic, and no topic waits for ever.
+/// large payload delays only its own topic, and no topic starves.
 #[derive(Debug)]
 pub(crate) struct Publishers<T = Topic, E = CommandError> {
     /// The topics on which messages wait, the next in turn first.
-    topics: VecDeque<(T, VecDeque<Waiting>)>,
+    topics: VecDeque<(T, VecDeque<QueuedMessage>)>,
     outcomes: BTreeMap<u64, Published<E>>,
     next: u64,
 }
@@ -47,22 +47,27 @@ impl<T, E> Default for Publishers<T, E> {
     }
 }
 
-impl<T: Copy + PartialEq, E: Refusal> Publishers<T, E> {
+impl<T: Copy + PartialEq, E: Retryable> Publishers<T, E> {
     /// Returns whether no message waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.topics.is_empty()
     }
 
     /// Returns whether messages wait on a topic.
-    pub(crate) fn waits(&self, topic: T) -> bool {
+    pub(crate) fn has_queued(&self, topic: T) -> bool {
         self.topics.iter().any(|(waiting, _)| *waiting == topic)
     }
 
     /// Lets a message wait. Returns its ticket, and the notifier of its outcome.
-    pub(crate) fn wait(&mut self, topic: T, order: Order, payload: Box<[u8]>) -> (u64, Notifier) {
+    pub(crate) fn enqueue(
+        &mut self,
+        topic: T,
+        order: Order,
+        payload: Box<[u8]>,
+    ) -> (u64, Notifier) {
         let (ticket, done) = (self.next, Notifier::default());
         self.next += 1;
-        let waiting = Waiting { ticket, order, payload, done: done.clone() };
+        let waiting = QueuedMessage { ticket, order, payload, done: done.clone() };
         match self.topics.iter_mut().find(|(known, _)| *known == topic) {
             Some((_, queue)) => queue.push_back(waiting),
             None => self.topics.push_back((topic, VecDeque::from([waiting]))),
@@ -125,8 +130,8 @@ mod tests {
     }
 
     impl Waiters {
-        fn wait(&mut self, topic: &str, payload: &str) -> u64 {
-            self.publishers.wait(Topic::new(topic), Order::Fifo, payload.as_bytes().into()).0
+        fn enqueue(&mut self, topic: &str, payload: &str) -> u64 {
+            self.publishers.enqueue(Topic::new(topic), Order::Fifo, payload.as_bytes().into()).0
         }
 
         /// Publishes at most `room` messages, and none on a topic that is blocked. Returns the number
@@ -148,7 +153,7 @@ mod tests {
     fn topics_take_turns_in_order() {
         let mut waiters = Waiters::default();
         for payload in ["a1", "a2", "a3", "b1", "b2", "c1"] {
-            waiters.wait(&payload[..1], payload);
+            waiters.enqueue(&payload[..1], payload);
         }
         assert_eq!([waiters.serve(0, ""), waiters.serve(2, ""), waiters.serve(3, "")], [0, 2, 3]);
         assert_eq!(waiters.published, ["a1", "b1", "c1", "a2", "b2"]);
@@ -160,18 +165,18 @@ mod tests {
     fn blocked_topic_delays_no_other() {
         let mut waiters = Waiters::default();
         for payload in ["a1", "b1", "b2", "a2"] {
-            waiters.wait(&payload[..1], payload);
+            waiters.enqueue(&payload[..1], payload);
         }
         assert_eq!(waiters.serve(9, "a"), 2);
         assert_eq!(waiters.published, ["b1", "b2"]);
-        assert!(waiters.publishers.waits(Topic::new("a")));
-        assert!(!waiters.publishers.waits(Topic::new("b")));
+        assert!(waiters.publishers.has_queued(Topic::new("a")));
+        assert!(!waiters.publishers.has_queued(Topic::new("b")));
     }
 
     #[test]
     fn outcome_is_taken_once() {
         let mut waiters = Waiters::default();
-        let tickets = [waiters.wait("a", "a1"), waiters.wait("a", "a2")];
+        let tickets = [waiters.enqueue("a", "a1"), waiters.enqueue("a", "a2")];
         assert_eq!(waiters.publishers.take(tickets[0]), None);
         waiters.serve(1, "");
         assert_eq!(waiters.publishers.take(tickets[0]), Some(Ok(1)));
@@ -184,7 +189,8 @@ mod tests {
     #[test]
     fn withdrawn_message_leaves_no_trace() {
         let mut waiters = Waiters::default();
-        let tickets = [waiters.wait("a", "a1"), waiters.wait("a", "a2"), waiters.wait("b", "b1")];
+        let tickets =
+            [waiters.enqueue("a", "a1"), waiters.enqueue("a", "a2"), waiters.enqueue("b", "b1")];
         waiters.publishers.withdraw(Topic::new("a"), tickets[0]);
         waiters.publishers.withdraw(Topic::new("b"), tickets[2]);
         waiters.serve(9, "");

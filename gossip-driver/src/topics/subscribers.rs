@@ -48,7 +48,8 @@ impl Queue {
     /// Takes an update. Returns whether the subscriber begins to miss updates.
     fn push(&mut self, update: TopicUpdate, due: &mut Notifiers) -> bool {
         due.extend(self.updates.is_empty().then(|| self.filled.clone()));
-        let has_room = self.updates.is_empty() || self.bytes + weight(&update) <= self.capacity;
+        let has_room =
+            self.updates.is_empty() || self.bytes + size_in_queue(&update) <= self.capacity;
         if has_room && !self.lags() {
             self.append(update);
             return false;
@@ -65,7 +66,7 @@ impl Queue {
     }
 
     fn append(&mut self, update: TopicUpdate) {
-        self.bytes += weight(&update);
+        self.bytes += size_in_queue(&update);
         self.updates.push_back(update);
     }
 
@@ -80,7 +81,7 @@ impl Queue {
 
     fn pop(&mut self) -> Option<TopicUpdate> {
         let update = self.updates.pop_front()?;
-        self.bytes -= weight(&update);
+        self.bytes -= size_in_queue(&update);
         if self.updates.is_empty() {
             for (origin, (first, last)) in std::mem::take(&mut self.missed) {
                 self.append(TopicUpdate::Gap { origin, first, last });
@@ -93,7 +94,7 @@ impl Queue {
     }
 }
 
-fn weight(update: &TopicUpdate) -> usize {
+fn size_in_queue(update: &TopicUpdate) -> usize {
     match update {
         TopicUpdate::Message(message) => OVERHEAD + message.payload.len(),
         TopicUpdate::Gap { .. } | TopicUpdate::Lagged => OVERHEAD,
@@ -125,12 +126,12 @@ impl TopicSubscribers {
     /// Removes a subscriber. Returns whether it was the last of its topic.
     pub(crate) fn unsubscribe(&mut self, key: SubscriberKey) -> bool {
         self.queues.remove(&key);
-        self.queues.range(of(key.0)).next().is_none()
+        self.queues.range(key_range(key.0)).next().is_none()
     }
 
     /// Passes an update on to the subscribers of a topic. Returns how many of them begin to miss updates.
     pub(crate) fn deliver(&mut self, topic: Topic, update: &TopicUpdate) -> usize {
-        let queues = self.queues.range_mut(of(topic));
+        let queues = self.queues.range_mut(key_range(topic));
         queues.map(|(_, queue)| usize::from(queue.push(update.clone(), &mut self.due))).sum()
     }
 
@@ -160,7 +161,7 @@ impl TopicSubscribers {
 }
 
 /// Returns the keys of all subscribers to a topic.
-fn of(topic: Topic) -> RangeInclusive<SubscriberKey> {
+fn key_range(topic: Topic) -> RangeInclusive<SubscriberKey> {
     (topic, 0)..=(topic, u64::MAX)
 }
 

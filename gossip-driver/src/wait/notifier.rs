@@ -11,19 +11,19 @@ use smallvec::SmallVec;
 /// A waker may run foreign code, and even drop the task that waits: its executor may have ended. So none is
 /// called, cloned or dropped under a lock.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Notifier(Arc<Mutex<Waiting>>);
+pub(crate) struct Notifier(Arc<Mutex<Waiters>>);
 
 /// The notifiers to call once the state is unlocked.
 pub(crate) type Notifiers = SmallVec<[Notifier; 4]>;
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct Waiters {
     /// The wakers by the number of their registration, ascending.
     wakers: VecDeque<(u64, Waker)>,
     next: u64,
 }
 
-impl Waiting {
+impl Waiters {
     fn position(&self, number: u64) -> Result<usize, usize> {
         self.wakers.binary_search_by_key(&number, |(number, _)| *number)
     }
@@ -75,7 +75,7 @@ impl Notifier {
         self.lock().wakers.is_empty()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, Waiters> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -115,20 +115,20 @@ impl<'f> Model<'f> {
         if removes {
             self.cache.remove(&key);
         } else {
-            self.raise(key);
+            self.bump_generation(key);
         }
     }
 
     /// Makes the part of a flush for the stripe of `key`.
     fn flush(&self, key: usize, oldest: [u32; KEYS]) -> Actor {
         if self.variant != Variant::FlushOnlyClears {
-            self.raise(key);
+            self.bump_generation(key);
         }
         Actor::Flushing { raised: key + 1, oldest }
     }
 
-    fn raise(&self, key: usize) {
-        self.fence.stripes[self.fence.stripe(&self.keys[key])].raise();
+    fn bump_generation(&self, key: usize) {
+        self.fence.stripes[self.fence.stripe(&self.keys[key])].bump_generation();
     }
 
     /// Lets `actors` make their steps in the order of `schedule`. Each number in it names an actor, by

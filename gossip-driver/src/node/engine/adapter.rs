@@ -33,7 +33,7 @@ impl Engine {
         let result = self.shared.update(|state, now| {
             let result = state.node.handle_datagram(now, &from, datagram);
             if let Err(reject) = result {
-                state.warnings.extend(state.warning_filter.refused(now, from, reject));
+                state.warnings.extend(state.warning_filter.on_rejected(now, from, reject));
             }
             result
         });
@@ -117,46 +117,46 @@ impl Engine {
             state.node.poll_timeout(),
             state.joins.deadline(),
             state.seeds.deadline(),
-            state.inquiries.deadline(),
+            state.seed_probes.deadline(),
             state.snapshot_writer.as_ref().and_then(SnapshotWriter::deadline),
             state.keys_writer.as_ref().and_then(KeysWriter::deadline),
             #[cfg(feature = "metrics")]
             Some(self.exporter.due()),
         ];
         let never = gossip_core::Instant::from_micros(u64::MAX);
-        self.link.clock.at(deadlines.into_iter().flatten().min().unwrap_or(never))
+        self.link.clock.to_runtime_instant(deadlines.into_iter().flatten().min().unwrap_or(never))
     }
 
     /// Handles all deadlines that have passed.
     pub fn handle_timeout(self: &Arc<Self>) {
         let (names, (snapshot, keys), (silent, frame)) = self.shared.update(|state, now| {
-            state.follow_address(now);
+            state.refresh_address(now);
             state.node.handle_timeout(now);
             state.joins.expire(now);
             if state.seeds.expire(now, state.node.live_peer_count() == 0) {
-                state.contact(now, Vec::new());
+                state.apply_seeds(now, Vec::new());
             }
-            let inquiries = state.take_inquiries(now);
+            let seed_probes = state.take_seed_probes(now);
             let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
             let restored = seeds.restored();
             let snapshot = snapshot_writer.as_mut();
             let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
             let keys = keys_writer.as_mut().is_some_and(|writer| writer.is_stale(now, node));
-            (seeds.take_names(now, node), (snapshot, keys), inquiries)
+            (seeds.take_names(now, node), (snapshot, keys), seed_probes)
         });
         #[cfg(feature = "metrics")]
         if self.exporter.due() <= self.now() {
             self.export_metrics();
         }
-        self.inquire(silent, &frame);
+        self.probe_seeds(silent, &frame);
         if !names.is_empty() {
             self.resolve_seeds(names);
         }
         if snapshot {
-            self.on_file_thread(Self::save_snapshot);
+            self.spawn_file_write(Self::save_snapshot);
         }
         if keys {
-            self.on_file_thread(Self::save_keys);
+            self.spawn_file_write(Self::save_keys);
         }
     }
 

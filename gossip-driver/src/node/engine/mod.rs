@@ -23,7 +23,7 @@ use crate::clock::Clock;
 #[cfg(feature = "metrics")]
 use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;
-use crate::requests::serving::Serving;
+use crate::requests::connections::Connections;
 use crate::shared::{DriverState, Shared};
 use crate::wait::notifier::Notifier;
 use crate::{Node, Pending};
@@ -44,11 +44,11 @@ pub struct Engine {
     /// Notified after each event of a query. The subscribers of topics have a notifier each.
     pub(crate) delivered: Notifier,
     /// Locked after the state, if both are.
-    pub(crate) serving: Mutex<Serving>,
+    pub(crate) connections: Mutex<Connections>,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
     /// Held while a file is being written.
-    saving: Mutex<()>,
+    file_lock: Mutex<()>,
     /// Whether a signal has asked the node to leave.
     #[cfg(feature = "signal")]
     is_signalled: AtomicBool,
@@ -68,26 +68,26 @@ impl fmt::Debug for Engine {
 impl Engine {
     pub(crate) fn new(clock: Clock, state: State) -> Self {
         let (id, config) = (state.node.local().id(), state.node.config().clone());
-        let link = Link::new(id, state.own_address.bound, clock);
+        let link = Link::new(id, state.local_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
         let requests = &config.requests;
-        let serving = Serving::new(Admission::new(requests.timeout, requests.max_frame));
+        let connections = Connections::new(Admission::new(requests.timeout, requests.max_frame));
         let engine = Self {
             delivered: state.delivered.clone(),
             shared: Shared::new(&link, state, move |entry| entry.log(id)),
             link,
-            serving: Mutex::new(serving),
+            connections: Mutex::new(connections),
             #[cfg(feature = "metrics")]
             exporter,
-            saving: Mutex::default(),
+            file_lock: Mutex::default(),
             #[cfg(feature = "signal")]
             is_signalled: AtomicBool::new(false),
             config,
         };
         engine.shared.command(|state, now| {
             let known: Vec<_> = state.seeds.addresses().collect();
-            state.contact(now, known);
+            state.apply_seeds(now, known);
         });
         engine
     }
@@ -117,8 +117,8 @@ impl Engine {
     }
 
     /// Waits for the turn to write a file.
-    pub(crate) fn saving(&self) -> MutexGuard<'_, ()> {
-        self.saving.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn lock_files(&self) -> MutexGuard<'_, ()> {
+        self.file_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Calls a closure of the application with the node, which does not change meanwhile.
@@ -163,7 +163,7 @@ impl Engine {
             state.snapshot_writer.is_some() || state.keys_writer.is_some()
         };
         if has_files {
-            self.on_file_thread(|engine| {
+            self.spawn_file_write(|engine| {
                 let save = || {
                     engine.save_keys();
                     engine.save_snapshot();

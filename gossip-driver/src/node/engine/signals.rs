@@ -10,14 +10,14 @@ use std::time::Duration;
 use signal_hook::low_level::emulate_default_handler;
 
 use super::Engine;
-use crate::seeds::resolve::on_thread;
+use crate::seeds::resolve::spawn_thread;
 use crate::shared::DriverState;
 
 /// Name of the thread that waits for signals.
-const SIGNALS: &str = "gossip-signals";
+const THREAD_NAME: &str = "gossip-signals";
 
 /// Time for other handlers before a signal ends a process without a node that would leave.
-const GRACE: Duration = Duration::from_secs(1);
+const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// The nodes that leave at a signal, or `None` before the first one. From then on one thread waits for the signals:
 /// they end the process no more by themselves.
@@ -39,7 +39,7 @@ impl Engine {
             let handled = handled_signals().unwrap_or(u64::MAX);
             let signals = system::signals()?;
             let was_default = move |signal: c_int| handled >> (signal - 1) & 1 == 0;
-            on_thread(SIGNALS, move || {
+            spawn_thread(THREAD_NAME, move || {
                 signals.for_each(|signal| on_signal(signal, was_default(signal)));
             })?;
         }
@@ -67,7 +67,7 @@ fn on_signal(signal: c_int, was_default: bool) {
     let ended = nodes.iter().filter_map(Weak::upgrade).filter(|node| node.end_on_signal()).count();
     let exits = || EXITS.lock().unwrap_or_else(PoisonError::into_inner).unwrap_or(was_default);
     if ended == 0 && exits() {
-        thread::sleep(GRACE);
+        thread::sleep(EXIT_GRACE_PERIOD);
         // It knows these signals.
         let _ = emulate_default_handler(signal);
     }
@@ -114,8 +114,8 @@ mod system {
     use signal_hook::consts::{SIGINT, SIGTERM};
     use signal_hook::flag;
 
-    /// Time between two looks whether there was a signal.
-    const PERIOD: Duration = Duration::from_millis(100);
+    /// Time between two checks for a signal.
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
     /// Returns the signals that ask a process to end, as they come.
     pub(super) fn signals() -> io::Result<impl Iterator<Item = c_int> + Send> {
@@ -126,7 +126,7 @@ mod system {
         Ok(std::iter::from_fn(move || {
             loop {
                 match last.swap(0, Ordering::AcqRel) {
-                    0 => thread::sleep(PERIOD),
+                    0 => thread::sleep(POLL_INTERVAL),
                     signal => return Some(signal as c_int),
                 }
             }

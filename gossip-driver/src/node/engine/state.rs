@@ -5,19 +5,19 @@ use std::net::SocketAddr;
 
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
-use crate::clock::{Clock, WallWatch};
+use crate::clock::{Clock, WallClockMonitor};
 use crate::entropy::entropy;
 use crate::events::subscribers::Subscribers;
 use crate::events::warning_filter::WarningFilter;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::keys::watchers::KeyWatchers;
-use crate::node::address::OwnAddress;
+use crate::node::address::LocalAddress;
 use crate::queries::queues::QueryQueues;
 use crate::requests::member_addresses::MemberAddresses;
 use crate::seeds::Seeds;
-use crate::seeds::inquiries::Inquiries;
 use crate::seeds::joins::Joins;
+use crate::seeds::probes::SeedProbes;
 use crate::shared::{DriverState, Effects, Protocol};
 use crate::topics::publishers::Publishers;
 use crate::topics::subscribers::TopicSubscribers;
@@ -35,13 +35,13 @@ pub(crate) struct State {
     pub(crate) seeds: Seeds,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
-    wall_watch: WallWatch,
+    wall_clock_monitor: WallClockMonitor,
     pub(crate) subscribers: Subscribers,
     pub(crate) key_watchers: KeyWatchers,
     pub(crate) topic_subscribers: TopicSubscribers,
     pub(crate) publishers: Publishers,
     pub(crate) queries: QueryQueues,
-    pub(crate) inquiries: Inquiries,
+    pub(crate) seed_probes: SeedProbes,
     pub(crate) warning_filter: WarningFilter,
     /// Warnings that the subscribers have not received yet.
     pub(crate) warnings: Vec<Warning>,
@@ -53,7 +53,7 @@ pub(crate) struct State {
     /// Notified after each event of a query.
     pub(super) delivered: Notifier,
     pub(crate) addresses: MemberAddresses,
-    pub(crate) own_address: OwnAddress,
+    pub(crate) local_address: LocalAddress,
 }
 
 impl State {
@@ -61,7 +61,7 @@ impl State {
     pub(crate) fn new(
         clock: &Clock,
         node: Node,
-        own_address: OwnAddress,
+        local_address: LocalAddress,
         seeds: Vec<String>,
         restored: Vec<SocketAddr>,
     ) -> Self {
@@ -76,8 +76,8 @@ impl State {
             topic_subscribers: TopicSubscribers::default(),
             publishers: Publishers::default(),
             queries: QueryQueues::default(),
-            wall_watch: WallWatch::new(clock),
-            inquiries: Inquiries::new(
+            wall_clock_monitor: WallClockMonitor::new(clock),
+            seed_probes: SeedProbes::new(
                 clock.now(),
                 config.requests.enabled.then_some(config.join.timeout / 2),
             ),
@@ -88,7 +88,7 @@ impl State {
             has_delivered: false,
             delivered: Notifier::default(),
             addresses: MemberAddresses::new(),
-            own_address,
+            local_address,
             seeds: Seeds::new(clock.now(), seeds, restored, &config),
             snapshot_writer: None,
             keys_writer: None,
@@ -98,16 +98,16 @@ impl State {
     /// Returns whether the node has settled, and the driver still runs and resolves no name of a
     /// seed that the node has yet to join through.
     pub(crate) fn is_settled(&self) -> bool {
-        self.node.is_settled() && !self.is_on_its_way()
+        self.node.is_settled() && !self.is_joining_or_stopped()
     }
 
     /// Returns whether the keys of the node have settled.
     pub(crate) fn keys_are_settled(&self) -> bool {
-        self.node.keys().is_settled() && !self.is_on_its_way()
+        self.node.keys().is_settled() && !self.is_joining_or_stopped()
     }
 
     /// Returns whether the node has stopped, or still looks for its seeds.
-    pub(crate) fn is_on_its_way(&self) -> bool {
+    pub(crate) fn is_joining_or_stopped(&self) -> bool {
         self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
     }
 
@@ -118,19 +118,21 @@ impl State {
         }
     }
 
-    /// Looks again from which address this node reaches others, if it is time.
-    pub(crate) fn follow_address(&mut self, now: Instant) {
-        if self.own_address.is_due(now, *self.node.local().address()) {
-            self.find_address(now, false, &[]);
+    /// Checks again from which address this node reaches others, if it is time.
+    pub(crate) fn refresh_address(&mut self, now: Instant) {
+        if self.local_address.is_due(now, *self.node.local().address()) {
+            self.update_address(now, false, &[]);
         }
     }
 
     /// Advertises the address from which this node reaches its members, these `others` or its seeds.
-    pub(crate) fn find_address(&mut self, now: Instant, is_doubted: bool, others: &[SocketAddr]) {
+    pub(crate) fn update_address(&mut self, now: Instant, recheck: bool, others: &[SocketAddr]) {
         let present = *self.node.local().address();
         let members = self.node.live_members().map(|member| *member.address());
         let others = members.chain(others.iter().copied()).chain(self.seeds.addresses());
-        let Some(address) = self.own_address.better(present, is_doubted, others) else { return };
+        let Some(address) = self.local_address.better_address(present, recheck, others) else {
+            return;
+        };
         if self.node.set_address(now, address).is_ok() {
             self.log.push(Entry::Address { before: present, advertised: address });
         }
@@ -160,7 +162,7 @@ impl State {
     ) {
         let runs = self.driver == DriverState::Running && !self.node.is_stopped();
         if runs && self.node.live_peer_count() == 0 {
-            self.warnings.extend(self.warning_filter.join_failed(outcomes));
+            self.warnings.extend(self.warning_filter.on_join_failed(outcomes));
         }
     }
 }
@@ -179,7 +181,9 @@ impl Protocol for State {
     /// Tells the node the wall clock once in a while, and at once after a step: the machine slept, somebody
     /// set the clock, or the memory of this process was restored from an image.
     fn sync_wall_clock(&mut self, now: Instant, clock: &Clock) {
-        let Some((wall, has_jumped)) = self.wall_watch.look(now, clock) else { return };
+        let Some((wall, has_jumped)) = self.wall_clock_monitor.poll_change(now, clock) else {
+            return;
+        };
         self.node.set_wall_clock(now, wall);
         if has_jumped {
             self.reseed();

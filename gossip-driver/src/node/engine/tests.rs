@@ -12,7 +12,7 @@ use gossip_core::{JoinError, Scope};
 
 use super::*;
 use crate::testing::listener::Listener;
-use crate::testing::logged::logged_by;
+use crate::testing::logged::capture_logs;
 use crate::{Builder, Gossip, KeyChange, KeysFile, Options, Prepared, Update, Warning, frame};
 
 /// The step of the virtual time.
@@ -40,12 +40,12 @@ fn run(nodes: &[(SocketAddr, Prepared)], time: Duration) {
             node.guard.engine().link.clock.advance(STEP);
             node.guard.engine().handle_timeout();
         }
-        while nodes.iter().any(|(from, node)| carry(*from, node.guard.engine(), nodes)) {}
+        while nodes.iter().any(|(from, node)| deliver_output(*from, node.guard.engine(), nodes)) {}
     }
 }
 
 /// Carries what one node sends. Returns whether there was anything.
-fn carry(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
+fn deliver_output(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
     let at = |to| nodes.iter().find(|(address, _)| *address == to);
     let (mut any, mut buf) = (false, [0; 2_000]);
     while let Some(transmit) = engine.poll_transmit(&mut buf) {
@@ -109,7 +109,7 @@ fn finds_late_seed(
     then(&nodes[0].1.handle);
     run(&nodes, delay);
     nodes.push(start(SEED, |builder| builder));
-    nodes[1].1.guard.engine().link.clock.set_wall_forward(delay);
+    nodes[1].1.guard.engine().link.clock.advance_wall_clock(delay);
     let interval = Config::lan().detector.probe_interval;
     run(&nodes, 2 * interval);
     let live = nodes.iter().map(|(_, node)| node.handle.live_peer_count());
@@ -178,7 +178,7 @@ fn stamps_follow_a_wall_clock_that_was_set() {
     let before = clock.wall().unwrap();
     assert!(stamped(node, "before").abs_diff(before) < 60_000);
     let hour = Duration::from_secs(3_600);
-    clock.set_wall_forward(hour);
+    clock.advance_wall_clock(hour);
     assert!(stamped(node, "after") >= before + hour.as_millis() as u64);
 }
 
@@ -273,7 +273,7 @@ fn panic_of_a_task_is_none_of_the_driver() {
     });
     let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
     assert!(driver.as_mut().poll(&mut cx).is_pending());
-    let (_, lines) = logged_by(|| {
+    let (_, lines) = capture_logs(|| {
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             let _runtime = driver;
             panic!("a test of the application fails");
@@ -285,7 +285,7 @@ fn panic_of_a_task_is_none_of_the_driver() {
 #[test]
 fn panic_of_driver_is_logged_as_error() {
     let (_, Prepared { handle, guard, .. }) = start("127.0.0.2:7946", |builder| builder);
-    let (_, lines) = logged_by(|| {
+    let (_, lines) = capture_logs(|| {
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             let _guard = guard;
             panic!("the driver's own panic");

@@ -61,7 +61,7 @@ fn member(number: usize) -> Ipv4Addr {
 #[test]
 fn non_member_at_share_displaces_its_own() {
     let mut test = Test::new();
-    let ids: Vec<_> = (0..SHARE).map(|_| test.admit(non_member(1), 0).0).collect();
+    let ids: Vec<_> = (0..MAX_PER_SOURCE).map(|_| test.admit(non_member(1), 0).0).collect();
     assert_eq!(test.admit(non_member(2), 0).1, None);
     test.received(ids[0], 1);
     let (_, displaced) = test.admit(non_member(1), 0);
@@ -86,16 +86,17 @@ fn ipv6_network_is_one_non_member() {
 #[test]
 fn non_members_leave_half_to_members() {
     let mut test = Test::new();
-    let ids: Vec<_> = (0..NON_MEMBERS).map(|number| test.admit(non_member(number), 0).0).collect();
-    for number in NON_MEMBERS..600 {
+    let ids: Vec<_> =
+        (0..MAX_NON_MEMBERS).map(|number| test.admit(non_member(number), 0).0).collect();
+    for number in MAX_NON_MEMBERS..600 {
         let (_, displaced) = test.admit(non_member(number), 0);
         assert!(displaced.is_some());
-        assert_eq!(test.len(), NON_MEMBERS);
+        assert_eq!(test.len(), MAX_NON_MEMBERS);
     }
-    for number in 0..SLOTS - NON_MEMBERS {
+    for number in 0..MAX_CONNECTIONS - MAX_NON_MEMBERS {
         assert_eq!(test.admit(member(number), 1).1, None);
     }
-    assert_eq!(test.len(), SLOTS);
+    assert_eq!(test.len(), MAX_CONNECTIONS);
     assert!(test.admission.waiting_until().is_some());
     let (_, displaced) = test.admit(member(1), 1);
     assert!(displaced > ids.last().copied(), "it is the oldest non-member that is left");
@@ -106,7 +107,7 @@ fn non_member_with_most_connections_makes_room() {
     let mut test = Test::new();
     let oldest = test.admit(non_member(0), 0).0;
     let greedy: Vec<_> = (0..2).map(|_| test.admit(non_member(1), 0).0).collect();
-    for number in 2..NON_MEMBERS - 1 {
+    for number in 2..MAX_NON_MEMBERS - 1 {
         test.admit(non_member(number), 0);
     }
     assert_eq!(test.admit(non_member(100), 0).1, Some(greedy[0]));
@@ -116,7 +117,7 @@ fn non_member_with_most_connections_makes_room() {
 #[test]
 fn members_displace_non_members_before_members() {
     let mut test = Test::new();
-    let flooded: Vec<_> = (0..SLOTS - 1).map(|_| test.admit(member(1), 1).0).collect();
+    let flooded: Vec<_> = (0..MAX_CONNECTIONS - 1).map(|_| test.admit(member(1), 1).0).collect();
     let last = test.admit(non_member(1), 0).0;
     assert_eq!(test.admit(member(2), 1).1, Some(last));
     assert_eq!(test.admit(member(2), 1).1, Some(flooded[0]));
@@ -126,8 +127,8 @@ fn members_displace_non_members_before_members() {
 #[test]
 fn non_member_displaces_no_member_within_share() {
     let mut test = Test::new();
-    for number in 0..SLOTS / SHARE {
-        for _ in 0..SHARE {
+    for number in 0..MAX_CONNECTIONS / MAX_PER_SOURCE {
+        for _ in 0..MAX_PER_SOURCE {
             test.admit(member(number), 1);
         }
     }
@@ -137,7 +138,11 @@ fn non_member_displaces_no_member_within_share() {
     test.admission.release(0);
     let fifth = test.admit(member(1), 1).0;
     let (_, displaced) = test.admit(non_member(1), 0);
-    assert_eq!(displaced, Some(SHARE as u64), "of the member above its share, not {fifth}");
+    assert_eq!(
+        displaced,
+        Some(MAX_PER_SOURCE as u64),
+        "of the member above its share, not {fifth}"
+    );
 }
 
 #[test]
@@ -146,7 +151,7 @@ fn members_of_one_host_have_share_each() {
     for _ in 0..40 {
         test.admit(member(1), 10);
     }
-    let single: Vec<_> = (0..SLOTS - 40).map(|_| test.admit(member(2), 1).0).collect();
+    let single: Vec<_> = (0..MAX_CONNECTIONS - 40).map(|_| test.admit(member(2), 1).0).collect();
     assert_eq!(test.admit(member(3), 1).1, Some(single[0]));
     assert_eq!(test.connect(non_member(1), 0).unwrap().displaced, Some(single[1]));
 }
@@ -154,27 +159,27 @@ fn members_of_one_host_have_share_each() {
 #[test]
 fn full_slots_let_newcomers_wait_briefly() {
     let mut test = Test::new();
-    let ids: Vec<_> = (0..SLOTS).map(|_| test.admit(member(1), 1).0).collect();
+    let ids: Vec<_> = (0..MAX_CONNECTIONS).map(|_| test.admit(member(1), 1).0).collect();
     let full = test.now;
     for &id in &ids {
         test.admission.received(full, id, 1);
     }
-    assert_eq!(test.admission.waiting_until(), Some(full + GRACE));
+    assert_eq!(test.admission.waiting_until(), Some(full + BACKLOG_WAIT));
     // Connections that progress do not prolong the waiting.
     for &id in &ids {
-        test.admission.received(full + GRACE, id, 1);
+        test.admission.received(full + BACKLOG_WAIT, id, 1);
     }
-    assert_eq!(test.admission.waiting_until(), Some(full + GRACE));
+    assert_eq!(test.admission.waiting_until(), Some(full + BACKLOG_WAIT));
     test.admission.release(ids[0]);
     assert_eq!(test.admission.waiting_until(), None);
 
     // A silent one shortens it.
     let mut test = Test::new();
     let silent = test.now + Duration::from_millis(1);
-    for _ in 0..SLOTS {
+    for _ in 0..MAX_CONNECTIONS {
         test.admit(member(1), 1);
     }
-    assert_eq!(test.admission.waiting_until(), Some(silent + GRACE));
+    assert_eq!(test.admission.waiting_until(), Some(silent + BACKLOG_WAIT));
 }
 
 #[test]
@@ -183,15 +188,15 @@ fn request_and_reply_need_minimum_speed() {
     let id = test.admit(non_member(1), 0).0;
     assert_eq!(test.left(id), Some(1_000));
     test.pass(900);
-    test.admission.received(test.now, id, RATE / 2);
+    test.admission.received(test.now, id, MIN_RATE / 2);
     assert_eq!(test.left(id), Some(600));
     test.pass(599);
     assert_eq!(test.left(id), Some(1));
     test.admission.request_complete(test.now, id);
     assert_eq!(test.left(id), Some(1_000));
-    test.admission.sent(test.now, id, RATE);
+    test.admission.sent(test.now, id, MIN_RATE);
     assert_eq!(test.left(id), Some(2_000));
-    test.admission.sent(test.now, id, 100 * RATE);
+    test.admission.sent(test.now, id, 100 * MIN_RATE);
     assert_eq!(test.left(id), Some(TIMEOUT.as_millis() - 900 - 599), "the limit of the request");
     test.pass(8_501);
     assert_eq!(test.left(id), None);
@@ -215,7 +220,7 @@ fn trickle_gains_no_time() {
 #[test]
 fn longest_silent_holder_closes_above_budget() {
     let mut test = Test::new();
-    let frames = BUDGET / MAX_FRAME;
+    let frames = MEMORY_BUDGET / MAX_FRAME;
     let silent = test.admit(member(1), 1).0;
     let members: Vec<_> = (0..frames).map(|_| test.admit(member(1), 1).0).collect();
     for &id in &members {
@@ -236,7 +241,7 @@ fn bytes_of_non_member_close_no_member() {
     let mut test = Test::new();
     let (one, other) = (test.admit(member(1), 1).0, test.admit(member(2), 1).0);
     let non_members = [1, 2].map(|number| test.admit(non_member(number), 0).0);
-    assert_eq!(test.received(one, BUDGET - 10), []);
+    assert_eq!(test.received(one, MEMORY_BUDGET - 10), []);
     assert_eq!(test.received(non_members[0], 5), []);
     assert_eq!(test.received(non_members[1], 6), [non_members[0]]);
     assert_eq!(
@@ -252,7 +257,7 @@ fn bytes_of_non_member_close_no_member() {
 
 #[test]
 fn budget_holds_largest_frame() {
-    let largest = 2 * BUDGET;
+    let largest = 2 * MEMORY_BUDGET;
     let mut admission = Admission::new(TIMEOUT, largest);
     let now = Instant::now();
     let id = admission.admit(now, member(1).into(), 1).unwrap().id;
@@ -287,12 +292,12 @@ fn limits_hold_for_any_sequence() {
             }
         }
         let admission = &test.admission;
-        assert!(admission.connections.len() <= SLOTS);
-        assert!(admission.held() <= BUDGET);
+        assert!(admission.connections.len() <= MAX_CONNECTIONS);
+        assert!(admission.held() <= MEMORY_BUDGET);
         let non_members = admission.connections.values().filter(|it| !it.source.is_member());
         let sources: Vec<_> = non_members.map(|connection| connection.source).collect();
-        assert!(sources.len() <= NON_MEMBERS);
-        assert!(sources.iter().all(|&source| admission.count(source) <= SHARE));
+        assert!(sources.len() <= MAX_NON_MEMBERS);
+        assert!(sources.iter().all(|&source| admission.count(source) <= MAX_PER_SOURCE));
     }
     let stats = test.admission.stats();
     assert!(stats.displaced > 0 && stats.too_slow > 0 && stats.over_budget > 0, "{stats:?}");

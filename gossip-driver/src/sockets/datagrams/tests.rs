@@ -24,12 +24,12 @@ fn full(_: &Batch) -> io::Result<Sent> {
 }
 
 /// Returns a reader of `count` datagrams of one byte, which calls `before` each.
-fn flood(count: usize, before: impl Fn()) -> impl FnMut(&mut [u8]) -> io::Result<Arrival> {
+fn flood(count: usize, before: impl Fn()) -> impl FnMut(&mut [u8]) -> io::Result<RecvMeta> {
     let mut left = 0..count;
     move |_| {
         left.next().ok_or(ErrorKind::WouldBlock)?;
         before();
-        Ok(Arrival { from: SEEDS[0].parse().unwrap(), to: None, len: 1, size: 1 })
+        Ok(RecvMeta { from: SEEDS[0].parse().unwrap(), to: None, len: 1, size: 1 })
     }
 }
 
@@ -44,10 +44,10 @@ fn full_socket_is_read_and_loses_nothing() {
     let full = metrics.iter().find(|metric| metric.name == "gossip_sockets_full").unwrap();
     assert_eq!(full.samples[0].value, 1.0, "a datagram that waits counts once");
 
-    node.guard.engine().clock().advance(FULL);
+    node.guard.engine().clock().advance(RETRY_DELAY);
     let mut sent = Vec::new();
     while datagrams.send_by(|batch| {
-        sent.extend(batch.trains(1).map(|train| train.to.to_string()));
+        sent.extend(batch.segments(1).map(|group| group.to.to_string()));
         Ok(Sent::Datagrams(batch.len()))
     }) {}
     sent.sort_unstable();
@@ -60,7 +60,7 @@ fn batches_begin_small_after_a_full_socket() {
     let (node, mut datagrams) = joining();
     datagrams.send_by(full);
     (0..5).for_each(|_| drop(node.handle.join(SEEDS)));
-    node.guard.engine().clock().advance(FULL);
+    node.guard.engine().clock().advance(RETRY_DELAY);
     let mut sizes = Vec::new();
     while datagrams.send_by(|batch| {
         sizes.push(batch.len());
@@ -73,7 +73,7 @@ fn batches_begin_small_after_a_full_socket() {
 fn node_that_ends_waits_for_room_for_a_moment() {
     let (node, mut datagrams) = joining();
     datagrams.send_by(full);
-    node.guard.engine().clock().advance(PATIENCE);
+    node.guard.engine().clock().advance(DRAIN_TIMEOUT);
     datagrams.send_by(full);
     assert!(!datagrams.is_waiting());
 }
@@ -97,7 +97,7 @@ fn answers_do_not_wait_for_the_end_of_a_slow_flood() {
     let (read, sent_after) = (Cell::new(0), RefCell::new(Vec::new()));
     let slow = || {
         read.set(read.get() + 1);
-        node.guard.engine().clock().advance(GATHERING);
+        node.guard.engine().clock().advance(COALESCE_WINDOW);
     };
     let send = |batch: &Batch| {
         sent_after.borrow_mut().push(read.get());
@@ -113,14 +113,14 @@ fn send_all(socket: &UdpSocket, datagrams: &[(SocketAddr, usize)]) -> usize {
 }
 
 fn send_batch(socket: &UdpSocket, mut batch: Batch) -> usize {
-    let (socket, mut calls) = (SockRef::from(socket), 0);
+    let (socket, mut arrivals) = (SockRef::from(socket), 0);
     let mut send = sender(Offload::enable(&socket), &socket);
     while batch.len() > 0 {
         let count = if let Ok(Sent::Datagrams(count)) = send(&batch) { count } else { 1 };
         batch.advance(count);
-        calls += 1;
+        arrivals += 1;
     }
-    calls
+    arrivals
 }
 
 fn bind() -> (UdpSocket, SocketAddr) {
@@ -139,13 +139,13 @@ fn next(socket: &UdpSocket) -> Vec<u8> {
 #[test]
 fn ordinary_sockets_get_a_batch_as_single_datagrams() {
     let ((sender, _), (one, first), (other, second)) = (bind(), bind(), bind());
-    let trains = [(first, 900), (first, 900), (first, 20), (second, 900), (second, 900)];
-    let datagrams = [&trains[..], &[(first, 30), (second, 1_200), (first, 5)]].concat();
-    let calls = send_all(&sender, &datagrams);
+    let segments = [(first, 900), (first, 900), (first, 20), (second, 900), (second, 900)];
+    let datagrams = [&segments[..], &[(first, 30), (second, 1_200), (first, 5)]].concat();
+    let arrivals = send_all(&sender, &datagrams);
     for (number, (to, len)) in (0..).zip(&datagrams) {
         assert_eq!(next(if *to == first { &one } else { &other }), vec![number; *len]);
     }
-    assert_eq!(calls, if cfg!(target_os = "linux") { 2 } else { datagrams.len() });
+    assert_eq!(arrivals, if cfg!(target_os = "linux") { 2 } else { datagrams.len() });
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn refused_datagram_takes_no_other_with_it() {
 }
 
 #[test]
-fn node_gets_each_datagram_of_a_train() {
+fn node_gets_each_gro_segment() {
     let options = Builder::new("127.0.0.1:0", |options| options).start();
     let node = options.prepare().wait().unwrap();
     let (to, (sender, _)) = (node.handle.local_addr(), bind());

@@ -1,5 +1,5 @@
 //! The system calls with which Linux moves many datagrams at once: `sendmmsg(2)`, and `UDP_SEGMENT` and `UDP_GRO` of
-//! `udp(7)` for trains.
+//! `udp(7)` for GSO and GRO.
 
 use std::cell::RefCell;
 use std::io::{self, IoSlice, IoSliceMut};
@@ -16,13 +16,13 @@ use nix::sys::socket::{
 use smallvec::SmallVec;
 use socket2::Socket;
 
-use super::Arrival;
+use super::RecvMeta;
 use super::pktinfo::{self, PacketInfo};
 use crate::Engine;
-use crate::sockets::batch::{Batch, Train};
+use crate::sockets::batch::{Batch, Segments};
 
-/// Number of trains that one call takes.
-const TRAINS: usize = 16;
+/// Number of groups of segments that one `sendmmsg` takes.
+const MAX_MESSAGES: usize = 16;
 
 type Headers = MultiHeaders<SockaddrStorage>;
 
@@ -35,21 +35,21 @@ thread_local! {
             [Some(cmsg_space!(in_pktinfo)), Some(cmsg_space!(in_pktinfo, u16))],
             [Some(cmsg_space!(in6_pktinfo)), Some(cmsg_space!(in6_pktinfo, u16))],
         ]
-        .map(|rooms| rooms.map(|room| Headers::preallocate(TRAINS, room))),
+        .map(|rooms| rooms.map(|room| Headers::preallocate(MAX_MESSAGES, room))),
     );
 }
 
-/// Room for the size of the datagrams of a train and for both kinds of local address, aligned as `cmsg(3)` demands.
+/// Room for the segment size and for both kinds of local address, aligned as `cmsg(3)` demands.
 #[repr(align(8))]
 struct Control([u8; 128]);
 
 /// What the system does for a socket.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Offload {
-    /// Whether it cuts the trains that leave. Before Linux 4.18 it would send each as one datagram.
-    cuts: bool,
-    /// Whether trains arrive in one piece.
-    joins: bool,
+    /// Whether it has GSO. Before Linux 4.18 it would send all segments as one datagram.
+    has_gso: bool,
+    /// Whether it has GRO, so that segments arrive in one buffer.
+    has_gro: bool,
     /// Whether it reports the local address of each datagram.
     has_pktinfo: bool,
 }
@@ -57,19 +57,19 @@ pub(crate) struct Offload {
 impl Offload {
     pub(crate) fn enable(socket: &Socket) -> Self {
         Self {
-            cuts: getsockopt(socket, UdpGsoSegment).is_ok(),
-            joins: setsockopt(socket, UdpGroSegment, &true).is_ok(),
+            has_gso: getsockopt(socket, UdpGsoSegment).is_ok(),
+            has_gro: setsockopt(socket, UdpGroSegment, &true).is_ok(),
             has_pktinfo: pktinfo::enable(socket),
         }
     }
 
     /// Sends the first datagrams of a batch with one call. Returns their number.
     pub(crate) fn send(self, socket: &Socket, batch: &Batch) -> io::Result<usize> {
-        send(socket, batch.trains(if self.cuts { Engine::BATCH } else { 1 }))
+        send(socket, batch.segments(if self.has_gso { Engine::BATCH } else { 1 }))
     }
 
     /// Sends one datagram, with a call that works where batches are refused. Returns 1.
-    pub(crate) fn send_one(self, socket: &Socket, datagram: Train<'_>) -> io::Result<usize> {
+    pub(crate) fn send_one(self, socket: &Socket, datagram: Segments<'_>) -> io::Result<usize> {
         let Some(info) = datagram.from.map(PacketInfo::new) else {
             return socket.send_to(datagram.bytes, &datagram.to.into()).map(|_| 1);
         };
@@ -78,24 +78,28 @@ impl Offload {
         Ok(1)
     }
 
-    /// Reads a datagram or a whole train. Returns `None` if an ordinary call does as well.
-    pub(crate) fn receive(self, socket: &Socket, buf: &mut [u8]) -> Option<io::Result<Arrival>> {
-        (self.joins || self.has_pktinfo).then(|| receive(socket, buf))
+    /// Reads a datagram or a buffer of GRO segments. Returns `None` if an ordinary call does as well.
+    pub(crate) fn receive(self, socket: &Socket, buf: &mut [u8]) -> Option<io::Result<RecvMeta>> {
+        (self.has_gro || self.has_pktinfo).then(|| receive(socket, buf))
     }
 }
 
-/// Sends the first trains, as far as they are cut alike and have one source, because `nix` gives all of them the same
+/// Sends the first groups that share segment size and source, because `nix` gives all of them the same
 /// control messages. Returns the number of datagrams that left.
-fn send<'b>(socket: &Socket, trains: impl Iterator<Item = Train<'b>>) -> io::Result<usize> {
-    let cut = |train: &Train<'_>| (train.count > 1).then_some(train.size as u16);
-    let mut trains = trains.peekable();
-    let (size, from) = trains.peek().map_or((None, None), |first| (cut(first), first.from));
-    let (mut slices, mut addresses) = ([[IoSlice::new(&[])]; TRAINS], [None; TRAINS]);
-    let (mut counts, mut len) = ([0; TRAINS], 0);
-    for train in trains.take_while(|train| cut(train) == size && train.from == from).take(TRAINS) {
-        slices[len] = [IoSlice::new(train.bytes)];
-        addresses[len] = Some(SockaddrStorage::from(train.to));
-        counts[len] = train.count;
+fn send<'b>(socket: &Socket, segments: impl Iterator<Item = Segments<'b>>) -> io::Result<usize> {
+    let segment_size = |group: &Segments<'_>| (group.count > 1).then_some(group.size as u16);
+    let mut segments = segments.peekable();
+    let (size, from) =
+        segments.peek().map_or((None, None), |first| (segment_size(first), first.from));
+    let (mut slices, mut addresses) = ([[IoSlice::new(&[])]; MAX_MESSAGES], [None; MAX_MESSAGES]);
+    let (mut counts, mut len) = ([0; MAX_MESSAGES], 0);
+    for group in segments
+        .take_while(|group| segment_size(group) == size && group.from == from)
+        .take(MAX_MESSAGES)
+    {
+        slices[len] = [IoSlice::new(group.bytes)];
+        addresses[len] = Some(SockaddrStorage::from(group.to));
+        counts[len] = group.count;
         len += 1;
     }
     let info = from.map(PacketInfo::new);
@@ -116,7 +120,7 @@ fn send<'b>(socket: &Socket, trains: impl Iterator<Item = Train<'b>>) -> io::Res
     Ok(counts[..sent].iter().sum())
 }
 
-fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<Arrival> {
+fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<RecvMeta> {
     let (mut slices, mut control) = ([IoSliceMut::new(buf)], Control([0; 128]));
     let (fd, control) = (socket.as_raw_fd(), Some(&mut control.0[..]));
     let read = recvmsg::<SockaddrStorage>(fd, &mut slices, control, MsgFlags::empty())?;
@@ -124,11 +128,11 @@ fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<Arrival> {
     for message in read.cmsgs()? {
         match message {
             ControlMessageOwned::UdpGroSegments(bytes) => size = usize::try_from(bytes).ok(),
-            other => to = to.or(pktinfo::called(&other)),
+            other => to = to.or(pktinfo::destination(&other)),
         }
     }
     let from = read.address.as_ref().and_then(ip).ok_or(io::ErrorKind::InvalidData)?;
-    Ok(Arrival { from, to, len: read.bytes, size: size.unwrap_or(read.bytes) })
+    Ok(RecvMeta { from, to, len: read.bytes, size: size.unwrap_or(read.bytes) })
 }
 
 fn ip(address: &SockaddrStorage) -> Option<SocketAddr> {

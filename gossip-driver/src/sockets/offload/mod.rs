@@ -1,7 +1,7 @@
 //! The work that a system takes off the driver: many datagrams for one system call, and their local addresses.
 
 #[cfg(not(target_os = "linux"))]
-mod absent;
+mod fallback;
 #[cfg(target_os = "linux")]
 mod linux;
 #[cfg(target_os = "linux")]
@@ -10,15 +10,15 @@ mod pktinfo;
 use std::net::SocketAddr;
 
 #[cfg(not(target_os = "linux"))]
-pub(super) use absent::Offload;
+pub(super) use fallback::Offload;
 #[cfg(target_os = "linux")]
 pub(super) use linux::Offload;
 
 use super::sources::Source;
 
-/// What one call has read: a datagram, or a [train](super::batch::Train).
+/// What one call has read: a datagram, or several [segments](super::batch::Segments).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Arrival {
+pub(crate) struct RecvMeta {
     pub(super) from: SocketAddr,
     /// The local address, if the socket has several and the system reports it.
     pub(super) to: Option<Source>,

@@ -20,7 +20,7 @@ pub(super) fn enable(socket: &Socket) -> bool {
 }
 
 /// Returns the address at which a datagram has arrived, if this message names it and it can be a source.
-pub(super) fn called(message: &ControlMessageOwned) -> Option<Source> {
+pub(super) fn destination(message: &ControlMessageOwned) -> Option<Source> {
     match message {
         ControlMessageOwned::Ipv4PacketInfo(info) => {
             // The destination in the header differs from the local address for broadcast and multicast.

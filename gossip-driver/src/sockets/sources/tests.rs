@@ -73,7 +73,7 @@ fn flood_evicts_no_peer() {
     flood.clone().for_each(|number| sources.arrived(remote(number), THIRD));
     assert_eq!(sources.peers.len(), 1, "the core has ignored it");
     flood.for_each(|number| assert_eq!(reply(&mut sources, number, THIRD), Some(THIRD)));
-    assert_eq!((sources.peers.len(), sources.calls.0.len()), (MAX_PEERS, MAX_CALLS));
+    assert_eq!((sources.peers.len(), sources.arrivals.0.len()), (MAX_PEERS, MAX_ARRIVALS));
     assert_eq!(LOOKUPS.get(), MAX_PEERS);
     assert_eq!(sources.choose(remote(0)), Some(SECOND));
 }

@@ -59,7 +59,7 @@ fn each_datagram_of_a_batch_has_its_source() {
         let source = |to| sources[addresses.iter().position(|address| *address == to).unwrap()];
         let datagrams = [(0, 900), (0, 900), (2, 900), (2, 900), (1, 7), (0, 8), (2, 9)];
         let batch = batch_from(&datagrams.map(|(to, len)| (addresses[to], len)), source);
-        assert_eq!(send_batch(&socket, batch), 5, "the trains stay whole");
+        assert_eq!(send_batch(&socket, batch), 5, "the segments stay together");
         for (to, len) in datagrams {
             let from = sources[to].map_or(Ipv4Addr::LOCALHOST.into(), |source| source.ip);
             assert_eq!(next_from(&receivers[to].0), (from, len));
@@ -80,7 +80,7 @@ fn source_holds_after_a_refused_batch() {
 }
 
 #[test]
-fn ipv6_train_leaves_from_the_called_address() {
+fn ipv6_segments_leave_from_the_called_address() {
     let Ok(caller) = UdpSocket::bind("[::1]:0") else { return };
     let socket = wildcards().last().unwrap();
     let from = called(&socket, &caller, Ipv6Addr::LOCALHOST);

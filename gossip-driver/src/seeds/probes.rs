@@ -1,4 +1,4 @@
-//! Questions to silent seeds over TCP: is a node of another cluster there?
+//! TCP probes of silent seeds, which detect a node of another cluster.
 //!
 //! A node never answers foreign datagrams, since a forged source would make it an amplifier. It does
 //! refuse a foreign frame with an empty one, which costs the peer a handshake and four bytes.
@@ -11,33 +11,33 @@ use gossip_core::{Instant, JoinId};
 
 use crate::frame;
 
-/// Number of questions in progress at a time. Further seeds are not asked.
-const MAX_OPEN: usize = 4;
+/// Number of probes in progress at a time. Further seeds are not probed.
+const MAX_IN_FLIGHT: usize = 4;
 
-/// Time between two rounds of questions to the configured seeds of a node without members.
-const ROUND: Duration = Duration::from_secs(60);
+/// Time between two rounds of probes of the configured seeds of a node without members.
+const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The joins whose seeds are to be asked, and the questions in progress.
+/// The joins whose seeds are to be probed, and the probes in progress.
 #[derive(Debug)]
-pub(crate) struct Inquiries {
+pub(crate) struct SeedProbes {
     waiting: Vec<(Instant, JoinId, Vec<SocketAddr>)>,
-    open: usize,
+    in_flight: usize,
     /// When the next round begins; `None` without requests.
     round: Option<Instant>,
-    /// Time for which a seed may be silent; `None` without requests.
-    patience: Option<Duration>,
+    /// Time for which a seed may be silent before it is probed; `None` without requests.
+    delay: Option<Duration>,
 }
 
-impl Inquiries {
-    pub(crate) fn new(now: Instant, patience: Option<Duration>) -> Self {
-        let round = patience.map(|_| now + ROUND);
-        Self { waiting: Vec::new(), open: 0, round, patience }
+impl SeedProbes {
+    pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
+        let round = delay.map(|_| now + ROUND_INTERVAL);
+        Self { waiting: Vec::new(), in_flight: 0, round, delay }
     }
 
     /// Notes the beginning of a join.
     pub(crate) fn begin(&mut self, now: Instant, join: JoinId, seeds: Vec<SocketAddr>) {
-        if let Some(patience) = self.patience {
-            self.waiting.push((now + patience, join, seeds));
+        if let Some(delay) = self.delay {
+            self.waiting.push((now + delay, join, seeds));
         }
     }
 
@@ -51,7 +51,7 @@ impl Inquiries {
         self.waiting.iter().map(|(at, ..)| *at).chain(self.round).min()
     }
 
-    /// Takes the seeds to ask now, of those that are `silent`: seeds of joins, and at each round the
+    /// Takes the seeds to probe now, of those that are `silent`: seeds of joins, and at each round the
     /// `configured` ones.
     pub(crate) fn take_due(
         &mut self,
@@ -62,37 +62,40 @@ impl Inquiries {
         let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
-            self.round = Some(now + ROUND);
+            self.round = Some(now + ROUND_INTERVAL);
             seeds.extend(configured);
         }
         let mut due = Vec::new();
         for seed in seeds.into_iter().filter(silent) {
-            if self.open < MAX_OPEN && !due.contains(&seed) {
-                self.open += 1;
+            if self.in_flight < MAX_IN_FLIGHT && !due.contains(&seed) {
+                self.in_flight += 1;
                 due.push(seed);
             }
         }
         due
     }
 
-    /// Notes the end of a question.
-    pub(crate) fn answered(&mut self) {
-        self.open -= 1;
+    /// Notes the end of a probe.
+    pub(crate) fn probe_finished(&mut self) {
+        self.in_flight -= 1;
     }
 }
 
-/// Sends a frame to a seed. Returns whether the seed refuses it. Each step blocks for at most the
-/// limit.
+/// Sends a frame to a seed. Returns whether the seed refuses it. Each step blocks for at most `timeout`.
 ///
 /// # Errors
 ///
 /// The seed does not answer: there is no node, for instance.
-pub(crate) fn refuses(seed: SocketAddr, mut asked: Vec<u8>, limit: Duration) -> io::Result<bool> {
-    let mut stream = TcpStream::connect_timeout(&seed, limit)?;
-    stream.set_write_timeout(Some(limit))?;
-    stream.set_read_timeout(Some(limit))?;
-    frame::wrap(&mut asked);
-    stream.write_all(&asked)?;
+pub(crate) fn is_other_cluster(
+    seed: SocketAddr,
+    mut request: Vec<u8>,
+    timeout: Duration,
+) -> io::Result<bool> {
+    let mut stream = TcpStream::connect_timeout(&seed, timeout)?;
+    stream.set_write_timeout(Some(timeout))?;
+    stream.set_read_timeout(Some(timeout))?;
+    frame::wrap(&mut request);
+    stream.write_all(&request)?;
     let mut prefix = [0; frame::PREFIX];
     stream.read_exact(&mut prefix)?;
     Ok(prefix == frame::REFUSAL)
@@ -108,7 +111,7 @@ mod tests {
     use super::*;
     use crate::Node;
 
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const DELAY: Duration = Duration::from_secs(5);
     const LIMIT: Duration = Duration::from_secs(60);
 
     fn seeds(ports: std::ops::Range<u16>) -> Vec<SocketAddr> {
@@ -126,39 +129,40 @@ mod tests {
     #[test]
     fn few_silent_seeds_are_asked_late() {
         let [first, second] = joins();
-        let mut inquiries = Inquiries::new(Instant::ORIGIN, Some(PATIENCE));
-        inquiries.begin(Instant::ORIGIN, first, seeds(1..9));
-        inquiries.begin(Instant::ORIGIN, second, seeds(20..21));
-        inquiries.finished(second);
-        let due = Instant::ORIGIN + PATIENCE;
-        assert_eq!(inquiries.deadline(), Some(due));
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+        seed_probes.begin(Instant::ORIGIN, first, seeds(1..9));
+        seed_probes.begin(Instant::ORIGIN, second, seeds(20..21));
+        seed_probes.finished(second);
+        let due = Instant::ORIGIN + DELAY;
+        assert_eq!(seed_probes.deadline(), Some(due));
         let none = || seeds(0..0).into_iter();
-        assert_eq!(inquiries.take_due(Instant::ORIGIN, none(), |_| true), []);
-        let asked = inquiries.take_due(due, none(), |seed| seed.port() != 2);
-        assert_eq!(asked, [seeds(1..2), seeds(3..6)].concat());
-        assert_eq!(inquiries.deadline(), Some(Instant::ORIGIN + ROUND));
-        inquiries.answered();
-        inquiries.begin(Instant::ORIGIN, first, seeds(7..9));
-        assert_eq!(inquiries.take_due(due, none(), |_| true), seeds(7..8));
+        assert_eq!(seed_probes.take_due(Instant::ORIGIN, none(), |_| true), []);
+        let request = seed_probes.take_due(due, none(), |seed| seed.port() != 2);
+        assert_eq!(request, [seeds(1..2), seeds(3..6)].concat());
+        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
+        seed_probes.probe_finished();
+        seed_probes.begin(Instant::ORIGIN, first, seeds(7..9));
+        assert_eq!(seed_probes.take_due(due, none(), |_| true), seeds(7..8));
     }
 
     #[test]
     fn configured_seeds_are_asked_each_round() {
-        let mut inquiries = Inquiries::new(Instant::ORIGIN, Some(PATIENCE));
-        let mut asked = |seconds| {
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+        let mut request = |seconds| {
             let now = Instant::ORIGIN + Duration::from_secs(seconds);
-            let asked = inquiries.take_due(now, seeds(1..3).into_iter(), |seed| seed.port() != 2);
-            asked.iter().for_each(|_| inquiries.answered());
-            asked.len()
+            let request =
+                seed_probes.take_due(now, seeds(1..3).into_iter(), |seed| seed.port() != 2);
+            request.iter().for_each(|_| seed_probes.probe_finished());
+            request.len()
         };
-        assert_eq!([59, 60, 61, 119, 120].map(&mut asked), [0, 1, 0, 0, 1]);
+        assert_eq!([59, 60, 61, 119, 120].map(&mut request), [0, 1, 0, 0, 1]);
     }
 
     #[test]
     fn nobody_is_asked_without_requests() {
-        let mut inquiries = Inquiries::new(Instant::ORIGIN, None);
-        inquiries.begin(Instant::ORIGIN, joins()[0], seeds(1..2));
-        assert_eq!(inquiries.deadline(), None);
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, None);
+        seed_probes.begin(Instant::ORIGIN, joins()[0], seeds(1..2));
+        assert_eq!(seed_probes.deadline(), None);
     }
 
     /// Returns what a seed with this answer tells.
@@ -167,12 +171,12 @@ mod tests {
         let seed = listener.local_addr().unwrap();
         let serving = thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            let mut asked = [0; 9];
-            stream.read_exact(&mut asked).unwrap();
-            assert_eq!(&asked, b"\0\0\0\x05frame");
+            let mut request = [0; 9];
+            stream.read_exact(&mut request).unwrap();
+            assert_eq!(&request, b"\0\0\0\x05frame");
             stream.write_all(answer).unwrap();
         });
-        let refused = refuses(seed, b"frame".to_vec(), LIMIT);
+        let refused = is_other_cluster(seed, b"frame".to_vec(), LIMIT);
         serving.join().unwrap();
         refused
     }

@@ -8,29 +8,29 @@ use crate::wait::notifier::Notifier;
 
 /// The admitted connections, and how to tell their owners.
 #[derive(Debug)]
-pub(crate) struct Serving {
+pub(crate) struct Connections {
     pub(crate) admission: Admission,
-    pub(crate) gates: BTreeMap<ConnectionId, Arc<Gate>>,
+    pub(crate) close_signals: BTreeMap<ConnectionId, Arc<CloseSignal>>,
 }
 
-impl Serving {
+impl Connections {
     pub(crate) fn new(admission: Admission) -> Self {
-        Self { admission, gates: BTreeMap::new() }
+        Self { admission, close_signals: BTreeMap::new() }
     }
 
     /// Closes a connection. Returns the notifier for its owner, to call once this is unlocked.
     #[must_use]
     pub(crate) fn close(&mut self, id: ConnectionId, closed: Closed) -> Option<Notifier> {
-        let gate = self.gates.remove(&id)?;
+        let close_signal = self.close_signals.remove(&id)?;
         // The first reason stays.
-        let _ = gate.closed.set(closed);
-        Some(gate.changed.clone())
+        let _ = close_signal.closed.set(closed);
+        Some(close_signal.changed.clone())
     }
 }
 
-/// The end of a connection by the node.
+/// The node's signal to close a connection.
 #[derive(Debug, Default)]
-pub(crate) struct Gate {
+pub(crate) struct CloseSignal {
     pub(crate) closed: OnceLock<Closed>,
     pub(crate) changed: Notifier,
 }

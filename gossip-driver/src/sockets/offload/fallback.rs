@@ -4,8 +4,8 @@ use std::io;
 
 use socket2::Socket;
 
-use super::Arrival;
-use crate::sockets::batch::{Batch, Train};
+use super::RecvMeta;
+use crate::sockets::batch::{Batch, Segments};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Offload(());
@@ -19,11 +19,11 @@ impl Offload {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    pub(crate) fn send_one(self, socket: &Socket, datagram: Train<'_>) -> io::Result<usize> {
+    pub(crate) fn send_one(self, socket: &Socket, datagram: Segments<'_>) -> io::Result<usize> {
         socket.send_to(datagram.bytes, &datagram.to.into()).map(|_| 1)
     }
 
-    pub(crate) fn receive(self, _: &Socket, _: &mut [u8]) -> Option<io::Result<Arrival>> {
+    pub(crate) fn receive(self, _: &Socket, _: &mut [u8]) -> Option<io::Result<RecvMeta>> {
         None
     }
 }
