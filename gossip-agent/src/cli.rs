@@ -12,8 +12,8 @@ use clap::{Args, Parser, Subcommand, value_parser};
 
 pub(crate) use self::agent::{AgentOptions, LogFormat, Profile};
 pub(crate) use self::kv::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-pub(crate) use self::read::at_home;
-use crate::agent::members::events::PAST;
+pub(crate) use self::read::expand_tilde;
+use crate::agent::members::events::HISTORY_LEN;
 
 /// Run a node of a gossip cluster, and query and control it.
 #[derive(Debug, Parser)]
@@ -34,7 +34,7 @@ pub(crate) enum Command {
     /// List the members of the cluster
     Members(Members),
     /// Show the status of this agent
-    Info(Ask),
+    Info(ClientOptions),
     /// Explain why a member is suspect or dead
     Why(OneMember),
     /// Print the events of the cluster as they happen, until Ctrl-C
@@ -42,7 +42,7 @@ pub(crate) enum Command {
     /// Join a cluster through one or more of its members
     Join(Seeds),
     /// Leave the cluster and stop the agent
-    Leave(Ask),
+    Leave(ClientOptions),
     /// Remove a dead member from the lists of all members at once
     #[command(alias = "force-leave")]
     Forget(OneMember),
@@ -65,7 +65,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Keys(Seal),
     /// Show which members cannot reach each other
-    Reachability(Ask),
+    Reachability(ClientOptions),
     /// Measure the round-trip times to members, or tell that between two
     Rtt(RoundTrips),
     /// List the members that are up, the nearest first
@@ -73,7 +73,7 @@ pub(crate) enum Command {
     /// Show which members own a key: the same ones on every node
     Owners(Owners),
     /// Watch the cluster live in the terminal
-    Top(Ask),
+    Top(ClientOptions),
     /// Explain captured datagrams field by field
     Decode(Decode),
     /// Print a completion script for a shell
@@ -87,7 +87,7 @@ pub(crate) enum Command {
 
 /// How to reach the agent, and how to print.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Ask {
+pub(crate) struct ClientOptions {
     /// Agent to ask: the path of its socket, or an address such as http://127.0.0.1:7980
     #[arg(long, env = "GOSSIP_AGENT", value_name = "ADDRESS")]
     pub(crate) agent: Option<String>,
@@ -129,17 +129,17 @@ pub(crate) struct Members {
     #[arg(long)]
     pub(crate) watch: bool,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// The events to print.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Events {
     /// Start with this many past events, up to 100
-    #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=PAST as u64))]
+    #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=HISTORY_LEN as u64))]
     pub(crate) last: Option<u64>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// The members whose round-trip times to measure.
@@ -152,7 +152,7 @@ pub(crate) struct RoundTrips {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) other: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// The members to list by distance.
@@ -165,7 +165,7 @@ pub(crate) struct Nearest {
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
     pub(crate) count: Option<u32>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A key, and the members that may own it.
@@ -186,7 +186,7 @@ pub(crate) struct Owners {
     #[arg(long, value_name = "KEY")]
     pub(crate) weight: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A command about one member.
@@ -196,7 +196,7 @@ pub(crate) struct OneMember {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) member: String,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// Seeds to join through.
@@ -206,7 +206,7 @@ pub(crate) struct Seeds {
     #[arg(required = true, value_name = "HOST[:PORT]")]
     pub(crate) seeds: Vec<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A change of tags. Without one, the tags are listed.
@@ -219,7 +219,7 @@ pub(crate) struct Tags {
     #[arg(long, value_name = "KEY")]
     pub(crate) remove: Vec<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A message to publish.
@@ -231,7 +231,7 @@ pub(crate) struct Publish {
     /// The message, or `-` to read it from standard input. Empty by default
     pub(crate) message: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A topic to follow.
@@ -241,7 +241,7 @@ pub(crate) struct Subscribe {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) topic: String,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A question to members.
@@ -261,7 +261,7 @@ pub(crate) struct Query {
     #[arg(long, default_value = "5s", value_parser = read::timeout)]
     pub(crate) timeout: Duration,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// Commands of the secret keys.
@@ -274,7 +274,7 @@ pub(crate) enum Seal {
         aes: bool,
     },
     /// List the keys, when they were last used, and the members without them
-    List(Ask),
+    List(ClientOptions),
     /// Add a key from a file
     Add {
         /// File with the key, or `-` for standard input
@@ -283,7 +283,7 @@ pub(crate) enum Seal {
         #[arg(long)]
         shareable: bool,
         #[command(flatten)]
-        ask: Ask,
+        ask: ClientOptions,
     },
     /// Encrypt with this key from now on
     Promote(KeyChoice),
@@ -298,7 +298,7 @@ pub(crate) enum Seal {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        ask: Ask,
+        ask: ClientOptions,
     },
 }
 
@@ -311,7 +311,7 @@ pub(crate) struct KeyChoice {
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A datagram or a capture to explain.

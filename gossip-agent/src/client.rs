@@ -23,25 +23,25 @@ use tokio::time::timeout;
 use self::messages::Messages;
 use crate::api::socket;
 use crate::api::types::Failure;
-use crate::cli::Ask;
+use crate::cli::ClientOptions;
 
 /// Longest time to reach an agent.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Longest time until an agent begins the answer to a question, for which it may ask all members. It is the longest
 /// silence within an answer, too.
-const QUESTION: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longest time until an agent begins the answer to a command, such as a join or a leave. A stream has a
 /// sign of life more often.
-const COMMAND: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Largest answer, or line of a stream, in bytes.
-const LARGEST: usize = 256 << 20;
+const MAX_RESPONSE_LEN: usize = 256 << 20;
 
 /// Reason why a command ends without success. The text says what to do next.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Fault {
+pub(crate) enum CliError {
     #[error(
         "no agent answers at {address}: start one with `gossip agent`, or name its address with --agent"
     )]
@@ -74,7 +74,7 @@ pub(crate) enum Fault {
     Output(#[from] io::Error),
 }
 
-impl Fault {
+impl CliError {
     /// Returns the exit code of the program.
     pub(crate) fn code(&self) -> u8 {
         match self {
@@ -112,16 +112,18 @@ impl Display for Address {
 
 impl Address {
     /// Reads the option `--agent`: a path, or an address with or without `http://`.
-    fn read(text: &str) -> Result<Self, Fault> {
+    fn read(text: &str) -> Result<Self, CliError> {
         if text.starts_with("https://") {
             let advice =
                 "an agent speaks HTTP without TLS: use http://, or its socket through `ssh -L`";
-            return Err(Fault::Usage(advice.to_owned()));
+            return Err(CliError::Usage(advice.to_owned()));
         }
         let host = text.strip_prefix("http://").map(|rest| rest.trim_end_matches('/'));
         match host {
             Some(host) if host.contains(':') => Ok(Self::Http(host.to_owned())),
-            Some(host) => Err(Fault::Usage(format!("{text} has no port: try http://{host}:7980"))),
+            Some(host) => {
+                Err(CliError::Usage(format!("{text} has no port: try http://{host}:7980")))
+            }
             None if text.contains(':') && !text.contains('/') => Ok(Self::Http(text.to_owned())),
             None => Ok(Self::Socket(text.into())),
         }
@@ -141,12 +143,12 @@ impl Body {
     }
 }
 
-/// Returns a text as a part of a path or of a query.
-pub(crate) fn part(text: &str) -> impl Display {
+/// Returns a text percent-encoded for a path or a query.
+pub(crate) fn url_encode(text: &str) -> impl Display {
     utf8_percent_encode(text, NON_ALPHANUMERIC)
 }
 
-/// A way to one agent. Each request has a connection of its own.
+/// A client of one agent. Each request has a connection of its own.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     address: Address,
@@ -154,7 +156,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(ask: &Ask) -> Result<Self, Fault> {
+    pub(crate) fn new(ask: &ClientOptions) -> Result<Self, CliError> {
         let address = match &ask.agent {
             Some(text) => Address::read(text)?,
             None => Address::Socket(socket::find()),
@@ -165,28 +167,33 @@ impl Client {
     }
 
     /// Asks for a value.
-    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Fault> {
-        self.ask(Method::GET, path, Body::None).await
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CliError> {
+        self.request_json(Method::GET, path, Body::None).await
     }
 
     /// Sends a request, and reads its answer as JSON.
-    pub(crate) async fn ask<T: DeserializeOwned>(
+    pub(crate) async fn request_json<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, CliError> {
         let bytes = self.bytes(method, path, body).await?;
-        serde_json::from_slice(&bytes).map_err(|error| self.strange(error))
+        serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
     }
 
     /// Sends a request that has no answer but its success.
-    pub(crate) async fn tell(&self, method: Method, path: &str, body: Body) -> Result<(), Fault> {
+    pub(crate) async fn request_unit(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<(), CliError> {
         self.bytes(method, path, body).await.map(drop)
     }
 
     /// Returns the text of a page.
-    pub(crate) async fn text(&self, path: &str) -> Result<String, Fault> {
+    pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
         let bytes = self.bytes(Method::GET, path, Body::None).await?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
@@ -197,22 +204,24 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Messages, Fault> {
+    ) -> Result<Messages, CliError> {
         Ok(Messages::new(self.clone(), self.request(method, path, body).await?))
     }
 
-    async fn bytes(&self, method: Method, path: &str, body: Body) -> Result<Vec<u8>, Fault> {
+    async fn bytes(&self, method: Method, path: &str, body: Body) -> Result<Vec<u8>, CliError> {
         self.read(self.request(method, path, body).await?).await
     }
 
     /// Reads the body of an answer.
-    async fn read(&self, response: Response<Incoming>) -> Result<Vec<u8>, Fault> {
+    async fn read(&self, response: Response<Incoming>) -> Result<Vec<u8>, CliError> {
         let (mut body, mut bytes) = (response.into_body(), Vec::new());
-        while let Some(frame) = timeout(QUESTION, body.frame()).await.map_err(|_| self.silent())? {
-            let frame = frame.map_err(|_| self.ended())?;
+        while let Some(frame) =
+            timeout(READ_TIMEOUT, body.frame()).await.map_err(|_| self.timeout_error())?
+        {
+            let frame = frame.map_err(|_| self.closed_error())?;
             bytes.extend(frame.into_data().unwrap_or_default());
-            if bytes.len() > LARGEST {
-                return Err(self.strange("an answer without an end"));
+            if bytes.len() > MAX_RESPONSE_LEN {
+                return Err(self.invalid_response("an answer without an end"));
             }
         }
         Ok(bytes)
@@ -224,7 +233,7 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Response<Incoming>, Fault> {
+    ) -> Result<Response<Incoming>, CliError> {
         let request = self.prepare(method, path, body)?;
         let response = match &self.address {
             Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
@@ -236,8 +245,8 @@ impl Client {
         let status = response.status();
         let bytes = self.read(response).await?;
         match serde_json::from_slice::<Failure>(&bytes) {
-            Ok(failure) => Err(Fault::Refused(failure.error)),
-            Err(_) => Err(self.strange(status)),
+            Ok(failure) => Err(CliError::Refused(failure.error)),
+            Err(_) => Err(self.invalid_response(status)),
         }
     }
 
@@ -246,7 +255,7 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Request<Full<Bytes>>, Fault> {
+    ) -> Result<Request<Full<Bytes>>, CliError> {
         let host = match &self.address {
             Address::Http(host) => host,
             Address::Socket(_) => "localhost",
@@ -265,7 +274,7 @@ impl Client {
             }
         };
         let refused =
-            |_| Fault::Usage("the address or the token has characters that HTTP forbids".into());
+            |_| CliError::Usage("the address or the token has characters that HTTP forbids".into());
         request.body(Full::new(bytes)).map_err(refused)
     }
 
@@ -273,38 +282,38 @@ impl Client {
         &self,
         connecting: impl Future<Output = io::Result<S>>,
         request: Request<Full<Bytes>>,
-    ) -> Result<Response<Incoming>, Fault> {
+    ) -> Result<Response<Incoming>, CliError> {
         let address = || self.address.clone();
-        let stream = match timeout(CONNECT, connecting).await {
+        let stream = match timeout(CONNECT_TIMEOUT, connecting).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
-                return Err(Fault::Forbidden { address: address() });
+                return Err(CliError::Forbidden { address: address() });
             }
-            _ => return Err(Fault::NoAgent { address: address() }),
+            _ => return Err(CliError::NoAgent { address: address() }),
         };
         let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|_| self.ended())?;
+            http1::handshake(TokioIo::new(stream)).await.map_err(|_| self.closed_error())?;
         tokio::spawn(connection);
-        let limit = if request.method() == Method::GET { QUESTION } else { COMMAND };
+        let limit = if request.method() == Method::GET { READ_TIMEOUT } else { COMMAND_TIMEOUT };
         match timeout(limit, sender.send_request(request)).await {
             Ok(Ok(response)) => Ok(response),
-            Ok(Err(error)) if error.is_parse() => Err(self.strange(error)),
-            Ok(Err(_)) => Err(self.ended()),
-            Err(_) => Err(self.silent()),
+            Ok(Err(error)) if error.is_parse() => Err(self.invalid_response(error)),
+            Ok(Err(_)) => Err(self.closed_error()),
+            Err(_) => Err(self.timeout_error()),
         }
     }
 
-    /// Returns the fault of an agent that ended a stream or an answer.
-    pub(crate) fn ended(&self) -> Fault {
-        Fault::Ended { address: self.address.clone() }
+    /// Returns the error of an agent that ended a stream or an answer.
+    pub(crate) fn closed_error(&self) -> CliError {
+        CliError::Ended { address: self.address.clone() }
     }
 
-    fn silent(&self) -> Fault {
-        Fault::Silent { address: self.address.clone() }
+    fn timeout_error(&self) -> CliError {
+        CliError::Silent { address: self.address.clone() }
     }
 
-    fn strange(&self, reason: impl Display) -> Fault {
-        Fault::NotAnAgent { address: self.address.clone(), reason: reason.to_string() }
+    fn invalid_response(&self, reason: impl Display) -> CliError {
+        CliError::NotAnAgent { address: self.address.clone(), reason: reason.to_string() }
     }
 }
 
@@ -326,6 +335,6 @@ mod tests {
 
     #[test]
     fn parts_of_paths_are_encoded() {
-        assert_eq!(part("service/web ü").to_string(), "service%2Fweb%20%C3%BC");
+        assert_eq!(url_encode("service/web ü").to_string(), "service%2Fweb%20%C3%BC");
     }
 }

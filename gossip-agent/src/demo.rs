@@ -15,9 +15,9 @@ use tokio::runtime::Runtime;
 use tokio::signal::ctrl_c;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::agent::accompany;
+use crate::agent::spawn_background_tasks;
 use crate::agent::state::Agent;
-use crate::api::patience::PATIENCE;
+use crate::api::write_timeout::WRITE_TIMEOUT;
 use crate::api::{self, Access, server};
 use crate::cli::Demo;
 
@@ -27,7 +27,7 @@ const NAMES: [&str; 5] = ["anna", "ben", "carol", "dmitri", "elif"];
 const ZONES: [&str; 3] = ["north", "south", "west"];
 
 /// Longest time for a step. On one machine a step takes a few seconds.
-const LIMIT: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for the reader to look at the page before the next step.
 const PAUSE: Duration = Duration::from_secs(8);
@@ -83,7 +83,7 @@ pub(crate) fn run(options: &Demo) -> ExitCode {
 
 /// Lets one agent fail and return, and prints the times.
 async fn measure(size: usize) -> Result<(), DemoError> {
-    let (mut cluster, met) = Cluster::meet(size, start(0, None, None).await?).await?;
+    let (mut cluster, met) = Cluster::start_all(size, start(0, None, None).await?).await?;
     let times = Times {
         agents: size,
         meet_s: seconds(met),
@@ -105,11 +105,12 @@ async fn show(size: usize, address: &str) -> Result<(), DemoError> {
     let first = start(0, None, None).await?;
     let routes = api::router(Arc::clone(&first), Access::Loopback);
     let left = first.gossip.stopped();
-    let serving = tokio::spawn(server::serve(listener, routes, PATIENCE, first.gossip.stopped()));
+    let serving =
+        tokio::spawn(server::serve(listener, routes, WRITE_TIMEOUT, first.gossip.stopped()));
 
-    introduce(page)?;
+    print_intro(page)?;
     let ended = tokio::select! {
-        ended = tell(size, first) => ended,
+        ended = print_events(size, first) => ended,
         () = left => Err(DemoError::Left),
         stopped = ctrl_c() => {
             writeln!(io::stdout(), "\n  All agents stop.")?;
@@ -124,7 +125,7 @@ async fn show(size: usize, address: &str) -> Result<(), DemoError> {
 }
 
 /// Prints how to look at the cluster.
-fn introduce(page: SocketAddr) -> io::Result<()> {
+fn print_intro(page: SocketAddr) -> io::Result<()> {
     let program = std::env::args().next().unwrap_or_else(|| "gossip".into());
     writeln!(
         io::stdout(),
@@ -141,27 +142,30 @@ fn introduce(page: SocketAddr) -> io::Result<()> {
 }
 
 /// Prints a line for each thing that happens.
-async fn tell(size: usize, first: Arc<Agent>) -> Result<(), DemoError> {
+async fn print_events(size: usize, first: Arc<Agent>) -> Result<(), DemoError> {
     let begin = Instant::now();
-    let say =
+    let print_line =
         |text: String| writeln!(io::stdout(), "{:>7.1} s  {text}", begin.elapsed().as_secs_f64());
-    let (mut cluster, met) = Cluster::meet(size, first).await?;
-    say(format!("{size} agents have met, after {}.", words(met)))?;
+    let (mut cluster, met) = Cluster::start_all(size, first).await?;
+    print_line(format!("{size} agents have met, after {}.", words(met)))?;
     cluster.agents[0].gossip.keys().set(Scope::Shared, "greeting", "hello")?;
     for round in 0.. {
         let victim = victim(round, size);
         let name = name(victim);
         sleep(PAUSE).await;
-        say(format!("{name} is killed, without time to say goodbye."))?;
+        print_line(format!("{name} is killed, without time to say goodbye."))?;
         let noticed = cluster.kill(victim).await?;
         let accusers = cluster.accusers(victim);
-        say(format!("All others agree after {} that {name} is dead. {accusers}", words(noticed)))?;
+        print_line(format!(
+            "All others agree after {} that {name} is dead. {accusers}",
+            words(noticed)
+        ))?;
         sleep(PAUSE).await;
         let returned = cluster.restart(victim).await?;
-        say(format!("{name} is started again. All know it after {}.", words(returned)))?;
+        print_line(format!("{name} is started again. All know it after {}.", words(returned)))?;
         cluster.agents[victim].gossip.topic(TOPIC).try_publish(format!("{name} is back"))?;
         if round == 0 {
-            say("The next one follows. This goes on until you press Ctrl-C.".into())?;
+            print_line("The next one follows. This goes on until you press Ctrl-C.".into())?;
         }
     }
     Ok(())
@@ -174,7 +178,7 @@ struct Cluster {
 
 impl Cluster {
     /// Starts the others, and returns how long it took until all had met.
-    async fn meet(size: usize, first: Arc<Agent>) -> Result<(Self, Duration), DemoError> {
+    async fn start_all(size: usize, first: Arc<Agent>) -> Result<(Self, Duration), DemoError> {
         let begin = Instant::now();
         let mut agents = vec![first];
         for number in 1..size {
@@ -182,12 +186,12 @@ impl Cluster {
         }
         for agent in &agents {
             let met = agent.gossip.until(move |node| node.live_peer_count() == size - 1);
-            within_limit("meet", met).await?;
+            with_timeout("meet", met).await?;
         }
         Ok((Self { agents }, begin.elapsed()))
     }
 
-    /// Stops an agent without a farewell, and returns how long it took until all others held it dead.
+    /// Stops an agent without leaving, and returns how long it took until all others held it dead.
     async fn kill(&mut self, victim: usize) -> Result<Duration, DemoError> {
         let begin = Instant::now();
         let id = self.agents[victim].gossip.id();
@@ -213,7 +217,7 @@ impl Cluster {
         self.until_others("notice the return", victim, is_back).await?;
         let knows_all =
             self.agents[victim].gossip.until(move |node| node.live_peer_count() == others);
-        within_limit("meet again", knows_all).await?;
+        with_timeout("meet again", knows_all).await?;
         Ok(begin.elapsed())
     }
 
@@ -225,7 +229,7 @@ impl Cluster {
     ) -> Result<(), DemoError> {
         for (number, agent) in self.agents.iter().enumerate() {
             if number != victim {
-                within_limit(step, agent.gossip.until(condition.clone())).await?;
+                with_timeout(step, agent.gossip.until(condition.clone())).await?;
             }
         }
         Ok(())
@@ -259,15 +263,15 @@ async fn start(
         builder = builder.id(id);
     }
     let agent = Agent::new(builder.start().await?, CLUSTER.into(), PathBuf::new());
-    accompany(&agent);
+    spawn_background_tasks(&agent);
     Ok(agent)
 }
 
-async fn within_limit(
+async fn with_timeout(
     step: &'static str,
     done: impl Future<Output = bool>,
 ) -> Result<(), DemoError> {
-    match timeout(LIMIT, done).await {
+    match timeout(STEP_TIMEOUT, done).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(DemoError::Left),
         Err(_) => Err(DemoError::Slow(step)),

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// Longest time for a condition.
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const GOSSIP: &str = env!("CARGO_BIN_EXE_gossip");
 
@@ -46,7 +46,7 @@ impl Agent {
         let agent = Self { process, directory, address };
         let begun = Instant::now();
         while !agent.run(&["info"]).status.success() {
-            assert!(begun.elapsed() < LIMIT, "{name} does not answer");
+            assert!(begun.elapsed() < TIMEOUT, "{name} does not answer");
         }
         agent
     }
@@ -78,8 +78,8 @@ impl Agent {
     }
 
     /// Runs a command that fails, and returns its exit code and the fault.
-    fn fault(&self, arguments: &[&str]) -> (i32, String) {
-        fault(&self.run(arguments))
+    fn run_failing(&self, arguments: &[&str]) -> (i32, String) {
+        run_failing(&self.run(arguments))
     }
 
     /// Begins a command that prints a JSON object per line.
@@ -93,7 +93,7 @@ impl Agent {
     }
 
     /// Waits until this many members are up.
-    fn meet(&self, members: usize) {
+    fn wait_for_members(&self, members: usize) {
         let lists = self.stream(&["members", "--status", "up", "--watch"]);
         lists.until(|list| list["members"].as_array().unwrap().len() == members);
     }
@@ -115,7 +115,7 @@ struct Stream {
 impl Stream {
     /// Reads lines until one meets the condition, and returns their number.
     fn until(&self, condition: impl Fn(&Value) -> bool) -> usize {
-        let end = Instant::now() + LIMIT;
+        let end = Instant::now() + TIMEOUT;
         let mut last = String::new();
         for number in 1.. {
             let left = end.saturating_duration_since(Instant::now());
@@ -139,7 +139,7 @@ impl Drop for Stream {
     }
 }
 
-fn fault(output: &Output) -> (i32, String) {
+fn run_failing(output: &Output) -> (i32, String) {
     assert!(output.stdout.is_empty(), "{output:?}");
     let text = String::from_utf8(output.stderr.clone()).unwrap();
     assert_eq!(text.lines().count(), 1, "a fault is one line: {text}");
@@ -150,22 +150,22 @@ fn fault(output: &Output) -> (i32, String) {
 fn members_are_listed_filtered_and_explained() {
     let alice = Agent::start("alice", &["--tag", "zone=a"]);
     let bob = Agent::start("bob", &["--tag", "zone=b", "--join", &alice.address]);
-    bob.meet(2);
-    alice.meet(2);
+    bob.wait_for_members(2);
+    alice.wait_for_members(2);
     let table = alice.text(&["members"]);
     assert!(table.contains("alice *") && table.contains("zone=b"), "{table}");
     let found = alice.json(&["members", "--tag", "zone=b", "--name", "bo"]);
     assert_eq!(found["members"].as_array().unwrap().len(), 1);
     assert_eq!(found["members"][0]["name"], "bob");
     assert_eq!(alice.json(&["info"])["members"]["up"], 2);
-    let (code, text) = alice.fault(&["why", "\u{1b}[2Jcarol"]);
+    let (code, text) = alice.run_failing(&["why", "\u{1b}[2Jcarol"]);
     assert_eq!((code, text.contains("called \\u{1b}[2Jcarol")), (1, true), "{text}");
     assert_eq!(alice.text(&["why", "bob"]), "bob is up: nobody accuses it\n");
     let why = alice.json(&["why", "bob"]);
     assert_eq!(why["member"]["name"], "bob");
     assert_eq!((&why["accusers"], &why["suspected_s"]), (&Value::Array(Vec::new()), &0.0.into()));
     assert_eq!(alice.json(&["rtt", "bob"])["members"][0]["name"], "bob");
-    assert_eq!(alice.fault(&["rtt", "carol"]).0, 1);
+    assert_eq!(alice.run_failing(&["rtt", "carol"]).0, 1);
     let events = alice.stream(&["events", "--last", "100"]);
     events.until(|event| event["member"]["name"] == "bob");
     let dead = alice.stream(&["members", "--watch", "--status", "failed"]);
@@ -181,8 +181,8 @@ fn members_are_listed_filtered_and_explained() {
 fn keys_and_messages_reach_other_agents() {
     let alice = Agent::start("alice", &[]);
     let bob = Agent::start("bob", &["--join", &alice.address]);
-    bob.meet(2);
-    alice.meet(2);
+    bob.wait_for_members(2);
+    alice.wait_for_members(2);
     let mut changes = bob.stream(&["kv", "watch", "service/"]);
     changes.until(|change| change["change"] == "ready");
     let mut set = alice.command(&["kv", "set", "service/web", "-"]);
@@ -192,12 +192,12 @@ fn keys_and_messages_reach_other_agents() {
     changes.until(|change| change["key"]["text"] == "service/web");
     assert_eq!(bob.run(&["kv", "get", "service/web"]).stdout, b"up\xff");
     bob.text(&["kv", "rm", "service/web"]);
-    assert_eq!(bob.fault(&["kv", "get", "service/web"]).0, 1);
+    assert_eq!(bob.run_failing(&["kv", "get", "service/web"]).0, 1);
 
     let mut large = alice.command(&["kv", "set", "large", "-"]);
     let mut large = large.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     large.stdin.take().unwrap().write_all(&vec![0; 8 << 20]).unwrap();
-    let (code, text) = fault(&large.wait_with_output().unwrap());
+    let (code, text) = run_failing(&large.wait_with_output().unwrap());
     assert_eq!((code, text.contains("larger than the limit")), (1, true), "{text}");
 
     alice.text(&["kv", "set", "--own", "port", "80"]);
@@ -217,7 +217,7 @@ fn message_is_empty_by_default() {
         if let Ok(line) = messages.lines.try_recv() {
             break serde_json::from_str(&line).unwrap();
         }
-        assert!(begun.elapsed() < LIMIT, "no message arrives");
+        assert!(begun.elapsed() < TIMEOUT, "no message arrives");
     };
     assert_eq!(message["payload"]["text"], "");
     alice.text(&["publish", "deploy", ""]);
@@ -229,21 +229,21 @@ fn tags_change_and_are_refused() {
     alice.text(&["tags", "role=db", "--remove", "zone"]);
     let tags = alice.json(&["tags"]);
     assert_eq!((&tags["role"], &tags["zone"]), (&"db".into(), &Value::Null));
-    assert_eq!(alice.fault(&["tags", "role"]).0, 2);
+    assert_eq!(alice.run_failing(&["tags", "role"]).0, 2);
     alice.text(&["leave"]);
-    assert_eq!(alice.fault(&["info"]).0, 3);
+    assert_eq!(alice.run_failing(&["info"]).0, 3);
 }
 
 #[test]
 fn members_of_one_name_are_told_apart_by_id() {
     let alice = Agent::start("twin", &[]);
     let other = Agent::start("twin", &["--join", &alice.address]);
-    alice.meet(2);
-    let (code, text) = alice.fault(&["kv", "get", "port", "--own=twin"]);
+    alice.wait_for_members(2);
+    let (code, text) = alice.run_failing(&["kv", "get", "port", "--own=twin"]);
     let id = other.json(&["info"])["id"].as_str().unwrap().to_owned();
     assert!(alice.text(&["members"]).contains(&format!("twin ({}) ", &id[..8])));
     assert!(code == 1 && text.contains(&id[..8]), "{text}");
-    let (code, text) = alice.fault(&["kv", "get", "port", &format!("--own={}", &id[..8])]);
+    let (code, text) = alice.run_failing(&["kv", "get", "port", &format!("--own={}", &id[..8])]);
     assert!(code == 1 && text.contains("no key port"), "{text}");
 }
 
@@ -277,7 +277,7 @@ fn missing_agent_has_advice_and_its_own_code() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("none.sock");
     let output = Command::new(GOSSIP).args(["members", "--agent"]).arg(&socket).output().unwrap();
-    let (code, text) = fault(&output);
+    let (code, text) = run_failing(&output);
     assert_eq!(code, 3);
     assert!(text.contains("none.sock") && text.contains("gossip agent"), "{text}");
 }
@@ -352,7 +352,7 @@ fn members_are_chosen_by_key_and_by_distance() {
     let a = start("a", "eu/1", "web & more", &[]);
     let others = [("b", "eu/1"), ("c", "us/1"), ("d", "eu/2")]
         .map(|(name, zone)| start(name, zone, "cache=1", &["--join", &a.address]));
-    others.iter().chain([&a]).for_each(|agent| agent.meet(4));
+    others.iter().chain([&a]).for_each(|agent| agent.wait_for_members(4));
     let names = |agent: &Agent, arguments: &[&str]| -> String {
         let list = agent.json(arguments);
         list["members"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
@@ -368,13 +368,13 @@ fn members_are_chosen_by_key_and_by_distance() {
     }
     let begun = Instant::now();
     while !a.run(&["rtt", "c", "d"]).status.success() {
-        assert!(begun.elapsed() < LIMIT, "{:?}", a.fault(&["rtt", "c", "d"]));
+        assert!(begun.elapsed() < TIMEOUT, "{:?}", a.run_failing(&["rtt", "c", "d"]));
     }
     assert!(a.text(&["rtt", "c", "d"]).ends_with("s between c and d\n"));
-    assert!(a.fault(&["rtt", "c", "e"]).1.contains("no live member is called e"));
-    assert_eq!(a.fault(&["owners", "1", "--tag", "role=none"]).0, 1);
+    assert!(a.run_failing(&["rtt", "c", "e"]).1.contains("no live member is called e"));
+    assert_eq!(a.run_failing(&["owners", "1", "--tag", "role=none"]).0, 1);
     let notes = a.run(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
     let notes = String::from_utf8(notes).unwrap();
     assert!(notes.contains("the tag `zoen`") && notes.contains("is no weight"), "{notes}");
-    assert!(a.fault(&["nearest", "--tag", "role"]).1.contains("KEY=VALUE"));
+    assert!(a.run_failing(&["nearest", "--tag", "role"]).1.contains("KEY=VALUE"));
 }

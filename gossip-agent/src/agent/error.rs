@@ -45,7 +45,7 @@ impl AgentError {
         }
     }
 
-    /// Returns a way out of an error that the system reports.
+    /// Returns advice for an error that the system reports.
     pub(super) fn advice(&self) -> &'static str {
         let sources = successors(self.source(), |&error| error.source());
         let kind = sources.filter_map(|error| error.downcast_ref()).map(io::Error::kind).last();

@@ -17,10 +17,10 @@ use tracing_subscriber::{Layer, Registry, fmt, reload};
 use crate::cli::LogFormat;
 
 /// Number of lines that wait for a slow terminal or pipe. Further ones are dropped and counted.
-const LINES: usize = 10_000;
+const MAX_QUEUED_LINES: usize = 10_000;
 
 /// Longest time to wait for the last lines at the end.
-const LAST_LINES: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The log of this process. Dropping it waits for the last lines.
 pub(super) struct Log(Lines);
@@ -50,7 +50,7 @@ impl Drop for Log {
         let (done, last) = sync_channel(1);
         if self.0.queue.try_send(Line::Last(done)).is_ok() {
             // A terminal that shows nothing may be stopped for good.
-            let _ = last.recv_timeout(LAST_LINES);
+            let _ = last.recv_timeout(FLUSH_TIMEOUT);
         }
     }
 }
@@ -82,7 +82,7 @@ enum Line {
 
 impl Lines {
     fn start(format: LogFormat) -> io::Result<Self> {
-        let (queue, lines) = sync_channel(LINES);
+        let (queue, lines) = sync_channel(MAX_QUEUED_LINES);
         let lost = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&lost);
         let thread = thread::Builder::new().name("gossip-log".into());
@@ -119,13 +119,13 @@ fn write_all(
         }
         let lost = lost.swap(0, Ordering::Relaxed);
         if lost > 0 {
-            let _ = writeln!(output, "{}", gap(lost, format));
+            let _ = writeln!(output, "{}", dropped_lines_notice(lost, format));
         }
     }
 }
 
 /// Returns the line in place of lost ones, with the fields of the others.
-fn gap(lost: usize, format: LogFormat) -> String {
+fn dropped_lines_notice(lost: usize, format: LogFormat) -> String {
     let message = format!("{lost} lines of the log are lost");
     let timestamp = humantime::format_rfc3339_micros(SystemTime::now()).to_string();
     match format {
@@ -159,7 +159,8 @@ mod tests {
 
     #[test]
     fn gap_in_json_is_an_object() {
-        let gap: serde_json::Value = serde_json::from_str(&gap(3, LogFormat::Json)).unwrap();
+        let gap: serde_json::Value =
+            serde_json::from_str(&dropped_lines_notice(3, LogFormat::Json)).unwrap();
         assert_eq!(gap["fields"]["message"], "3 lines of the log are lost");
     }
 }

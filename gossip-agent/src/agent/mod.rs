@@ -23,26 +23,26 @@ use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use crate::api::patience::PATIENCE;
+use crate::api::write_timeout::WRITE_TIMEOUT;
 use crate::api::{Access, router, server, socket};
 use crate::cli::{AgentOptions, LogFormat};
-use crate::command::note;
+use crate::command::print_stderr;
 use crate::dns;
 use error::AgentError;
 use handlers::Handlers;
 use logs::{Log, LogLevel};
-use members::{inquiry, watcher};
+use members::{diagnostics, watcher};
 use reload::Reloader;
 use settings::{Settings, check, http};
 use state::Agent;
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.
-const SAME_SIGNAL: Duration = Duration::from_millis(500);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// Runs an agent until it has left its cluster or is stopped.
 pub(crate) fn run(options: &AgentOptions) -> ExitCode {
     start(options).unwrap_or_else(|error| {
-        note(format_args!("error: {}{}", Report(&error), error.advice()));
+        print_stderr(format_args!("error: {}{}", Report(&error), error.advice()));
         if options.check { ExitCode::from(2) } else { error.exit_code() }
     })
 }
@@ -105,7 +105,7 @@ async fn serve(
         tracing::info!("the HTTP interface is http://{}", listener.local_addr()?);
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         let routes = router(Arc::clone(&agent), access);
-        servers.spawn(server::serve(listener, routes, PATIENCE, stopped()));
+        servers.spawn(server::serve(listener, routes, WRITE_TIMEOUT, stopped()));
     }
     if let Some(server) = dns {
         tracing::info!("the DNS server answers at {}", server.address()?);
@@ -113,7 +113,7 @@ async fn serve(
     }
     let mut handlers = Handlers::default();
     handlers.replace(&agent, &settings.handlers);
-    accompany(&agent);
+    spawn_background_tasks(&agent);
     let options = options.clone();
     let result = until_stopped(Reloader { agent, options, settings, level, handlers }).await;
     servers.join_all().await;
@@ -121,9 +121,9 @@ async fn serve(
 }
 
 /// Starts the tasks that an agent has beside its API. They end with the node.
-pub(crate) fn accompany(agent: &Arc<Agent>) {
-    tokio::spawn(inquiry::measure(Arc::clone(agent)));
-    tokio::spawn(inquiry::answer(Arc::clone(agent)));
+pub(crate) fn spawn_background_tasks(agent: &Arc<Agent>) {
+    tokio::spawn(diagnostics::measure_rtts(Arc::clone(agent)));
+    tokio::spawn(diagnostics::answer_queries(Arc::clone(agent)));
     tokio::spawn(watcher::watch(Arc::clone(agent)));
 }
 
@@ -160,12 +160,12 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        if first_signal.is_some_and(|signal| signal.elapsed() < SAME_SIGNAL) {
+        if first_signal.is_some_and(|signal| signal.elapsed() < SIGNAL_DEBOUNCE) {
             continue;
         }
         first_signal.get_or_insert_with(Instant::now);
         notify(&[NotifyState::Stopping]);
-        if agent.ends() {
+        if agent.is_stopping() {
             tracing::info!("the agent stops without leaving");
             drop(agent.gossip.shutdown());
         } else {
@@ -175,7 +175,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     }
     agent.gossip.shutdown().await;
     reloader.handlers.finish([&mut terminate, &mut interrupt]).await;
-    if agent.ends() { Ok(()) } else { Err(AgentError::Stopped) }
+    if agent.is_stopping() { Ok(()) } else { Err(AgentError::Stopped) }
 }
 
 /// Tells the service manager, if there is one.

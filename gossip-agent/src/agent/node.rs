@@ -23,14 +23,14 @@ pub(super) async fn start(settings: &Settings, runtime: &Handle) -> Result<Gossi
             builder = builder.snapshot(path.join("snapshot")).keys_file(path.join("keys"));
         }
         match runtime.spawn(builder.start()).await.map_err(io::Error::other)? {
-            Err(Error::NoPort { name }) if leave_out(&mut seeds, &name) => {}
-            result => return result.map_err(|error| name_setting(settings, error)),
+            Err(Error::NoPort { name }) if remove_invalid_seed(&mut seeds, &name) => {}
+            result => return result.map_err(|error| attribute_to_setting(settings, error)),
         }
     }
 }
 
 /// Leaves out a wrong seed if others remain.
-pub(super) fn leave_out(seeds: &mut Vec<String>, name: &str) -> bool {
+pub(super) fn remove_invalid_seed(seeds: &mut Vec<String>, name: &str) -> bool {
     let is_one_of_many = seeds.len() > 1 && seeds.iter().any(|seed| seed == name);
     if is_one_of_many {
         tracing::warn!("`join`: `{name}` is not a valid address, and is ignored");
@@ -53,7 +53,7 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
         }
         result => result,
     };
-    result.map(drop).map_err(|error| name_setting(settings, error))
+    result.map(drop).map_err(|error| attribute_to_setting(settings, error))
 }
 
 /// Sets all options but the seeds and the files of the node.
@@ -62,7 +62,7 @@ fn configure(builder: Builder, settings: &Settings) -> Builder {
         builder.cluster(&settings.cluster).tags(settings.tags.clone()).config(settings.config());
     if let Some(address) = &settings.advertise {
         builder = builder.advertise(address);
-    } else if settings.join.is_empty() && is_anywhere(&settings.bind) {
+    } else if settings.join.is_empty() && is_wildcard(&settings.bind) {
         // The library takes such a node for a mistake. An agent prints its port, and looks for its address itself.
         builder = builder.advertise("localhost");
     }
@@ -73,7 +73,7 @@ fn configure(builder: Builder, settings: &Settings) -> Builder {
 }
 
 /// Names the setting that the library refuses.
-fn name_setting(settings: &Settings, error: Error) -> AgentError {
+fn attribute_to_setting(settings: &Settings, error: Error) -> AgentError {
     let setting = match &error {
         Error::NoPort { name } | Error::Resolve { name, .. } => match name {
             name if *name == settings.bind => "bind",
@@ -89,7 +89,7 @@ fn name_setting(settings: &Settings, error: Error) -> AgentError {
 }
 
 /// Returns whether an address is any of this machine, with any port.
-fn is_anywhere(bind: &str) -> bool {
+fn is_wildcard(bind: &str) -> bool {
     let bind: Result<SocketAddr, _> = bind.parse();
     bind.is_ok_and(|bind| bind.ip().is_unspecified() && bind.port() == 0)
 }

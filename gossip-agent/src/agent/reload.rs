@@ -25,7 +25,7 @@ pub(super) struct Reloader {
 type Outcome = Result<String, String>;
 
 impl Reloader {
-    /// Reads the settings again, and returns and logs what changed. A fault in them changes nothing.
+    /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> String {
         let new = match Settings::read(&self.options) {
             Ok(new) => new,
@@ -102,7 +102,7 @@ impl Reloader {
         let mut seeds = new.clone();
         while let Err(error) = self.agent.gossip.set_seeds(&seeds) {
             match error {
-                Error::NoPort { name } if node::leave_out(&mut seeds, &name) => {}
+                Error::NoPort { name } if node::remove_invalid_seed(&mut seeds, &name) => {}
                 error => return Err(format!("seeds: {}", Report(&error))),
             }
         }

@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
 use tokio::sync::Semaphore;
 
+use super::members::cache::{MemberCache, fingerprint};
 use super::members::events::{Events, event};
-use super::members::memory::{Memory, mark};
 use super::members::name_of;
 use crate::api::types;
 
 /// Number of streams that readers may follow at a time.
-const STREAMS: usize = 1_100;
+const MAX_STREAMS: usize = 1_100;
 
-/// The node, and the memory of the agent beside it.
+/// The node, and the agent's own state.
 pub(crate) struct Agent {
     pub(crate) gossip: Gossip,
     pub(crate) cluster: String,
@@ -27,17 +27,17 @@ pub(crate) struct Agent {
     pub(crate) events: Events,
     /// A permit for each stream.
     pub(crate) streams: Arc<Semaphore>,
-    /// Held while the agent measures how fast news has spread.
+    /// Held while the agent measures the propagation time of an update.
     pub(super) measuring: tokio::sync::Mutex<()>,
-    memory: Mutex<Memory>,
+    cache: Mutex<MemberCache>,
     /// Whether somebody asked the agent to end.
-    ends: AtomicBool,
+    is_stopping: AtomicBool,
     /// Whether somebody has listed the members since the last measurement.
     was_listed: AtomicBool,
 }
 
 /// Time in which a new member learns all that the others know.
-const ACQUAINTANCE: Duration = Duration::from_secs(2);
+const JOIN_SYNC_TIME: Duration = Duration::from_secs(2);
 
 impl Agent {
     pub(crate) fn new(gossip: Gossip, cluster: String, socket: PathBuf) -> Arc<Self> {
@@ -49,23 +49,23 @@ impl Agent {
             socket,
             started: Instant::now(),
             events: Events::new(),
-            streams: Arc::new(Semaphore::new(STREAMS)),
+            streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             measuring: tokio::sync::Mutex::default(),
-            memory: Mutex::default(),
-            ends: AtomicBool::new(false),
+            cache: Mutex::default(),
+            is_stopping: AtomicBool::new(false),
             was_listed: AtomicBool::new(false),
         })
     }
 
     /// Leaves the cluster, which ends the agent.
     pub(crate) fn leave(&self) -> Pending<()> {
-        self.ends.store(true, Ordering::Relaxed);
+        self.is_stopping.store(true, Ordering::Relaxed);
         self.gossip.leave()
     }
 
-    /// Returns whether somebody asked the agent to end. Otherwise a fault ended it.
-    pub(super) fn ends(&self) -> bool {
-        self.ends.load(Ordering::Relaxed)
+    /// Returns whether somebody asked the agent to end. Otherwise an error ended it.
+    pub(super) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
     }
 
     /// Changes tags of the node, all at once or none.
@@ -83,7 +83,7 @@ impl Agent {
             tags.insert(key, value);
         }
         self.gossip.set_meta(&tags.to_meta())?;
-        self.events.tell(self.member_event("member-updated", &self.gossip.local()));
+        self.events.publish(self.member_event("member-updated", &self.gossip.local()));
         Ok(())
     }
 
@@ -105,8 +105,8 @@ impl Agent {
         let (id, status) = (member.id(), member.status());
         // The cluster knows when a member departed, even if that was before this agent started.
         let departed = (!status.is_live()).then(|| self.gossip.read(|node| node.absence(&id)));
-        let memory = self.memory();
-        let seen = memory.get(&id);
+        let cache = self.cache();
+        let seen = cache.get(&id);
         let since =
             seen.filter(|seen| seen.member.status() == status).map(|seen| seen.since.elapsed());
         types::Member {
@@ -124,7 +124,7 @@ impl Agent {
 
     /// Returns the name of a member, even of one that is forgotten by now.
     pub(crate) fn name(&self, id: &NodeId) -> String {
-        self.memory().name(id).unwrap_or_else(|| format!("{id:.8}"))
+        self.cache().name(id).unwrap_or_else(|| format!("{id:.8}"))
     }
 
     /// Replaces the first occurrence of a member's id with its name. Its tags follow, and may hold ids as well.
@@ -134,15 +134,15 @@ impl Agent {
 
     /// Returns an event about the present state of a member, and remembers this state.
     pub(super) fn member_event(&self, kind: &str, member: &Member) -> types::Event {
-        self.remember(member);
+        self.update_cache(member);
         let text = self.with_name(member.to_string(), &member.id());
         types::Event { member: Some(self.describe(member)), ..event(kind, text) }
     }
 
     /// Remembers the present state of a member, and warns if another live member has its name: commands that take a
     /// name refuse it then.
-    pub(super) fn remember(&self, member: &Member) {
-        let Some(other) = self.memory().see(member) else { return };
+    pub(super) fn update_cache(&self, member: &Member) {
+        let Some(other) = self.cache().update(member) else { return };
         // A member that takes the place of another one has its address.
         if other.address() != member.address() {
             let text = format!(
@@ -152,45 +152,48 @@ impl Agent {
                 member.id()
             );
             tracing::warn!("{text}");
-            self.events.tell(event("warning", text));
+            self.events.publish(event("warning", text));
         }
     }
 
     /// Returns the ids of all members that the agent remembers.
-    pub(super) fn known(&self) -> Vec<NodeId> {
-        self.memory().ids().copied().collect()
+    pub(super) fn known_ids(&self) -> Vec<NodeId> {
+        self.cache().ids().copied().collect()
     }
 
     /// Returns a member as the agent last saw it.
-    pub(super) fn last(&self, id: &NodeId) -> Option<Member> {
-        self.memory().get(id).map(|seen| seen.member.clone())
+    pub(super) fn last_seen(&self, id: &NodeId) -> Option<Member> {
+        self.cache().get(id).map(|seen| seen.member.clone())
     }
 
     /// Forgets a member, and returns what the agent knew of it.
     pub(super) fn forget(&self, id: &NodeId) -> Option<types::Member> {
-        let last = self.describe(&self.last(id)?);
-        self.memory().forget(id);
+        let last = self.describe(&self.last_seen(id)?);
+        self.cache().forget(id);
         Some(last)
     }
 
-    /// Returns for how long the agent has known a member in the state with this mark, if it does.
+    /// Returns for how long the agent has known a member in the state with this fingerprint, if it does.
     pub(super) fn age(&self, id: &NodeId, state: u64) -> Option<Duration> {
-        let memory = self.memory();
-        memory.get(id).filter(|seen| mark(&seen.member) == state).map(|seen| seen.changed.elapsed())
+        let cache = self.cache();
+        cache
+            .get(id)
+            .filter(|seen| fingerprint(&seen.member) == state)
+            .map(|seen| seen.changed.elapsed())
     }
 
     /// Returns whether the agent knew a member at that moment, and for a while before.
-    pub(super) fn knew(&self, id: &NodeId, at: Instant) -> bool {
-        self.memory().get(id).is_some_and(|seen| seen.met + ACQUAINTANCE < at)
+    pub(super) fn knew_at(&self, id: &NodeId, at: Instant) -> bool {
+        self.cache().get(id).is_some_and(|seen| seen.first_seen + JOIN_SYNC_TIME < at)
     }
 
     /// Notes the time after which a member answered.
-    pub(super) fn sample(&self, id: &NodeId, rtt: Duration) {
-        self.memory().sample(id, rtt);
+    pub(super) fn record_rtt(&self, id: &NodeId, rtt: Duration) {
+        self.cache().record_rtt(id, rtt);
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, MemberCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -208,7 +211,7 @@ mod tests {
         let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test").tags([("name", "anna")]);
         let agent = Agent::new(builder.start().await.unwrap(), "test".into(), PathBuf::new());
         let id = agent.gossip.id();
-        agent.remember(&agent.gossip.local());
+        agent.update_cache(&agent.gossip.local());
         assert_eq!(agent.forget(&id).unwrap().name, "anna");
         assert_eq!((agent.name(&id).as_str(), agent.forget(&id)), ("anna", None));
         assert_eq!(agent.name(&NodeId::from_u128(1 << 96)), "00000001");

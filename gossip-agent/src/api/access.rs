@@ -9,7 +9,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq;
 
-use super::error::Refusal;
+use super::error::ApiError;
 use super::input::header;
 
 /// The requests that a listener admits.
@@ -24,7 +24,7 @@ pub(crate) enum Access {
 }
 
 impl Access {
-    fn admits(&self, headers: &HeaderMap) -> Result<(), Refusal> {
+    fn admits(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         match self {
             Self::Socket => Ok(()),
             Self::Loopback => check_page(headers),
@@ -43,16 +43,16 @@ pub(super) async fn check(access: Access, request: Request, next: Next) -> Respo
 
 /// Refuses the pages of others in a browser on this machine. Their name may resolve to this machine (DNS
 /// rebinding), or they may send forms to it.
-fn check_page(headers: &HeaderMap) -> Result<(), Refusal> {
+fn check_page(headers: &HeaderMap) -> Result<(), ApiError> {
     let host = header(headers, "host").unwrap_or_default();
     if !is_loopback(host) {
         let text = "the header Host must name this machine, as in http://127.0.0.1:7980";
-        return Err(Refusal::new(StatusCode::FORBIDDEN, text));
+        return Err(ApiError::new(StatusCode::FORBIDDEN, text));
     }
     let is_own = |origin: &str| origin.strip_prefix("http://") == Some(host);
     if headers.contains_key("origin") && !header(headers, "origin").is_some_and(is_own) {
         let text = "pages of others may not use the agent: set a token, and send it";
-        return Err(Refusal::new(StatusCode::FORBIDDEN, text));
+        return Err(ApiError::new(StatusCode::FORBIDDEN, text));
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ pub(crate) fn is_loopback(host: &str) -> bool {
         || name.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-fn check_token(headers: &HeaderMap, token: &str) -> Result<(), Refusal> {
+fn check_token(headers: &HeaderMap, token: &str) -> Result<(), ApiError> {
     let given = header(headers, "authorization").and_then(|text| text.split_once(' '));
     let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
     let text = match given {
@@ -76,7 +76,7 @@ fn check_token(headers: &HeaderMap, token: &str) -> Result<(), Refusal> {
         Some(_) => "the token is wrong: compare it with --token of the agent",
         None => "a token is missing: send `Authorization: Bearer TOKEN`, or set GOSSIP_TOKEN",
     };
-    Err(Refusal::new(StatusCode::UNAUTHORIZED, text))
+    Err(ApiError::new(StatusCode::UNAUTHORIZED, text))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Refusals of the control API.
+//! Errors of the control API.
 
 use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
@@ -9,26 +9,26 @@ use gossip_tokio::{CommandError, SealError};
 use super::types::Failure;
 use crate::agent::state::Agent;
 
-/// A request that fails, with the reason and a way out.
+/// A request that fails, with the reason and advice.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) error: String,
 }
 
-pub(crate) type Answer<T> = Result<T, Refusal>;
+pub(crate) type ApiResult<T> = Result<T, ApiError>;
 
-impl Refusal {
+impl ApiError {
     pub(crate) fn new(status: StatusCode, error: impl Into<String>) -> Self {
         Self { status, error: error.into() }
     }
 
-    pub(crate) fn bad(error: impl Into<String>) -> Self {
+    pub(crate) fn bad_request(error: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, error)
     }
 
     /// Explains a refused change of the keys. It names the member that is in the way.
-    pub(super) fn of_seal(agent: &Agent, error: SealError) -> Self {
+    pub(super) fn from_seal_error(agent: &Agent, error: SealError) -> Self {
         let (status, advice) = match error {
             SealError::Unknown(_) => (StatusCode::NOT_FOUND, ": list the keys first"),
             SealError::NotAccepted { .. } | SealError::NotSealing { .. } => {
@@ -48,7 +48,7 @@ impl Refusal {
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let mut response = (self.status, Json(Failure { error: self.error })).into_response();
         if self.status == StatusCode::UNAUTHORIZED {
@@ -58,7 +58,7 @@ impl IntoResponse for Refusal {
     }
 }
 
-impl From<CommandError> for Refusal {
+impl From<CommandError> for ApiError {
     fn from(error: CommandError) -> Self {
         let status = match error {
             CommandError::UnknownMember => StatusCode::NOT_FOUND,

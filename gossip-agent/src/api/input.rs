@@ -1,4 +1,4 @@
-//! The parts of requests. Their faults are answered in JSON, as all others are.
+//! The parts of requests. Their errors are answered in JSON, as all others are.
 
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
@@ -7,7 +7,7 @@ use base64ct::{Base64, Encoding};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-use super::error::Refusal;
+use super::error::ApiError;
 use super::types;
 
 /// Largest body, in bytes: a value of a key or a message.
@@ -26,50 +26,52 @@ pub(super) struct Options<T>(pub(super) T);
 pub(super) struct Name<T>(pub(super) T);
 
 impl<S: Send + Sync> FromRequest<S> for Payload {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request(request: Request, state: &S) -> Result<Self, Refusal> {
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         match Bytes::from_request(request, state).await {
             Ok(bytes) => Ok(Self(bytes)),
             Err(error) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {
                 let text = format!("the body is larger than the limit of {MAX_BODY} bytes");
-                Err(Refusal::new(error.status(), text))
+                Err(ApiError::new(error.status(), text))
             }
-            Err(error) => Err(Refusal::new(error.status(), error.body_text())),
+            Err(error) => Err(ApiError::new(error.status(), error.body_text())),
         }
     }
 }
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Input<T> {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request(request: Request, state: &S) -> Result<Self, Refusal> {
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let Payload(bytes) = Payload::from_request(request, state).await?;
         // Some editors and shells write a byte-order mark before a text.
         let input = serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes));
-        input.map(Self).map_err(|error| Refusal::bad(format!("the body is wrong: {error}")))
+        input
+            .map(Self)
+            .map_err(|error| ApiError::bad_request(format!("the body is wrong: {error}")))
     }
 }
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Options<T> {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
         let options = Query::from_request_parts(parts, state).await;
         options.map(|Query(options)| Self(options)).map_err(|error| {
             let text = error.body_text();
             let fault = text.strip_prefix("Failed to deserialize query string: ");
-            Refusal::bad(fault.unwrap_or(&text))
+            ApiError::bad_request(fault.unwrap_or(&text))
         })
     }
 }
 
 impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Name<T> {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
         let name = Path::from_request_parts(parts, state).await;
-        name.map(|Path(name)| Self(name)).map_err(|e| Refusal::bad(e.body_text()))
+        name.map(|Path(name)| Self(name)).map_err(|e| ApiError::bad_request(e.body_text()))
     }
 }
 

@@ -13,7 +13,7 @@ use gossip_tokio::{KeyChange, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::{Name, Options, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
@@ -108,7 +108,7 @@ pub(super) async fn get(
     State(agent): State<Arc<Agent>>,
     Name(Key { key }): Name<Key>,
     Options(Owner { owner }): Options<Owner>,
-) -> Answer<Json<KeyValue>> {
+) -> ApiResult<Json<KeyValue>> {
     let gossip = &agent.gossip;
     let value = match owner.as_deref() {
         None => gossip.keys().get_shared(&key),
@@ -131,10 +131,10 @@ pub(super) async fn set(
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
     Payload(value): Payload,
-) -> Answer<StatusCode> {
+) -> ApiResult<StatusCode> {
     let keys = agent.gossip.keys();
     match write.ttl_ms {
-        Some(0) => return Err(Refusal::bad("ttl_ms must be at least 1")),
+        Some(0) => return Err(ApiError::bad_request("ttl_ms must be at least 1")),
         Some(ttl) => keys.set_for(write.scope(), &key, &value, Duration::from_millis(ttl))?,
         None => keys.set(write.scope(), &key, &value)?,
     }
@@ -147,7 +147,7 @@ pub(super) async fn remove(
     State(agent): State<Arc<Agent>>,
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
-) -> Answer<StatusCode> {
+) -> ApiResult<StatusCode> {
     let removed = agent.gossip.keys().remove(write.scope(), &key)?;
     if removed { Ok(StatusCode::NO_CONTENT) } else { Err(unknown(&key, write.own)) }
 }
@@ -162,20 +162,20 @@ pub(super) async fn remove(
 pub(super) async fn watch(
     State(agent): State<Arc<Agent>>,
     Options(Prefix { prefix }): Options<Prefix>,
-) -> Answer<Response> {
+) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let changes = agent.gossip.keys().watch(prefix);
     let changes = changes.filter_map(move |change| ready(describe_change(&agent, change)));
     Ok(serve(permit, changes))
 }
 
-fn unknown(key: &str, is_own: bool) -> Refusal {
+fn unknown(key: &str, is_own: bool) -> ApiError {
     let text = if is_own {
         format!("this member owns no key {key}: `gossip kv ls` lists all keys with their owners")
     } else {
         format!("there is no shared key {key}: `gossip kv ls` lists all keys with their owners")
     };
-    Refusal::new(StatusCode::NOT_FOUND, text)
+    ApiError::new(StatusCode::NOT_FOUND, text)
 }
 
 fn describe(agent: &Agent, key: gossip_tokio::KeyValue) -> KeyValue {

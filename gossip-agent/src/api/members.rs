@@ -10,10 +10,10 @@ use gossip_tokio::{Gossip, Member, Report, Status, Verdict};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name};
 use super::types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
-use crate::agent::members::{inquiry, name_of, spread};
+use crate::agent::members::{diagnostics, name_of, propagation};
 use crate::agent::state::Agent;
 
 /// A member.
@@ -71,7 +71,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
 pub(super) async fn why(
     State(agent): State<Arc<Agent>>,
     Name(Named { member: name }): Name<Named>,
-) -> Answer<Json<Why>> {
+) -> ApiResult<Json<Why>> {
     let is_accused = |status| matches!(status, Status::Suspect | Status::Dead);
     let member = find(&agent.gossip, &name, is_accused)?;
     let Some(verdict) = agent.gossip.why(&member.id()) else {
@@ -80,12 +80,12 @@ pub(super) async fn why(
             status if status.is_live() => format!("{name} is {status}: nobody accuses it"),
             status => format!("{name} is {status}, and this agent knows no evidence"),
         };
-        return Err(Refusal::new(StatusCode::NOT_FOUND, text));
+        return Err(ApiError::new(StatusCode::NOT_FOUND, text));
     };
     let now = agent.gossip.now();
     let seconds = |at| now.saturating_duration_since(at).as_secs_f64();
     Ok(Json(Why {
-        text: in_words(&agent, &verdict),
+        text: format_evidence(&agent, &verdict),
         accusers: verdict.accusers.iter().map(|id| agent.name(id)).collect(),
         suspected_s: seconds(verdict.suspected),
         declared_s: verdict.declared.map(seconds),
@@ -103,13 +103,13 @@ pub(super) async fn why(
 pub(super) async fn spread(
     State(agent): State<Arc<Agent>>,
     Name(Named { member: name }): Name<Named>,
-) -> Answer<Json<Spread>> {
+) -> ApiResult<Json<Spread>> {
     let member = find_live(&agent.gossip, &name)?;
-    Ok(Json(spread::measure(&agent, &member).await?))
+    Ok(Json(propagation::measure(&agent, &member).await?))
 }
 
 /// Returns the evidence as one line, with the names of the accusers.
-fn in_words(agent: &Agent, verdict: &Verdict) -> String {
+fn format_evidence(agent: &Agent, verdict: &Verdict) -> String {
     verdict
         .accusers
         .iter()
@@ -121,7 +121,7 @@ fn in_words(agent: &Agent, verdict: &Verdict) -> String {
 pub(super) async fn forget(
     State(agent): State<Arc<Agent>>,
     Name(Named { member: name }): Name<Named>,
-) -> Answer<StatusCode> {
+) -> ApiResult<StatusCode> {
     let member = find(&agent.gossip, &name, |status| !status.is_live())?;
     agent.gossip.forget(member.id())?;
     Ok(StatusCode::NO_CONTENT)
@@ -137,9 +137,9 @@ pub(super) async fn forget(
 pub(super) async fn join(
     State(agent): State<Arc<Agent>>,
     Input(Join { seeds }): Input<Join>,
-) -> Answer<Json<Vec<Joined>>> {
+) -> ApiResult<Json<Vec<Joined>>> {
     if seeds.is_empty() {
-        return Err(Refusal::bad("name at least one seed, as in 10.0.0.1:7946"));
+        return Err(ApiError::bad_request("name at least one seed, as in 10.0.0.1:7946"));
     }
     let outcomes = agent.gossip.join(seeds).await;
     let joined = outcomes.into_iter().map(|outcome| Joined {
@@ -174,12 +174,12 @@ pub(super) async fn tags(State(agent): State<Arc<Agent>>) -> Json<Tags> {
 pub(super) async fn change_tags(
     State(agent): State<Arc<Agent>>,
     Input(TagChange { set, remove }): Input<TagChange>,
-) -> Answer<Json<Tags>> {
+) -> ApiResult<Json<Tags>> {
     let is_name = |key: &String| key == "name";
     if remove.iter().any(is_name) || set.get("name").is_some_and(String::is_empty) {
         let text =
             "the tag name is the name of the node, which needs one: set another name instead";
-        return Err(Refusal::bad(text));
+        return Err(ApiError::bad_request(text));
     }
     agent.change_tags(&remove, &set)?;
     Ok(tags(State(agent)).await)
@@ -187,24 +187,26 @@ pub(super) async fn change_tags(
 
 /// Measure the round trips to all members
 #[utoipa::path(get, path = "/v1/rtt", responses((status = 200, body = [RoundTrip])))]
-pub(super) async fn round_trips(State(agent): State<Arc<Agent>>) -> Answer<Json<Vec<RoundTrip>>> {
-    Ok(Json(inquiry::round_trips(&agent).await?))
+pub(super) async fn round_trips(
+    State(agent): State<Arc<Agent>>,
+) -> ApiResult<Json<Vec<RoundTrip>>> {
+    Ok(Json(diagnostics::round_trips(&agent).await?))
 }
 
 /// Ask all members which others they cannot reach
 #[utoipa::path(get, path = "/v1/reachability", responses((status = 200, body = [Reach])))]
-pub(super) async fn reachability(State(agent): State<Arc<Agent>>) -> Answer<Json<Vec<Reach>>> {
-    Ok(Json(inquiry::reachability(&agent).await?))
+pub(super) async fn reachability(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Vec<Reach>>> {
+    Ok(Json(diagnostics::reachability(&agent).await?))
 }
 
 /// Finds a live member by its name or id.
-pub(super) fn find_live(gossip: &Gossip, text: &str) -> Answer<Member> {
+pub(super) fn find_live(gossip: &Gossip, text: &str) -> ApiResult<Member> {
     find(gossip, text, Status::is_live)
 }
 
 /// Finds a member by its name, its id or the first `MIN_DIGITS` of it. If several fit, as after a restart
 /// with a new id, the only one with a wanted status is meant.
-fn find(gossip: &Gossip, text: &str, is_wanted: impl Fn(Status) -> bool) -> Answer<Member> {
+fn find(gossip: &Gossip, text: &str, is_wanted: impl Fn(Status) -> bool) -> ApiResult<Member> {
     let mut found = gossip.members();
     if found.iter().any(|member| name_of(member) == text) {
         found.retain(|member| name_of(member) == text);
@@ -220,14 +222,14 @@ fn find(gossip: &Gossip, text: &str, is_wanted: impl Fn(Status) -> bool) -> Answ
     match found.len() {
         0 => {
             let text = format!("no member is called {text}: `gossip members` lists them");
-            Err(Refusal::new(StatusCode::NOT_FOUND, text))
+            Err(ApiError::new(StatusCode::NOT_FOUND, text))
         }
         1 => Ok(found.remove(0)),
         count => {
             let ids: Vec<_> = found.iter().take(5).map(|it| format!("{:.8}", it.id())).collect();
             let text =
                 format!("{count} members fit {text}: choose one by its id, {}", ids.join(", "));
-            Err(Refusal::new(StatusCode::CONFLICT, text))
+            Err(ApiError::new(StatusCode::CONFLICT, text))
         }
     }
 }

@@ -11,7 +11,7 @@ use gossip_tokio::{Answers, NodeId, QueryEnd, TopicUpdate};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
@@ -41,7 +41,7 @@ pub(super) async fn publish(
     State(agent): State<Arc<Agent>>,
     Name(Topic { topic }): Name<Topic>,
     Payload(message): Payload,
-) -> Answer<Json<Published>> {
+) -> ApiResult<Json<Published>> {
     let sequence = agent.gossip.topic(&topic).publish(&message).await?;
     Ok(Json(Published { sequence: Sequence(sequence) }))
 }
@@ -56,7 +56,7 @@ pub(super) async fn publish(
 pub(super) async fn subscribe(
     State(agent): State<Arc<Agent>>,
     Name(Topic { topic }): Name<Topic>,
-) -> Answer<Response> {
+) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let messages = agent.gossip.topic(&topic).subscribe();
     Ok(serve(
@@ -88,14 +88,14 @@ pub(super) async fn subscribe(
 pub(super) async fn query(
     State(agent): State<Arc<Agent>>,
     Input(question): Input<Question>,
-) -> Answer<Response> {
+) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let timeout = question.timeout_ms.unwrap_or(5_000);
     if !(1..=MAX_TIMEOUT).contains(&timeout) {
-        return Err(Refusal::bad(format!("timeout_ms must be 1 to {MAX_TIMEOUT}")));
+        return Err(ApiError::bad_request(format!("timeout_ms must be 1 to {MAX_TIMEOUT}")));
     }
     let asked = question.members.iter().map(|name| Ok(find_live(&agent.gossip, name)?.id()));
-    let asked = asked.collect::<Answer<Vec<NodeId>>>()?;
+    let asked = asked.collect::<ApiResult<Vec<NodeId>>>()?;
     let query = agent.gossip.query(&question.name).payload(&question.payload);
     let query = query.within(Duration::from_millis(timeout));
     let query = if asked.is_empty() && question.tags.is_empty() {

@@ -27,7 +27,7 @@ pub(super) async fn metrics(
     State(agent): State<Arc<Agent>>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    let metrics = own(&agent).into_iter().chain(agent.gossip.metrics());
+    let metrics = agent_metrics(&agent).into_iter().chain(agent.gossip.metrics());
     let accept = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     if prefers_open_metrics(&accept.collect::<Vec<_>>().join(",")) {
         let lines: String = metrics.map(|metric| metric.to_string()).collect();
@@ -54,7 +54,7 @@ fn prefers_open_metrics(accept: &str) -> bool {
 }
 
 /// Returns what the agent knows and the node does not.
-fn own(agent: &Agent) -> [Metric; 2] {
+fn agent_metrics(agent: &Agent) -> [Metric; 2] {
     let mut node = Metric::new(Kind::Info, "gossip_node", "The node of this agent.", 1.0);
     node.samples[0].labels = vec![
         ("id", agent.gossip.id().to_string()),

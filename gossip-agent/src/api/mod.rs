@@ -1,7 +1,7 @@
 //! The control API: HTTP and JSON, on a Unix socket and on TCP.
 
 mod access;
-mod choice;
+mod drain;
 mod error;
 mod input;
 mod keys;
@@ -9,14 +9,14 @@ mod members;
 mod messages;
 mod metrics;
 mod openapi;
-pub(crate) mod patience;
-mod remainder;
 mod seal;
+mod selection;
 pub(crate) mod server;
 pub(crate) mod socket;
 mod streams;
 mod targets;
 pub(crate) mod types;
+pub(crate) mod write_timeout;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 pub(crate) use access::{Access, is_loopback};
-use error::Refusal;
+use error::ApiError;
 
 use crate::agent::state::Agent;
 use crate::page;
@@ -45,7 +45,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(metrics::metrics),
         routes!(openapi::describe),
         routes!(members::info),
-        routes!(choice::members),
+        routes!(selection::members),
         routes!(members::forget),
         routes!(members::spread),
         routes!(members::why),
@@ -78,27 +78,27 @@ pub(crate) fn router(agent: Arc<Agent>, access: Access) -> Router {
         .fallback(unknown_route)
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn(admit))
-        .layer(middleware::from_fn(limit_time))
-        .layer(middleware::map_request(remainder::read_all))
+        .layer(middleware::from_fn(with_timeout))
+        .layer(middleware::map_request(drain::drain_on_drop))
         .layer(DefaultBodyLimit::max(input::MAX_BODY))
         .with_state(agent)
         .merge(page::routes())
 }
 
-async fn unknown_route(uri: Uri) -> Refusal {
+async fn unknown_route(uri: Uri) -> ApiError {
     let text = format!("there is no {}: see /v1/openapi.json", uri.path());
-    Refusal::new(StatusCode::NOT_FOUND, text)
+    ApiError::new(StatusCode::NOT_FOUND, text)
 }
 
-async fn wrong_method(uri: Uri) -> Refusal {
+async fn wrong_method(uri: Uri) -> ApiError {
     let text = format!("{} has other methods: see /v1/openapi.json", uri.path());
-    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, text)
+    ApiError::new(StatusCode::METHOD_NOT_ALLOWED, text)
 }
 
-async fn limit_time(request: Request, next: Next) -> Response {
+async fn with_timeout(request: Request, next: Next) -> Response {
     let answer = tokio::time::timeout(TIMEOUT, next.run(request)).await;
     answer.unwrap_or_else(|_| {
         let text = "the request took too long: try again";
-        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text).into_response()
     })
 }

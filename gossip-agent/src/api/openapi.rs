@@ -14,7 +14,7 @@ use super::types::Failure;
 
 /// The description in the format of OpenAPI 3.1.
 static DESCRIPTION: LazyLock<String> = LazyLock::new(|| {
-    let description = complete(super::routes().into_openapi());
+    let description = add_common_parts(super::routes().into_openapi());
     let mut description = serde_json::to_value(description).unwrap_or_default();
     name_variants(&mut description);
     description.to_string()
@@ -40,7 +40,7 @@ pub(super) async fn describe() -> impl IntoResponse {
 }
 
 /// Adds what all routes have in common.
-fn complete(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenApi {
+fn add_common_parts(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenApi {
     let token = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
     api.components.get_or_insert_default().add_security_scheme("token", token);
     for (path, mut item) in std::mem::take(&mut api.paths.paths) {

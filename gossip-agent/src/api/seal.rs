@@ -8,7 +8,7 @@ use gossip_tokio::{SealKey, SealKeyId, SealKeyStatus, SealMode, Suite};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name, Options};
 use super::types::{NewSealKey, Seal, SealMode as NewMode};
 use crate::agent::state::Agent;
@@ -60,11 +60,12 @@ pub(super) async fn show(State(agent): State<Arc<Agent>>) -> Json<Seal> {
 pub(super) async fn add(
     State(agent): State<Arc<Agent>>,
     Input(NewSealKey { key, shareable }): Input<NewSealKey>,
-) -> Answer<Json<Seal>> {
-    let key: SealKey = key.trim().parse().map_err(|error| Refusal::bad(format!("{error}")))?;
+) -> ApiResult<Json<Seal>> {
+    let key: SealKey =
+        key.trim().parse().map_err(|error| ApiError::bad_request(format!("{error}")))?;
     let id = key.id();
     let changed = agent.gossip.seal().add(if shareable { key.shareable() } else { key });
-    changed.map_err(|error| Refusal::of_seal(&agent, error))?;
+    changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, "a command added a key");
     Ok(show(State(agent)).await)
 }
@@ -80,10 +81,10 @@ pub(super) async fn promote(
     State(agent): State<Arc<Agent>>,
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
-) -> Answer<Json<Seal>> {
+) -> ApiResult<Json<Seal>> {
     let (id, seal) = (parse(&id)?, agent.gossip.seal());
     let changed = if force { seal.force_promote(id) } else { seal.promote(id) };
-    changed.map_err(|error| Refusal::of_seal(&agent, error))?;
+    changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, force, "a command made a key the primary one");
     Ok(show(State(agent)).await)
 }
@@ -99,10 +100,10 @@ pub(super) async fn remove(
     State(agent): State<Arc<Agent>>,
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
-) -> Answer<Json<Seal>> {
+) -> ApiResult<Json<Seal>> {
     let (id, seal) = (parse(&id)?, agent.gossip.seal());
     let changed = if force { seal.force_remove(id) } else { seal.remove(id) };
-    changed.map_err(|error| Refusal::of_seal(&agent, error))?;
+    changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, force, "a command removed a key");
     Ok(show(State(agent)).await)
 }
@@ -117,15 +118,16 @@ pub(super) async fn remove(
 pub(super) async fn set_mode(
     State(agent): State<Arc<Agent>>,
     Input(NewMode { mode, force }): Input<NewMode>,
-) -> Answer<Json<Seal>> {
-    let mode: SealMode = mode.parse().map_err(|error| Refusal::bad(format!("{error}")))?;
+) -> ApiResult<Json<Seal>> {
+    let mode: SealMode = mode.parse().map_err(|error| ApiError::bad_request(format!("{error}")))?;
     let seal = agent.gossip.seal();
     let changed = if force { seal.force_mode(mode) } else { seal.set_mode(mode) };
-    changed.map_err(|error| Refusal::of_seal(&agent, error))?;
+    changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(%mode, force, "a command changed the mode of the seal");
     Ok(show(State(agent)).await)
 }
 
-fn parse(id: &str) -> Answer<SealKeyId> {
-    id.parse().map_err(|error| Refusal::bad(format!("{error}: `gossip seal list` lists them")))
+fn parse(id: &str) -> ApiResult<SealKeyId> {
+    id.parse()
+        .map_err(|error| ApiError::bad_request(format!("{error}: `gossip seal list` lists them")))
 }

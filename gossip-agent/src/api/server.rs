@@ -13,52 +13,52 @@ use hyper_util::service::TowerToHyperService;
 use rustix::process::{Resource, getrlimit};
 use tokio::sync::Semaphore;
 
-use super::patience::Patient;
+use super::write_timeout::WriteTimeout;
 
 /// Largest number of open connections of a listener. More wait in the queue of the system.
-const CONNECTIONS: usize = 2_048;
+const MAX_CONNECTIONS: usize = 2_048;
 
 /// Time for the header of a request. An idle connection ends after it, too.
-const HEADER: Duration = Duration::from_secs(30);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time for the last answers, after the node has stopped.
-const LAST_ANSWERS: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Serves requests until the node has stopped. A client may read nothing for the time of `patience`.
+/// Serves requests until the node has stopped. A client may read nothing for the time of `write_timeout`.
 pub(crate) async fn serve(
     mut listener: impl Listener,
     router: Router,
-    patience: Duration,
+    write_timeout: Duration,
     stopped: Pending<()>,
 ) {
     let open = GracefulShutdown::new();
     tokio::select! {
         _ = stopped => {}
-        () = accept_all(&mut listener, &router, patience, &open) => {}
+        () = accept_all(&mut listener, &router, write_timeout, &open) => {}
     }
     // The next agent may take the address while the last answers are read.
     drop(listener);
-    let _ = tokio::time::timeout(LAST_ANSWERS, open.shutdown()).await;
+    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, open.shutdown()).await;
 }
 
 async fn accept_all(
     listener: &mut impl Listener,
     router: &Router,
-    patience: Duration,
+    write_timeout: Duration,
     open: &GracefulShutdown,
 ) {
-    let places = Arc::new(Semaphore::new(max_connections()));
-    while let Ok(place) = Arc::clone(&places).acquire_owned().await {
+    let permits = Arc::new(Semaphore::new(max_connections()));
+    while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
         let (stream, _) = listener.accept().await;
         let service = TowerToHyperService::new(router.clone());
         let mut http = http1::Builder::new();
-        http.timer(TokioTimer::new()).header_read_timeout(HEADER).max_buf_size(64 << 10);
-        let stream = TokioIo::new(Patient::new(stream, patience));
+        http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(64 << 10);
+        let stream = TokioIo::new(WriteTimeout::new(stream, write_timeout));
         let connection = open.watch(http.serve_connection(stream, service));
         tokio::spawn(async move {
             // A client that goes away is no event.
             let _ = connection.await;
-            drop(place);
+            drop(permit);
         });
     }
 }
@@ -67,5 +67,5 @@ async fn accept_all(
 /// node and the handlers.
 fn max_connections() -> usize {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    CONNECTIONS.min(usize::try_from(files / 4).unwrap_or(CONNECTIONS))
+    MAX_CONNECTIONS.min(usize::try_from(files / 4).unwrap_or(MAX_CONNECTIONS))
 }

@@ -10,7 +10,7 @@ use rustix::fs::Mode;
 use rustix::process::{getuid, umask};
 use tokio::net::UnixListener;
 
-use crate::cli::at_home;
+use crate::cli::expand_tilde;
 
 /// Returns the path at which an agent listens and a client looks for it. The services of root have no
 /// runtime directory of their own, so the variable does not count for root.
@@ -28,7 +28,7 @@ pub(crate) fn default_path() -> PathBuf {
 /// other variables, as from cron or by a service manager.
 pub(crate) fn find() -> PathBuf {
     if let Some(path) = std::env::var_os("GOSSIP_SOCKET").filter(|path| !path.is_empty()) {
-        return at_home(path.into());
+        return expand_tilde(path.into());
     }
     let user = getuid().as_raw();
     let usual = default_path();

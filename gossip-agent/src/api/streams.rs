@@ -16,17 +16,17 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::Options;
 use super::types;
-use crate::agent::members::events::{PAST, event};
+use crate::agent::members::events::{HISTORY_LEN, event};
 use crate::agent::state::Agent;
 
 /// Time between two signs of life on a quiet stream. They also find readers that are gone.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 /// Length from which readers share the text of an event, in bytes.
-const LONG: usize = 16 << 10;
+const MIN_SHARED_LEN: usize = 16 << 10;
 
 /// The events with which a stream begins. Unknown query parameters are ignored: clients add them to bypass caches.
 #[derive(Deserialize, IntoParams)]
@@ -48,12 +48,12 @@ pub(super) struct History {
 pub(super) async fn events(
     State(agent): State<Arc<Agent>>,
     Options(History { last }): Options<History>,
-) -> Answer<Response> {
-    if last > PAST {
-        return Err(Refusal::bad(format!("`last` must be 0 to {PAST}")));
+) -> ApiResult<Response> {
+    if last > HISTORY_LEN {
+        return Err(ApiError::bad_request(format!("`last` must be 0 to {HISTORY_LEN}")));
     }
     let permit = permit(&agent)?;
-    let (past, next) = agent.events.follow(last);
+    let (past, next) = agent.events.subscribe(last);
     let next = stream::unfold(next, |mut events| async {
         let event = match events.recv().await {
             Ok(event) => event,
@@ -68,10 +68,10 @@ pub(super) async fn events(
 }
 
 /// Returns the right to serve one more stream.
-pub(super) fn permit(agent: &Agent) -> Answer<OwnedSemaphorePermit> {
+pub(super) fn permit(agent: &Agent) -> ApiResult<OwnedSemaphorePermit> {
     Arc::clone(&agent.streams).try_acquire_owned().map_err(|_| {
         let text = "too many streams are open: close one, or try again later";
-        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, text)
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
     })
 }
 
@@ -111,7 +111,7 @@ impl AsRef<[u8]> for Text {
 /// Returns a text for one more reader. A long one is in memory once, however many readers are slow.
 fn shared(text: Vec<u8>) -> Bytes {
     static TEXTS: Mutex<Vec<Weak<Vec<u8>>>> = Mutex::new(Vec::new());
-    if text.len() < LONG {
+    if text.len() < MIN_SHARED_LEN {
         return text.into();
     }
     let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -132,9 +132,9 @@ mod tests {
     #[test]
     fn readers_share_a_long_text() {
         let place = |text: &Bytes| text.as_ptr();
-        let [first, second] = [0; 2].map(|byte| shared(vec![byte; LONG]));
+        let [first, second] = [0; 2].map(|byte| shared(vec![byte; MIN_SHARED_LEN]));
         assert_eq!(place(&first), place(&second));
-        let other = shared(vec![1; LONG]);
-        assert_eq!((place(&other) == place(&first), &other[..]), (false, &[1; LONG][..]));
+        let other = shared(vec![1; MIN_SHARED_LEN]);
+        assert_eq!((place(&other) == place(&first), &other[..]), (false, &[1; MIN_SHARED_LEN][..]));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
-use super::{Ask, read};
+use super::{ClientOptions, read};
 
 /// Commands of replicated keys.
 #[derive(Debug, Subcommand)]
@@ -32,7 +32,7 @@ pub(crate) struct KeyName {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "", value_name = "MEMBER")]
     pub(crate) own: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A key to remove.
@@ -45,7 +45,7 @@ pub(crate) struct RemoveKey {
     #[arg(long)]
     pub(crate) own: bool,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// A key with its new value.
@@ -63,7 +63,7 @@ pub(crate) struct SetKey {
     #[arg(long, value_parser = read::ttl)]
     pub(crate) ttl: Option<Duration>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }
 
 /// The beginning of keys.
@@ -72,5 +72,5 @@ pub(crate) struct Prefix {
     /// Only keys that start with this text
     pub(crate) prefix: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: Ask,
+    pub(crate) ask: ClientOptions,
 }

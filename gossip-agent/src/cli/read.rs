@@ -17,7 +17,7 @@ const SERF: [(&str, &str); 3] = [
 ];
 
 /// Longest time of a query.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const MAX_QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Cli {
     /// Reads the command line of this process, and ends the process if it is wrong.
@@ -51,7 +51,7 @@ fn with_tip(mut error: clap::Error) -> clap::Error {
 }
 
 /// Returns a path below the home directory if it begins with `~`, which a shell replaces in few places.
-pub(crate) fn at_home(path: PathBuf) -> PathBuf {
+pub(crate) fn expand_tilde(path: PathBuf) -> PathBuf {
     match (path.strip_prefix("~"), std::env::home_dir()) {
         (Ok(rest), Some(home)) if !path.exists() => home.join(rest),
         _ => path,
@@ -60,16 +60,16 @@ pub(crate) fn at_home(path: PathBuf) -> PathBuf {
 
 /// Reads the time for which a key lives.
 pub(super) fn ttl(text: &str) -> Result<Duration, String> {
-    span(text, Duration::from_millis(u64::MAX))
+    parse_duration(text, Duration::from_millis(u64::MAX))
 }
 
 /// Reads the time for which a query waits.
 pub(super) fn timeout(text: &str) -> Result<Duration, String> {
-    span(text, TIMEOUT)
+    parse_duration(text, MAX_QUERY_TIMEOUT)
 }
 
 /// Reads a time span of a millisecond or more.
-fn span(text: &str, longest: Duration) -> Result<Duration, String> {
+fn parse_duration(text: &str, longest: Duration) -> Result<Duration, String> {
     match humantime::parse_duration(text).map_err(|error| error.to_string())? {
         span if span < Duration::from_millis(1) => Err("the shortest time is 1ms".to_owned()),
         span if span > longest => {
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn spans_have_limits() {
-        assert_eq!(timeout("10m"), Ok(TIMEOUT));
+        assert_eq!(timeout("10m"), Ok(MAX_QUERY_TIMEOUT));
         assert_eq!(timeout("20m"), Err("the longest time is 10m".to_owned()));
         assert_eq!(ttl("500us"), Err("the shortest time is 1ms".to_owned()));
         assert!(ttl("5").unwrap_err().contains("unit"));

@@ -11,8 +11,8 @@ use tokio::io::Interest;
 use tokio::net::unix::pipe;
 use tokio::time::{Instant, timeout};
 
-use super::{COMMAND, Client, Fault, LARGEST};
-use crate::api::patience::PATIENCE;
+use super::{COMMAND_TIMEOUT, CliError, Client, MAX_RESPONSE_LEN};
+use crate::api::write_timeout::WRITE_TIMEOUT;
 
 /// The messages of a stream of server-sent events.
 pub(crate) struct Messages {
@@ -42,7 +42,7 @@ impl Messages {
     }
 
     /// Returns the next message, or `None` at the end of the stream.
-    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<Option<T>, Fault> {
+    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<Option<T>, CliError> {
         loop {
             while let Some(len) = self.buffer[self.read..].iter().position(|byte| *byte == b'\n') {
                 let line = &self.buffer[self.read..self.read + len];
@@ -50,27 +50,27 @@ impl Messages {
                 if let Some(json) = message(line) {
                     return serde_json::from_slice(json)
                         .map(Some)
-                        .map_err(|e| self.client.strange(e));
+                        .map_err(|e| self.client.invalid_response(e));
                 }
             }
             self.buffer.drain(..self.read);
             self.read = 0;
-            self.was_slow |= self.waited.elapsed() >= PATIENCE;
+            self.was_slow |= self.waited.elapsed() >= WRITE_TIMEOUT;
             let frame = tokio::select! {
-                frame = timeout(COMMAND, self.body.frame()) => frame,
+                frame = timeout(COMMAND_TIMEOUT, self.body.frame()) => frame,
                 () = closed(self.output.as_ref()) => {
-                    return Err(Fault::Output(io::ErrorKind::BrokenPipe.into()));
+                    return Err(CliError::Output(io::ErrorKind::BrokenPipe.into()));
                 }
             };
             self.waited = Instant::now();
-            match frame.map_err(|_| self.client.silent())? {
+            match frame.map_err(|_| self.client.timeout_error())? {
                 Some(Ok(frame)) => self.buffer.extend(frame.into_data().unwrap_or_default()),
-                Some(Err(_)) if self.was_slow => return Err(Fault::Slow),
-                Some(Err(_)) => return Err(self.client.ended()),
+                Some(Err(_)) if self.was_slow => return Err(CliError::Slow),
+                Some(Err(_)) => return Err(self.client.closed_error()),
                 None => return Ok(None),
             }
-            if self.buffer.len() > LARGEST {
-                return Err(self.client.strange("a line without an end"));
+            if self.buffer.len() > MAX_RESPONSE_LEN {
+                return Err(self.client.invalid_response("a line without an end"));
             }
         }
     }
@@ -111,7 +111,7 @@ mod tests {
             assert_ne!(theirs.read(&mut [0; 512]).await.unwrap(), 0, "a request");
             let head = b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n";
             theirs.write_all(&[&head[..], b"data: {}\n\n"].concat()).await.unwrap();
-            sleep(2 * PATIENCE).await;
+            sleep(2 * WRITE_TIMEOUT).await;
         });
         let request = client.prepare(Method::GET, "/", Body::None).unwrap();
         (client.exchange(async { Ok(ours) }, request).await.unwrap(), agent)
@@ -121,13 +121,13 @@ mod tests {
     async fn faults_tell_who_was_silent() {
         let client = Client { address: Address::Http("db:1".into()), token: None };
         let (response, _) = answer(&client).await;
-        assert!(matches!(client.read(response).await, Err(Fault::Silent { .. })));
+        assert!(matches!(client.read(response).await, Err(CliError::Silent { .. })));
 
         let (response, agent) = answer(&client).await;
         let mut messages = Messages::new(client, response);
         assert!(messages.next::<serde_json::Value>().await.unwrap().is_some());
         agent.await.unwrap();
-        assert!(matches!(messages.next::<serde_json::Value>().await, Err(Fault::Slow)));
+        assert!(matches!(messages.next::<serde_json::Value>().await, Err(CliError::Slow)));
     }
 
     #[test]

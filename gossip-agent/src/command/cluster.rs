@@ -3,17 +3,20 @@
 use hyper::Method;
 
 use super::members::choose;
-use super::text::{Table, age, cluster_name, note, pairs, plain, say, say_json, say_list, status};
-use super::{Ask, Client, Fault};
+use super::text::{
+    Table, age, cluster_name, pairs, print_json, print_json_list, print_line, print_stderr,
+    sanitize, status,
+};
+use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Clock, Info, Join, Joined, Member, STATUSES, TagChange, Why};
 use crate::cli::{OneMember, Seeds, Tags};
-use crate::client::{Body, part};
+use crate::client::{Body, url_encode};
 
 /// Prints what the agent tells about itself.
-pub(super) async fn info(ask: &Ask) -> Result<(), Fault> {
+pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     let info: Info = Client::new(ask)?.get("/v1/info").await?;
     if ask.json {
-        return say_json(&info);
+        return print_json(&info);
     }
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
@@ -28,7 +31,7 @@ pub(super) async fn info(ask: &Ask) -> Result<(), Fault> {
     let clocks = info.clocks.iter().map(clock).collect::<Vec<_>>().join(", ");
     let state = state(&info);
     let lines = [
-        ("name", plain(&info.name)),
+        ("name", sanitize(&info.name)),
         ("id", info.id),
         ("cluster", cluster_name(&info.cluster)),
         ("address", format!("{}, bound to {}", info.address, info.bind)),
@@ -41,7 +44,7 @@ pub(super) async fn info(ask: &Ask) -> Result<(), Fault> {
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];
     let mut known = lines.iter().filter(|(_, value)| !value.is_empty());
-    known.try_for_each(|(name, value)| say(format_args!("{name:<8} {value}")))
+    known.try_for_each(|(name, value)| print_line(format_args!("{name:<8} {value}")))
 }
 
 /// Returns whether the agent has joined others, and whether it agrees with them.
@@ -59,33 +62,33 @@ fn state(info: &Info) -> &'static str {
 /// Tells by how much the clock of a member differs.
 fn clock(clock: &Clock) -> String {
     let side = if clock.ahead_s < 0.0 { "behind" } else { "ahead" };
-    format!("{} is {} {side}", plain(&clock.name), age(clock.ahead_s.abs()))
+    format!("{} is {} {side}", sanitize(&clock.name), age(clock.ahead_s.abs()))
 }
 
 /// Prints why a member is suspect or dead.
-pub(super) async fn why(one: &OneMember) -> Result<(), Fault> {
+pub(super) async fn why(one: &OneMember) -> Result<(), CliError> {
     let client = Client::new(&one.ask)?;
-    let path = format!("/v1/members/{}/why", part(&one.member));
+    let path = format!("/v1/members/{}/why", url_encode(&one.member));
     let why: Why = match client.get(&path).await {
-        Err(Fault::Refused(text)) => return healthy(&client, one, text).await,
+        Err(CliError::Refused(text)) => return healthy(&client, one, text).await,
         why => why?,
     };
     if one.ask.json {
-        return say_json(&why);
+        return print_json(&why);
     }
-    say(format_args!("{} is {}", plain(&why.member.name), status(&why.member.status)))?;
-    say(plain(&why.text))
+    print_line(format_args!("{} is {}", sanitize(&why.member.name), status(&why.member.status)))?;
+    print_line(sanitize(&why.text))
 }
 
 /// Prints that nobody accuses a member, which is an answer. The refusal stands if no such member is up.
-async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), Fault> {
+async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), CliError> {
     let mut members: Vec<Member> = client.get("/v1/members").await?;
     choose(&mut members, &one.member, |member| [&member.name, &member.id]);
     match &members[..] {
-        [member] if member.status != "up" => Err(Fault::Refused(text)),
+        [member] if member.status != "up" => Err(CliError::Refused(text)),
         [member] if one.ask.json => {
             let member = member.clone();
-            say_json(&Why {
+            print_json(&Why {
                 member,
                 text,
                 accusers: Vec::new(),
@@ -93,66 +96,66 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), F
                 declared_s: None,
             })
         }
-        [_] => say(plain(&text)),
-        _ => Err(Fault::Refused(text)),
+        [_] => print_line(sanitize(&text)),
+        _ => Err(CliError::Refused(text)),
     }
 }
 
 /// Joins through seeds. The command fails if none of them answers.
-pub(super) async fn join(seeds: Seeds) -> Result<(), Fault> {
+pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
     let client = Client::new(&seeds.ask)?;
     if !seeds.ask.json {
-        let asked = plain(&seeds.seeds.join(", "));
-        note(format_args!("asking {asked}; a silent seed takes some seconds"));
+        let asked = sanitize(&seeds.seeds.join(", "));
+        print_stderr(format_args!("asking {asked}; a silent seed takes some seconds"));
     }
     let body = Body::json(&Join { seeds: seeds.seeds });
-    let outcomes: Vec<Joined> = client.ask(Method::POST, "/v1/join", body).await?;
+    let outcomes: Vec<Joined> = client.request_json(Method::POST, "/v1/join", body).await?;
     if seeds.ask.json {
-        say_list("seeds", &outcomes)?;
+        print_json_list("seeds", &outcomes)?;
     } else {
         let mut table = Table::new(["SEED", "OUTCOME"]);
         for Joined { seed, id, error } in &outcomes {
             let joined = id.as_ref().map(|id| format!("joined through node {id}"));
             let outcome = joined.or_else(|| error.clone()).unwrap_or_default();
-            table.row([plain(seed), plain(&outcome)]);
+            table.row([sanitize(seed), sanitize(&outcome)]);
         }
         table.print()?;
     }
     if outcomes.iter().any(|outcome| outcome.id.is_some()) {
         return Ok(());
     }
-    Err(Fault::Refused(
+    Err(CliError::Refused(
         "no seed let the agent join: the outcomes tell why; a silent seed may have another address"
             .into(),
     ))
 }
 
 /// Lets the agent leave the cluster and stop.
-pub(super) async fn leave(ask: &Ask) -> Result<(), Fault> {
-    Client::new(ask)?.tell(Method::POST, "/v1/leave", Body::None).await?;
+pub(super) async fn leave(ask: &ClientOptions) -> Result<(), CliError> {
+    Client::new(ask)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
     done(ask, "the agent leaves the cluster and stops")
 }
 
 /// Makes all members forget a dead one.
-pub(super) async fn forget(one: &OneMember) -> Result<(), Fault> {
-    let path = format!("/v1/members/{}", part(&one.member));
-    Client::new(&one.ask)?.tell(Method::DELETE, &path, Body::None).await?;
-    done(&one.ask, &format!("all members forget {}", plain(&one.member)))
+pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
+    let path = format!("/v1/members/{}", url_encode(&one.member));
+    Client::new(&one.ask)?.request_unit(Method::DELETE, &path, Body::None).await?;
+    done(&one.ask, &format!("all members forget {}", sanitize(&one.member)))
 }
 
 /// Reports a success that has no other result.
-pub(super) fn done(ask: &Ask, text: &str) -> Result<(), Fault> {
-    if ask.json { say_json(&serde_json::json!({ "done": true })) } else { say(text) }
+pub(super) fn done(ask: &ClientOptions, text: &str) -> Result<(), CliError> {
+    if ask.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
 }
 
 /// Changes the tags of the agent's node, and prints all.
-pub(super) async fn tags(tags: Tags) -> Result<(), Fault> {
+pub(super) async fn tags(tags: Tags) -> Result<(), CliError> {
     let change = TagChange { set: pairs(&tags.set)?, remove: tags.remove };
     let client = Client::new(&tags.ask)?;
     let all: std::collections::BTreeMap<String, String> =
-        client.ask(Method::PATCH, "/v1/tags", Body::json(&change)).await?;
+        client.request_json(Method::PATCH, "/v1/tags", Body::json(&change)).await?;
     if tags.ask.json {
-        return say_json(&all);
+        return print_json(&all);
     }
-    all.iter().try_for_each(|(key, value)| say(plain(&format!("{key}={value}"))))
+    all.iter().try_for_each(|(key, value)| print_line(sanitize(&format!("{key}={value}"))))
 }

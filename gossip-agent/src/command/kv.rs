@@ -6,13 +6,13 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::cluster::done;
-use super::text::{Table, argument, member, payload, raw, say, say_json, say_list};
-use super::{Client, Fault};
+use super::text::{Table, argument, member, payload, print_json, print_json_list, print_line, raw};
+use super::{CliError, Client};
 use crate::api::types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-use crate::client::{Body, part};
+use crate::client::{Body, url_encode};
 
-pub(super) async fn run(command: Kv) -> Result<(), Fault> {
+pub(super) async fn run(command: Kv) -> Result<(), CliError> {
     match command {
         Kv::Get(name) => get(&name).await,
         Kv::Set(key) => set(key).await,
@@ -23,12 +23,12 @@ pub(super) async fn run(command: Kv) -> Result<(), Fault> {
 }
 
 /// Prints a value as it is. On a terminal a line end follows.
-async fn get(name: &KeyName) -> Result<(), Fault> {
-    let owner = name.own.as_ref().map(|owner| format!("?owner={}", part(owner)));
-    let path = format!("/v1/kv/{}{}", part(&name.key), owner.unwrap_or_default());
+async fn get(name: &KeyName) -> Result<(), CliError> {
+    let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
+    let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
     let value: KeyValue = Client::new(&name.ask)?.get(&path).await?;
     if name.ask.json {
-        return say_json(&value);
+        return print_json(&value);
     }
     let mut output = std::io::stdout().lock();
     output.write_all(&raw(value.value)?)?;
@@ -38,31 +38,31 @@ async fn get(name: &KeyName) -> Result<(), Fault> {
     Ok(output.flush()?)
 }
 
-async fn set(key: SetKey) -> Result<(), Fault> {
-    let mut path = format!("/v1/kv/{}?own={}", part(&key.key), key.own);
+async fn set(key: SetKey) -> Result<(), CliError> {
+    let mut path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
     if let Some(ttl) = key.ttl {
         path += &format!("&ttl_ms={}", ttl.as_millis());
     }
     let value = Body::Raw(argument(key.value)?);
-    Client::new(&key.ask)?.tell(Method::PUT, &path, value).await?;
+    Client::new(&key.ask)?.request_unit(Method::PUT, &path, value).await?;
     done(&key.ask, "set")
 }
 
-async fn remove(key: &RemoveKey) -> Result<(), Fault> {
-    let path = format!("/v1/kv/{}?own={}", part(&key.key), key.own);
-    Client::new(&key.ask)?.tell(Method::DELETE, &path, Body::None).await?;
+async fn remove(key: &RemoveKey) -> Result<(), CliError> {
+    let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
+    Client::new(&key.ask)?.request_unit(Method::DELETE, &path, Body::None).await?;
     done(&key.ask, "removed")
 }
 
-async fn list(prefix: &Prefix) -> Result<(), Fault> {
+async fn list(prefix: &Prefix) -> Result<(), CliError> {
     let keys: Vec<KeyValue> = Client::new(&prefix.ask)?
-        .get(&format!("/v1/kv?prefix={}", part(prefix.prefix.as_deref().unwrap_or_default())))
+        .get(&format!("/v1/kv?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default())))
         .await?;
     if prefix.ask.json {
-        return say_list("keys", &keys);
+        return print_json_list("keys", &keys);
     }
     if keys.is_empty() {
-        return say("there is no key");
+        return print_line("there is no key");
     }
     let mut table = Table::new(["KEY", "OWNER", "VALUE"]);
     for key in &keys {
@@ -74,14 +74,14 @@ async fn list(prefix: &Prefix) -> Result<(), Fault> {
 }
 
 /// Prints the keys, and then their changes.
-async fn watch(prefix: &Prefix) -> Result<(), Fault> {
+async fn watch(prefix: &Prefix) -> Result<(), CliError> {
     let client = Client::new(&prefix.ask)?;
     let path =
-        format!("/v1/kv-watch?prefix={}", part(prefix.prefix.as_deref().unwrap_or_default()));
+        format!("/v1/kv-watch?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default()));
     let mut changes = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(change) = changes.next::<KeyChange>().await? {
         if prefix.ask.json {
-            say_json(&change)?;
+            print_json(&change)?;
             continue;
         }
         let (key, owner, name, change) = match change {
@@ -92,13 +92,13 @@ async fn watch(prefix: &Prefix) -> Result<(), Fault> {
                 (key, owner, owner_name, "removed".to_owned())
             }
             KeyChange::Ready => {
-                say(style("(changes follow)").dim())?;
+                print_line(style("(changes follow)").dim())?;
                 continue;
             }
         };
         let owner =
             owner.map(|id| format!(" of {}", member(name.as_deref(), &id))).unwrap_or_default();
-        say(format_args!("{}{owner} {change}", payload(&key)))?;
+        print_line(format_args!("{}{owner} {change}", payload(&key)))?;
     }
-    Err(client.ended())
+    Err(client.closed_error())
 }

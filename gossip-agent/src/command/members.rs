@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hyper::Method;
 
-use super::text::{Table, age, millis, pairs, plain, say, say_list, short, status, tags};
-use super::{Ask, Client, Fault};
+use super::text::{
+    Table, age, millis, pairs, print_json_list, print_line, sanitize, short, status, tags,
+};
+use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Event, Member, Reach, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
 use crate::client::Body;
 
 /// Prints the members, and again after each change if wanted.
-pub(super) async fn list(options: Members) -> Result<(), Fault> {
+pub(super) async fn list(options: Members) -> Result<(), CliError> {
     let filter = Filter::new(&options)?;
     let client = Client::new(&options.ask)?;
     // The stream begins before the list, so that no change falls between them.
@@ -22,7 +24,7 @@ pub(super) async fn list(options: Members) -> Result<(), Fault> {
     let mut shown = None;
     loop {
         let mut members: Vec<Member> = client.get("/v1/members").await?;
-        let namesakes = namesakes(&members);
+        let duplicate_names = duplicate_names(&members);
         members.retain(|member| filter.matches(member));
         let outline = Some(members.iter().map(outline).collect::<Vec<_>>());
         if outline != shown {
@@ -30,12 +32,12 @@ pub(super) async fn list(options: Members) -> Result<(), Fault> {
             if options.watch && !options.ask.json && terminal.is_term() {
                 terminal.clear_screen()?;
             }
-            print(&members, &namesakes, &options.ask)?;
+            print(&members, &duplicate_names, &options.ask)?;
         }
         shown = outline;
         let Some(events) = &mut events else { return Ok(()) };
         if events.next::<Event>().await?.is_none() {
-            return Err(client.ended());
+            return Err(client.closed_error());
         }
     }
 }
@@ -46,30 +48,30 @@ fn outline(member: &Member) -> ([String; 3], BTreeMap<String, String>) {
 }
 
 /// Returns the names that several members have.
-pub(crate) fn namesakes(members: &[Member]) -> BTreeSet<String> {
+pub(crate) fn duplicate_names(members: &[Member]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     members.iter().map(|it| &it.name).filter(|name| !names.insert(*name)).cloned().collect()
 }
 
 pub(super) fn print(
     members: &[Member],
-    namesakes: &BTreeSet<String>,
-    ask: &Ask,
-) -> Result<(), Fault> {
+    duplicate_names: &BTreeSet<String>,
+    ask: &ClientOptions,
+) -> Result<(), CliError> {
     if ask.json {
-        return say_list("members", members);
+        return print_json_list("members", members);
     }
     if members.is_empty() {
-        return say("no member matches");
+        return print_line("no member matches");
     }
     let mut table = Table::new(["NAME", "STATUS", "SINCE", "RTT", "ADDRESS", "TAGS"]);
     for member in members {
         table.row([
-            name(member, namesakes) + if member.is_self { " *" } else { "" },
+            name(member, duplicate_names) + if member.is_self { " *" } else { "" },
             status(&member.status),
             age(member.since_s),
             member.rtt_ms.map(millis).unwrap_or_default(),
-            plain(&member.address),
+            sanitize(&member.address),
             tags(&member.tags),
         ]);
     }
@@ -77,9 +79,13 @@ pub(super) fn print(
 }
 
 /// Returns the name of a member, with its id if others have the same name.
-pub(crate) fn name(member: &Member, namesakes: &BTreeSet<String>) -> String {
-    let name = plain(&member.name);
-    if namesakes.contains(&member.name) { format!("{name} ({})", short(&member.id)) } else { name }
+pub(crate) fn name(member: &Member, duplicate_names: &BTreeSet<String>) -> String {
+    let name = sanitize(&member.name);
+    if duplicate_names.contains(&member.name) {
+        format!("{name} ({})", short(&member.id))
+    } else {
+        name
+    }
 }
 
 /// Keeps the members that a text means: those with this name, or else those whose id begins with it.
@@ -100,11 +106,13 @@ struct Filter {
 }
 
 impl Filter {
-    fn new(options: &Members) -> Result<Self, Fault> {
+    fn new(options: &Members) -> Result<Self, CliError> {
         let statuses: Vec<_> = options.status.iter().map(|word| status_of(word)).collect();
         if let Some(unknown) = statuses.iter().find(|status| !STATUSES.contains(status)) {
             let known = STATUSES.join(", ");
-            return Err(Fault::Usage(format!("`{unknown}` is not a status: choose from {known}")));
+            return Err(CliError::Usage(format!(
+                "`{unknown}` is not a status: choose from {known}"
+            )));
         }
         let name = options.name.clone().unwrap_or_default();
         let statuses = statuses.into_iter().map(Into::into).collect();
@@ -128,7 +136,7 @@ fn status_of(word: &str) -> &str {
 }
 
 /// Asks all live members, and prints their round trips: the shortest first, the silent last.
-pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), Fault> {
+pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
     let RoundTrips { member, ask, .. } = options;
     let mut trips: Vec<RoundTrip> = Client::new(ask)?.get("/v1/rtt").await?;
     if let Some(member) = member {
@@ -136,42 +144,42 @@ pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), Fault> {
         if trips.is_empty() {
             let text =
                 format!("no other live member is called {member}: `gossip members` lists them");
-            return Err(Fault::Refused(text));
+            return Err(CliError::Refused(text));
         }
     }
     let order = |trip: &RoundTrip| trip.rtt_ms.unwrap_or(f64::INFINITY);
     trips.sort_by(|a, b| order(a).total_cmp(&order(b)));
     if ask.json {
-        return say_list("members", &trips);
+        return print_json_list("members", &trips);
     }
     if trips.is_empty() {
-        return say("there is no other live member");
+        return print_line("there is no other live member");
     }
     let mut table = Table::new(["NAME", "RTT"]);
     for trip in &trips {
         let rtt = trip.rtt_ms.map_or("(no answer)".to_owned(), millis);
-        table.row([plain(&trip.name), rtt]);
+        table.row([sanitize(&trip.name), rtt]);
     }
     table.print()
 }
 
 /// Prints which members cannot reach others.
-pub(super) async fn reachability(ask: &Ask) -> Result<(), Fault> {
+pub(super) async fn reachability(ask: &ClientOptions) -> Result<(), CliError> {
     let reaches: Vec<Reach> = Client::new(ask)?.get("/v1/reachability").await?;
     if ask.json {
-        return say_list("members", &reaches);
+        return print_json_list("members", &reaches);
     }
     let troubled = |reach: &&Reach| !reach.answered || !reach.unreachable.is_empty();
     if !reaches.iter().any(|reach| troubled(&reach)) {
-        return say(format_args!("all {} live members reach each other", reaches.len()));
+        return print_line(format_args!("all {} live members reach each other", reaches.len()));
     }
     let mut table = Table::new(["MEMBER", "CANNOT REACH"]);
     for reach in reaches.iter().filter(troubled) {
         let names =
             if reach.answered { reach.unreachable.join(", ") } else { "(no answer)".into() };
-        table.row([plain(&reach.name), plain(&names)]);
+        table.row([sanitize(&reach.name), sanitize(&names)]);
     }
     table.print()?;
     let well = reaches.iter().filter(|reach| !troubled(reach)).count();
-    say(format_args!("{well} of {} live members reach all others", reaches.len()))
+    print_line(format_args!("{well} of {} live members reach all others", reaches.len()))
 }

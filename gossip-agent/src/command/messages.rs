@@ -5,90 +5,96 @@ use std::time::{Duration, UNIX_EPOCH};
 use console::style;
 use hyper::Method;
 
-use super::text::{argument, member, millis, note, pairs, payload, plain, quoted, say, say_json};
-use super::{Client, Fault};
+use super::text::{
+    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
+    sanitize,
+};
+use super::{CliError, Client};
 use crate::api::types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
-use crate::client::{Body, part};
+use crate::client::{Body, url_encode};
 
 /// Prints events as they come.
-pub(super) async fn events(options: &Events) -> Result<(), Fault> {
+pub(super) async fn events(options: &Events) -> Result<(), CliError> {
     let client = Client::new(&options.ask)?;
     let last = options.last.map(|last| format!("?last={last}")).unwrap_or_default();
     let path = format!("/v1/events{last}");
     let mut events = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(event) = events.next::<Event>().await? {
         if options.ask.json {
-            say_json(&event)?;
+            print_json(&event)?;
             continue;
         }
         let time =
             humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(event.time));
-        let kind = format!("{:<17}", plain(&event.kind));
+        let kind = format!("{:<17}", sanitize(&event.kind));
         let kind = match event.kind.as_str() {
             "member-up" | "member-refuted" | "reconnected" => style(kind).green(),
             "member-suspected" | "warning" | "lagged" | "accused" => style(kind).yellow(),
             "member-failed" | "isolated" | "conflict" => style(kind).red(),
             _ => style(kind),
         };
-        say(format_args!("{time} {kind} {}", plain(&event.text)))?;
+        print_line(format_args!("{time} {kind} {}", sanitize(&event.text)))?;
     }
-    Err(client.ended())
+    Err(client.closed_error())
 }
 
-pub(super) async fn publish(publish: Publish) -> Result<(), Fault> {
-    let path = format!("/v1/topics/{}", part(&publish.topic));
+pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
+    let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
-    let published: Published = Client::new(&publish.ask)?.ask(Method::POST, &path, message).await?;
+    let published: Published =
+        Client::new(&publish.ask)?.request_json(Method::POST, &path, message).await?;
     if publish.ask.json {
-        return say_json(&published);
+        return print_json(&published);
     }
-    say("published")
+    print_line("published")
 }
 
 /// Prints the messages on a topic as they come.
-pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), Fault> {
+pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
     let client = Client::new(&subscribe.ask)?;
-    let path = format!("/v1/topics/{}", part(&subscribe.topic));
+    let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(message) = messages.next::<TopicMessage>().await? {
         if subscribe.ask.json {
-            say_json(&message)?;
+            print_json(&message)?;
             continue;
         }
         match message {
             TopicMessage::Message { origin, name, payload: bytes, .. } => {
-                say(format_args!(
+                print_line(format_args!(
                     "{} {}",
                     style(member(name.as_deref(), &origin)).cyan(),
                     payload(&bytes)
                 ))?;
             }
             TopicMessage::Gap { origin, name, messages } => {
-                note(format_args!(
+                print_stderr(format_args!(
                     "{messages} messages of {} are lost",
                     member(name.as_deref(), &origin)
                 ));
             }
             TopicMessage::Lagged { messages: 0 } => {
-                note(format_args!(
+                print_stderr(format_args!(
                     "some messages may be lost: the agent was too busy, or has forgotten publishers"
                 ));
             }
             TopicMessage::Lagged { messages } => {
-                note(format_args!("{messages} messages are lost: this command reads too slowly"));
+                print_stderr(format_args!(
+                    "{messages} messages are lost: this command reads too slowly"
+                ));
             }
         }
     }
-    Err(client.ended())
+    Err(client.closed_error())
 }
 
 /// Prints the answers of members as they come. The summary goes to the standard error, apart from them.
-pub(super) async fn query(query: Query) -> Result<(), Fault> {
+pub(super) async fn query(query: Query) -> Result<(), CliError> {
     let client = Client::new(&query.ask)?;
     let payload = argument(query.payload.unwrap_or_default())?;
     let payload = String::from_utf8(payload)
-        .map_err(|_| Fault::Usage("the payload of a query must be text in UTF-8".into()))?;
+        .map_err(|_| CliError::Usage("the payload of a query must be text in UTF-8".into()))?;
     let question = Question {
         name: query.name,
         payload,
@@ -99,27 +105,27 @@ pub(super) async fn query(query: Query) -> Result<(), Fault> {
     let mut answers = client.stream(Method::POST, "/v1/query", Body::json(&question)).await?;
     while let Some(answer) = answers.next::<Answer>().await? {
         if query.ask.json {
-            say_json(&answer)?;
+            print_json(&answer)?;
         }
         match answer {
             Answer::Answer { name, payload: bytes, .. } if !query.ask.json => {
-                say(format_args!(
+                print_line(format_args!(
                     "{} {}",
-                    style(plain(&name)).cyan(),
+                    style(sanitize(&name)).cyan(),
                     lines(&payload_lines(&bytes))
                 ))?;
             }
             Answer::Answer { .. } => {}
             Answer::End { answered, declined, silent, took_ms } => {
                 if !query.ask.json {
-                    note(summary(answered, declined, &silent, took_ms));
+                    print_stderr(summary(answered, declined, &silent, took_ms));
                 }
                 let advice = advice(&question.name, declined, silent.len());
-                return if answered == 0 { Err(Fault::Refused(advice)) } else { Ok(()) };
+                return if answered == 0 { Err(CliError::Refused(advice)) } else { Ok(()) };
             }
         }
     }
-    Err(client.ended())
+    Err(client.closed_error())
 }
 
 /// Tells what to do after a query without an answer.
@@ -139,7 +145,7 @@ fn advice(name: &str, declined: usize, silent: usize) -> String {
 /// Returns the lines of an answer without those at its end that are empty.
 fn payload_lines(bytes: &Bytes) -> Vec<String> {
     match bytes {
-        Bytes::Text(text) => text.trim_end().lines().map(plain).collect(),
+        Bytes::Text(text) => text.trim_end().lines().map(sanitize).collect(),
         other @ Bytes::Base64(_) => vec![payload(other)],
     }
 }
@@ -156,7 +162,7 @@ fn summary(answered: usize, declined: usize, silent: &[String], took_ms: f64) ->
         text += &format!(", {declined} declined");
     }
     if !silent.is_empty() {
-        text += &format!(", {} silent: {}", silent.len(), plain(&silent.join(", ")));
+        text += &format!(", {} silent: {}", silent.len(), sanitize(&silent.join(", ")));
     }
     format!("{text} ({})", millis(took_ms))
 }

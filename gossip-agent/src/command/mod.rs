@@ -1,6 +1,5 @@
 //! The commands that ask an agent, or none.
 
-mod choice;
 mod cluster;
 mod decode;
 mod help;
@@ -8,43 +7,49 @@ mod kv;
 mod members;
 mod messages;
 mod seal;
+mod selection;
 mod text;
 
 use std::process::ExitCode;
 
 use console::style;
 
-use crate::cli::{Ask, Command, RoundTrips};
-use crate::client::{Client, Fault};
+use crate::cli::{ClientOptions, Command, RoundTrips};
+use crate::client::{CliError, Client};
 use crate::top;
 
-pub(crate) use members::{name, namesakes};
-pub(crate) use text::{age, cluster_name, into_text, millis, note, plain, say_json, tags};
+pub(crate) use members::{duplicate_names, name};
+pub(crate) use text::{
+    age, cluster_name, into_text, millis, print_json, print_stderr, sanitize, tags,
+};
 
-/// Runs a command, and reports its fault on the standard error.
+/// Runs a command, and reports its error on the standard error.
 pub(crate) fn run(command: Command) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result =
-        runtime.map_err(Fault::from).and_then(|runtime| runtime.block_on(execute(command)));
+        runtime.map_err(CliError::from).and_then(|runtime| runtime.block_on(execute(command)));
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(fault) if fault.is_closed_pipe() => ExitCode::SUCCESS,
         Err(fault) => {
-            let fault_text = plain(&fault.to_string());
-            note(format_args!("{} {fault_text}", style("error:").for_stderr().red().bold()));
+            let fault_text = sanitize(&fault.to_string());
+            print_stderr(format_args!(
+                "{} {fault_text}",
+                style("error:").for_stderr().red().bold()
+            ));
             ExitCode::from(fault.code())
         }
     }
 }
 
-async fn execute(command: Command) -> Result<(), Fault> {
+async fn execute(command: Command) -> Result<(), CliError> {
     match command {
         Command::Members(options) => members::list(options).await,
         Command::Rtt(RoundTrips { member: Some(one), other: Some(other), ask }) => {
-            choice::distance(&one, &other, &ask).await
+            selection::distance(&one, &other, &ask).await
         }
-        Command::Nearest(options) => choice::nearest(&options).await,
-        Command::Owners(options) => choice::owners(&options).await,
+        Command::Nearest(options) => selection::nearest(&options).await,
+        Command::Owners(options) => selection::owners(&options).await,
         Command::Rtt(options) => members::round_trips(&options).await,
         Command::Reachability(ask) => members::reachability(&ask).await,
         Command::Info(ask) => cluster::info(&ask).await,

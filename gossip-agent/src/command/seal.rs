@@ -6,13 +6,13 @@ use gossip_tokio::{SealKey, Suite, generate_key};
 use hyper::Method;
 
 use super::cluster::done;
-use super::text::{Table, age, plain, read_text, say, say_json};
-use super::{Ask, Client, Fault};
+use super::text::{Table, age, print_json, print_line, read_text, sanitize};
+use super::{CliError, Client, ClientOptions};
 use crate::api::types::{self, NewSealKey, SealMode};
 use crate::cli::{KeyChoice, Seal};
-use crate::client::{Body, part};
+use crate::client::{Body, url_encode};
 
-pub(super) async fn run(command: Seal) -> Result<(), Fault> {
+pub(super) async fn run(command: Seal) -> Result<(), CliError> {
     match command {
         Seal::Generate { aes } => generate(aes),
         Seal::List(ask) => list(&ask).await,
@@ -27,28 +27,28 @@ pub(super) async fn run(command: Seal) -> Result<(), Fault> {
         Seal::Mode { mode, force, ask } => {
             let text = format!("the agent's mode is {mode}");
             let body = Body::json(&SealMode { mode, force });
-            Client::new(&ask)?.tell(Method::PUT, "/v1/seal/mode", body).await?;
+            Client::new(&ask)?.request_unit(Method::PUT, "/v1/seal/mode", body).await?;
             done(&ask, &text)
         }
     }
 }
 
-fn generate(aes: bool) -> Result<(), Fault> {
+fn generate(aes: bool) -> Result<(), CliError> {
     let suite = if aes { Suite::Aes256GcmSiv } else { Suite::default() };
-    say(generate_key(suite)?.reveal())
+    print_line(generate_key(suite)?.reveal())
 }
 
-async fn list(ask: &Ask) -> Result<(), Fault> {
+async fn list(ask: &ClientOptions) -> Result<(), CliError> {
     let seal: types::Seal = Client::new(ask)?.get("/v1/seal").await?;
     if ask.json {
-        return say_json(&seal);
+        return print_json(&seal);
     }
     if seal.keys.is_empty() {
-        return say(
+        return print_line(
             "the cluster is open: `gossip seal generate` makes a key, and `gossip seal add` adds it",
         );
     }
-    say(format_args!("mode {}", seal.mode))?;
+    print_line(format_args!("mode {}", seal.mode))?;
     let mut table = Table::new(["KEY", "USE", "LAST USED", "CIPHER", "MEMBERS WITHOUT IT"]);
     for key in &seal.keys {
         let mut uses = vec![if key.primary { "seals" } else { "opens" }];
@@ -58,24 +58,28 @@ async fn list(ask: &Ask) -> Result<(), Fault> {
             uses.join(", "),
             key.last_used_s.map_or("never".to_owned(), |seconds| age(seconds) + " ago"),
             key.suite.clone(),
-            if key.missing.is_empty() { "none".to_owned() } else { plain(&key.missing.join(", ")) },
+            if key.missing.is_empty() {
+                "none".to_owned()
+            } else {
+                sanitize(&key.missing.join(", "))
+            },
         ]);
     }
     table.print()
 }
 
 /// Adds a key from a file. The text is checked here, so that a wrong file leaves the machine no more.
-async fn add(file: PathBuf, shareable: bool, ask: &Ask) -> Result<(), Fault> {
+async fn add(file: PathBuf, shareable: bool, ask: &ClientOptions) -> Result<(), CliError> {
     let text = read_text(&file)?;
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let (Some(line), None) = (lines.next(), lines.next()) else {
-        return Err(Fault::Usage(format!("{} must hold one key", file.display())));
+        return Err(CliError::Usage(format!("{} must hold one key", file.display())));
     };
     let key: SealKey =
-        line.parse().map_err(|error| Fault::Usage(format!("{}: {error}", file.display())))?;
+        line.parse().map_err(|error| CliError::Usage(format!("{}: {error}", file.display())))?;
     let body = Body::json(&NewSealKey { key: key.reveal().to_string(), shareable });
-    Client::new(ask)?.tell(Method::POST, "/v1/seal/keys", body).await?;
+    Client::new(ask)?.request_unit(Method::POST, "/v1/seal/keys", body).await?;
     let text = format!(
         "added key {}: `gossip seal list` shows the members without it. Write it to the key file as well, or \
          the agent lacks it after a restart",
@@ -84,9 +88,14 @@ async fn add(file: PathBuf, shareable: bool, ask: &Ask) -> Result<(), Fault> {
     done(ask, &text)
 }
 
-async fn change(choice: &KeyChoice, method: Method, action: &str, text: &str) -> Result<(), Fault> {
+async fn change(
+    choice: &KeyChoice,
+    method: Method,
+    action: &str,
+    text: &str,
+) -> Result<(), CliError> {
     let force = if choice.force { "?force=true" } else { "" };
-    let path = format!("/v1/seal/keys/{}{action}{force}", part(&choice.id));
-    Client::new(&choice.ask)?.tell(method, &path, Body::None).await?;
+    let path = format!("/v1/seal/keys/{}{action}{force}", url_encode(&choice.id));
+    Client::new(&choice.ask)?.request_unit(method, &path, Body::None).await?;
     done(&choice.ask, text)
 }

@@ -11,46 +11,46 @@ use console::{Alignment, Term, measure_text_width, pad_str, style, truncate_str}
 use serde::Serialize;
 
 use crate::api::types::Bytes;
-use crate::client::Fault;
+use crate::client::CliError;
 
 /// Columns of a table stand this far apart.
-const GAP: usize = 2;
+const COLUMN_GAP: usize = 2;
 
 /// Smallest width to which a table reduces a column.
-const NARROWEST: usize = 6;
+const MIN_COLUMN_WIDTH: usize = 6;
 
 /// Mark that some editors write before a text.
 pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// Prints a line.
-pub(super) fn say(line: impl Display) -> Result<(), Fault> {
+pub(super) fn print_line(line: impl Display) -> Result<(), CliError> {
     Ok(writeln!(std::io::stdout(), "{line}")?)
 }
 
 /// Prints a line for people on the standard error, which may be closed.
-pub(crate) fn note(line: impl Display) {
+pub(crate) fn print_stderr(line: impl Display) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
 /// Prints a value as a line of JSON.
-pub(crate) fn say_json(value: &impl Serialize) -> Result<(), Fault> {
-    say(serde_json::to_string(value).expect("the types of the API are JSON"))
+pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
+    print_line(serde_json::to_string(value).expect("the types of the API are JSON"))
 }
 
 /// Prints a list as the only field of a JSON object, so that further fields can follow one day.
-pub(super) fn say_list(name: &str, list: &[impl Serialize]) -> Result<(), Fault> {
-    say_json(&BTreeMap::from([(name, list)]))
+pub(super) fn print_json_list(name: &str, list: &[impl Serialize]) -> Result<(), CliError> {
+    print_json(&BTreeMap::from([(name, list)]))
 }
 
-/// Returns a text without characters that could steer the terminal. Other nodes choose names, tags and payloads.
-pub(crate) fn plain(text: &str) -> String {
-    let escape = |c: char| if steers(c) { c.escape_default().to_string() } else { c.into() };
+/// Returns a text without characters that could control the terminal. Other nodes choose names, tags and payloads.
+pub(crate) fn sanitize(text: &str) -> String {
+    let escape = |c: char| if is_control(c) { c.escape_default().to_string() } else { c.into() };
     text.chars().map(escape).collect()
 }
 
 /// Returns whether a character does more than stand in its place: it controls the terminal, breaks the line, or turns
 /// the direction of the text after it.
-fn steers(c: char) -> bool {
+fn is_control(c: char) -> bool {
     let turns = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     c.is_control() || turns || matches!(c, '\u{2028}' | '\u{2029}')
 }
@@ -62,43 +62,43 @@ pub(super) fn quoted(text: &str) -> String {
 
 /// Returns the name of a member, or the first digits of its id if the agent tells no name.
 pub(super) fn member(name: Option<&str>, id: &str) -> String {
-    name.map_or_else(|| short(id), plain)
+    name.map_or_else(|| short(id), sanitize)
 }
 
 /// Returns the first digits of an id, which stand for it in all commands.
 pub(super) fn short(id: &str) -> String {
-    plain(id).chars().take(8).collect()
+    sanitize(id).chars().take(8).collect()
 }
 
 /// Returns the name of a cluster, which may have none.
 pub(crate) fn cluster_name(name: &str) -> String {
-    if name.is_empty() { "(no name)".to_owned() } else { plain(name) }
+    if name.is_empty() { "(no name)".to_owned() } else { sanitize(name) }
 }
 
 /// Returns bytes for people.
 pub(super) fn payload(bytes: &Bytes) -> String {
     match bytes {
-        Bytes::Text(text) => plain(text),
+        Bytes::Text(text) => sanitize(text),
         Bytes::Base64(text) => format!("base64:{text}"),
     }
 }
 
 /// Returns the original bytes.
-pub(super) fn raw(bytes: Bytes) -> Result<Vec<u8>, Fault> {
+pub(super) fn raw(bytes: Bytes) -> Result<Vec<u8>, CliError> {
     match bytes {
         Bytes::Text(text) => Ok(text.into_bytes()),
         Bytes::Base64(text) => Base64::decode_vec(&text)
-            .map_err(|_| Fault::Refused("the agent sent a value that is no base64".to_owned())),
+            .map_err(|_| CliError::Refused("the agent sent a value that is no base64".to_owned())),
     }
 }
 
 /// Reads an argument that may be `-`, for the standard input.
-pub(super) fn argument(text: String) -> Result<Vec<u8>, Fault> {
+pub(super) fn argument(text: String) -> Result<Vec<u8>, CliError> {
     if text == "-" { read(Path::new("-")) } else { Ok(text.into_bytes()) }
 }
 
 /// Opens a file, or the standard input for `-`.
-pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, Fault> {
+pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
     if path == Path::new("-") {
         return Ok(Box::new(std::io::stdin()));
     }
@@ -106,14 +106,14 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, Fault> {
 }
 
 /// Reads a file, or the standard input for `-`.
-pub(super) fn read(path: &Path) -> Result<Vec<u8>, Fault> {
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
     open(path)?.read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
     Ok(bytes)
 }
 
 /// Reads a text from a file, or from the standard input for `-`.
-pub(super) fn read_text(path: &Path) -> Result<String, Fault> {
+pub(super) fn read_text(path: &Path) -> Result<String, CliError> {
     into_text(read(path)?).map_err(|error| unreadable(path, &error))
 }
 
@@ -126,15 +126,15 @@ pub(crate) fn into_text(bytes: Vec<u8>) -> io::Result<String> {
     }
 }
 
-pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Fault {
-    Fault::Usage(format!("cannot read {}: {error}", path.display()))
+pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
+    CliError::Usage(format!("cannot read {}: {error}", path.display()))
 }
 
 /// Reads `KEY=VALUE` pairs.
-pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, Fault> {
+pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliError> {
     let pair = |text: &String| match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err(Fault::Usage(format!("`{text}` is no tag: write KEY=VALUE, as in zone=a"))),
+        _ => Err(CliError::Usage(format!("`{text}` is no tag: write KEY=VALUE, as in zone=a"))),
     };
     texts.iter().map(pair).collect()
 }
@@ -142,7 +142,7 @@ pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, Fault>
 /// Returns tags in a line, without the name of the node, which has a column of its own.
 pub(crate) fn tags(tags: &BTreeMap<String, String>) -> String {
     let tags = tags.iter().filter(|(key, _)| *key != "name");
-    plain(&tags.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
+    sanitize(&tags.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
 }
 
 /// Returns a time span with one unit.
@@ -166,7 +166,7 @@ pub(crate) fn millis(ms: f64) -> String {
 
 /// Returns a status in its colour, if the output has colours.
 pub(super) fn status(status: &str) -> String {
-    let styled = style(plain(status));
+    let styled = style(sanitize(status));
     let styled = match status {
         "up" => styled.green(),
         "suspect" | "leaving" => styled.yellow(),
@@ -191,9 +191,9 @@ impl Table {
         self.rows.push(cells.into());
     }
 
-    pub(super) fn print(&self) -> Result<(), Fault> {
+    pub(super) fn print(&self) -> Result<(), CliError> {
         let width = Term::stdout().size_checked().map(|(_, width)| width.into());
-        say(self.lines(width.unwrap_or(usize::MAX)).join("\n"))
+        print_line(self.lines(width.unwrap_or(usize::MAX)).join("\n"))
     }
 
     /// Returns the lines, cut to a width.
@@ -204,7 +204,7 @@ impl Table {
                 let cell = truncate_str(cell, *width, "…");
                 pad_str(&cell, *width, Alignment::Left, None).into_owned()
             });
-            cells.collect::<Vec<_>>().join(&" ".repeat(GAP)).trim_end().to_owned()
+            cells.collect::<Vec<_>>().join(&" ".repeat(COLUMN_GAP)).trim_end().to_owned()
         };
         self.rows.iter().map(line).collect()
     }
@@ -215,9 +215,10 @@ impl Table {
         let widest =
             |column: usize| self.rows.iter().map(|row| measure_text_width(&row[column])).max();
         let mut widths: Vec<_> = (0..columns).map(|column| widest(column).unwrap_or(0)).collect();
-        let room = width.saturating_sub(GAP * (columns - 1));
+        let room = width.saturating_sub(COLUMN_GAP * (columns - 1));
         while widths.iter().sum::<usize>() > room {
-            let Some(widest) = widths.iter_mut().max().filter(|width| **width > NARROWEST) else {
+            let Some(widest) = widths.iter_mut().max().filter(|width| **width > MIN_COLUMN_WIDTH)
+            else {
                 break;
             };
             *widest -= 1;
@@ -262,8 +263,8 @@ mod tests {
 
     #[test]
     fn control_characters_are_escaped() {
-        assert_eq!(plain("a\x1b[2Jb\n"), "a\\u{1b}[2Jb\\n");
-        assert_eq!(plain("a\u{202e}b\u{2066}ü"), "a\\u{202e}b\\u{2066}ü");
+        assert_eq!(sanitize("a\x1b[2Jb\n"), "a\\u{1b}[2Jb\\n");
+        assert_eq!(sanitize("a\u{202e}b\u{2066}ü"), "a\\u{202e}b\\u{2066}ü");
     }
 
     #[test]

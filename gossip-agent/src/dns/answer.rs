@@ -19,15 +19,15 @@ use super::zone::{Service, Zone};
 const TTL: u32 = 1;
 
 /// Largest answer in one datagram: a longer one may be lost on its way.
-const DATAGRAM: u16 = 1_232;
+const MAX_UDP_LEN: u16 = 1_232;
 
 /// Length of the record with which EDNS extends a message.
-const EDNS: usize = 11;
+const EDNS_LEN: usize = 11;
 
 /// Least length of a record in an answer.
-const RECORD: usize = 16;
+const MIN_RECORD_LEN: usize = 16;
 
-/// The way on which a question came.
+/// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Transport {
     Udp,
@@ -48,11 +48,11 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
     let code = question.as_ref().err().copied().unwrap_or(OptRcode::NOERROR);
     let size = match (transport, &edns) {
         (Transport::Tcp, _) => u16::MAX,
-        (Transport::Udp, Ok(Some(edns))) => edns.udp_payload_size().clamp(512, DATAGRAM),
+        (Transport::Udp, Ok(Some(edns))) => edns.udp_payload_size().clamp(512, MAX_UDP_LEN),
         (Transport::Udp, _) => 512,
     };
     let Ok(mut builder) = MessageBuilder::from_target(Target::new(Vec::new()));
-    builder.set_push_limit(usize::from(size) - EDNS + 1);
+    builder.set_push_limit(usize::from(size) - EDNS_LEN + 1);
     let answer = builder.start_answer(query, code.rcode()).ok()?;
     let mut answer = match question {
         Ok(question) => question.answer(answer, transport).ok()?,
@@ -61,7 +61,7 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
     if let Ok(Some(_)) = edns {
         answer.clear_push_limit();
         let written = answer.opt(|opt| {
-            opt.set_udp_payload_size(DATAGRAM);
+            opt.set_udp_payload_size(MAX_UDP_LEN);
             opt.set_rcode(OptRcode::from_parts(opt.rcode().rcode(), code.ext()));
             Ok(())
         });
@@ -143,10 +143,10 @@ impl<'a> Question<'a> {
         transport: Transport,
     ) -> Result<AdditionalBuilder<Target>, PushError> {
         answer.header_mut().set_aa(true);
-        let room = answer.push_limit().unwrap_or_default() / RECORD;
+        let room = answer.push_limit().unwrap_or_default() / MIN_RECORD_LEN;
         let (records, mut is_whole) = self.choose(room);
         if records.is_empty() {
-            return self.deny(answer);
+            return self.push_negative(answer);
         }
         for record in &records {
             is_whole &= self.push(&mut answer, *record).is_ok();
@@ -199,7 +199,7 @@ impl<'a> Question<'a> {
     }
 
     /// Writes that the name has no such record, or does not exist.
-    fn deny(
+    fn push_negative(
         &self,
         mut answer: AnswerBuilder<Target>,
     ) -> Result<AdditionalBuilder<Target>, PushError> {

@@ -27,13 +27,13 @@ use crate::api::types::Event;
 pub(crate) const PORT: u16 = 8600;
 
 /// Largest number of open connections. More wait in the queue of the system.
-const CONNECTIONS: usize = 128;
+const MAX_CONNECTIONS: usize = 128;
 
 /// Largest question in a datagram.
-const QUESTION: usize = 4_096;
+const MAX_QUERY_LEN: usize = 4_096;
 
 /// Time for one question and its answer on a connection.
-const PATIENCE: Duration = Duration::from_secs(10);
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A server with its sockets, which have the same port.
 pub(crate) struct Server {
@@ -82,11 +82,11 @@ fn zone(cluster: &str) -> io::Result<Zone> {
     Zone::new(cluster).map_err(|_| io::Error::other(error))
 }
 
-/// Keeps the names up to date until the node has stopped. A node tells no news of itself, but its agent does.
+/// Keeps the names up to date until the node has stopped. A node reports no updates about itself, but its agent does.
 async fn follow(agent: Arc<Agent>, zone: Arc<Mutex<Zone>>) {
     let mut others = agent.gossip.events();
     let is_own = |event: &Event| event.member.as_ref().is_some_and(|member| member.is_self);
-    let mut own = agent.events.select(is_own);
+    let mut own = agent.events.subscribe_filtered(is_own);
     loop {
         tokio::select! {
             update = others.next() => match update {
@@ -95,7 +95,7 @@ async fn follow(agent: Arc<Agent>, zone: Arc<Mutex<Zone>>) {
             },
             Ok(_) | Err(RecvError::Lagged(_)) = own.recv() => {}
         }
-        lock(&zone).note(&agent.gossip.local());
+        lock(&zone).update_member(&agent.gossip.local());
     }
 }
 
@@ -113,7 +113,7 @@ async fn bind(addresses: &[SocketAddr]) -> io::Result<(UdpSocket, TcpListener)> 
 }
 
 async fn answer_datagrams(udp: &UdpSocket, zone: &Mutex<Zone>) {
-    let mut question = [0; QUESTION];
+    let mut question = [0; MAX_QUERY_LEN];
     loop {
         let Ok((len, client)) = udp.recv_from(&mut question).await else { continue };
         let answer = answer(&lock(zone), &question[..len], Transport::Udp);
@@ -128,8 +128,8 @@ async fn accept(tcp: &mut TcpListener, zone: &Arc<Mutex<Zone>>) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            (stream, _) = Listener::accept(tcp), if connections.len() < CONNECTIONS => {
-                connections.spawn(converse(stream, Arc::clone(zone)));
+            (stream, _) = Listener::accept(tcp), if connections.len() < MAX_CONNECTIONS => {
+                connections.spawn(serve_connection(stream, Arc::clone(zone)));
             }
             Some(_) = connections.join_next() => {}
         }
@@ -137,8 +137,8 @@ async fn accept(tcp: &mut TcpListener, zone: &Arc<Mutex<Zone>>) {
 }
 
 /// Answers the questions on a connection, one after the other, until the client is silent or gone.
-async fn converse(mut stream: TcpStream, zone: Arc<Mutex<Zone>>) {
-    while let Ok(Ok(())) = timeout(PATIENCE, exchange(&mut stream, &zone)).await {}
+async fn serve_connection(mut stream: TcpStream, zone: Arc<Mutex<Zone>>) {
+    while let Ok(Ok(())) = timeout(EXCHANGE_TIMEOUT, exchange(&mut stream, &zone)).await {}
 }
 
 async fn exchange(stream: &mut TcpStream, zone: &Mutex<Zone>) -> io::Result<()> {

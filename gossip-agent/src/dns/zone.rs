@@ -57,18 +57,18 @@ impl Zone {
             Update::Snapshot(members) => {
                 self.names.clear();
                 self.members.clear();
-                members.iter().for_each(|member| self.note(member));
+                members.iter().for_each(|member| self.update_member(member));
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(id),
             Update::Event(Event::Member(event)) => {
-                event.member().into_iter().for_each(|member| self.note(member));
+                event.member().into_iter().for_each(|member| self.update_member(member));
             }
             _ => {}
         }
     }
 
     /// Follows the present state of a member.
-    pub(super) fn note(&mut self, member: &Member) {
+    pub(super) fn update_member(&mut self, member: &Member) {
         self.remove(&member.id());
         if service::is_serving(member.status()) {
             let tags = member.tags().collect();

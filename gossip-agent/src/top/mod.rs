@@ -15,26 +15,26 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use self::poll::{Snapshot, poll};
 use self::state::{Effect, State};
 use crate::api::types::{Event, Why};
-use crate::cli::Ask;
-use crate::client::{Body, Client, Fault, part};
-use crate::command::plain;
+use crate::cli::ClientOptions;
+use crate::client::{Body, CliError, Client, url_encode};
+use crate::command::sanitize;
 
-/// Time between two looks at the agent, and between two attempts to reach it again.
-const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two polls of the agent, and between two attempts to reach it again.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of updates that may wait for the loop. Senders wait beyond that.
-const UPDATES: usize = 64;
+const UPDATE_QUEUE: usize = 64;
 
-/// News for the view.
+/// An update for the view.
 enum Update {
     Terminal(event::Event),
-    Snapshot(Result<Snapshot, Fault>),
+    Snapshot(Result<Snapshot, CliError>),
     Event(Event),
-    Why(Result<Why, Fault>),
+    Why(Result<Why, CliError>),
 }
 
 /// Shows the cluster until the user quits. Without a terminal it prints JSON alone.
-pub(crate) async fn run(ask: &Ask) -> Result<(), Fault> {
+pub(crate) async fn run(ask: &ClientOptions) -> Result<(), CliError> {
     let client = Client::new(ask)?;
     let first = poll(&client).await?;
     if ask.json {
@@ -42,23 +42,23 @@ pub(crate) async fn run(ask: &Ask) -> Result<(), Fault> {
     }
     if !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal() {
         let advice = "`gossip top` needs a terminal: use --json, or `gossip members --watch`";
-        return Err(Fault::Usage(advice.to_owned()));
+        return Err(CliError::Usage(advice.to_owned()));
     }
     let mut state = State::default();
     state.on_snapshot(first);
-    let (sender, updates) = channel(UPDATES);
+    let (sender, updates) = channel(UPDATE_QUEUE);
     std::thread::spawn({
         let sender = sender.clone();
         move || read_terminal(&sender)
     });
-    tokio::spawn(look(client.clone(), sender.clone()));
+    tokio::spawn(poll_agent(client.clone(), sender.clone()));
     tokio::spawn(follow(client.clone(), sender.clone()));
     let has_colors = console::colors_enabled();
     // It also restores the terminal if the program panics.
     let mut terminal = ratatui::try_init()?;
     let result = tokio::select! {
         result = show(&mut terminal, state, has_colors, updates, &client, &sender) => result,
-        result = ended() => result.map_err(Fault::from),
+        result = shutdown_signal() => result.map_err(CliError::from),
     };
     ratatui::restore();
     result
@@ -72,7 +72,7 @@ async fn show(
     mut updates: Receiver<Update>,
     client: &Client,
     sender: &Sender<Update>,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     loop {
         terminal.draw(|frame| {
             view::draw(&state, frame.area(), frame.buffer_mut());
@@ -83,9 +83,11 @@ async fn show(
         let Some(update) = updates.recv().await else { return Ok(()) };
         match update {
             Update::Snapshot(Ok(snapshot)) => state.on_snapshot(snapshot),
-            Update::Snapshot(Err(fault)) => state.lost = Some(plain(&fault.to_string())),
+            Update::Snapshot(Err(fault)) => state.lost = Some(sanitize(&fault.to_string())),
             Update::Event(event) => state.on_event(event),
-            Update::Why(result) => state.on_why(result.map_err(|fault| plain(&fault.to_string()))),
+            Update::Why(result) => {
+                state.on_why(result.map_err(|fault| sanitize(&fault.to_string())));
+            }
             Update::Terminal(event::Event::Key(key)) if key.kind != KeyEventKind::Release => {
                 match state.on_key(key) {
                     Some(Effect::Quit) => return Ok(()),
@@ -102,7 +104,7 @@ async fn show(
 }
 
 /// Waits for a signal that ends the program, so that the terminal can be restored.
-async fn ended() -> std::io::Result<()> {
+async fn shutdown_signal() -> std::io::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hang_up = signal(SignalKind::hangup())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -123,9 +125,9 @@ fn read_terminal(sender: &Sender<Update>) {
     }
 }
 
-/// Looks at the agent again and again.
-async fn look(client: Client, sender: Sender<Update>) {
-    let mut ticks = interval(PERIOD);
+/// Polls the agent periodically.
+async fn poll_agent(client: Client, sender: Sender<Update>) {
+    let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -146,21 +148,21 @@ async fn follow(client: Client, sender: Sender<Update>) {
                 }
             }
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 async fn why(client: Client, id: String, sender: Sender<Update>) {
-    let why = client.get(&format!("/v1/members/{}/why", part(&id))).await;
+    let why = client.get(&format!("/v1/members/{}/why", url_encode(&id))).await;
     // The program ends if nobody receives.
     let _ = sender.send(Update::Why(why)).await;
 }
 
 /// Prints a line of JSON each second.
-async fn print(client: &Client, mut snapshot: Snapshot) -> Result<(), Fault> {
+async fn print(client: &Client, mut snapshot: Snapshot) -> Result<(), CliError> {
     loop {
-        crate::command::say_json(&snapshot)?;
-        sleep(PERIOD).await;
+        crate::command::print_json(&snapshot)?;
+        sleep(POLL_INTERVAL).await;
         snapshot = poll(client).await?;
     }
 }

@@ -1,11 +1,11 @@
-//! A look at the agent.
+//! One poll of the agent's state.
 
 use std::time::Instant;
 
 use serde::Serialize;
 
 use crate::api::types::{Info, Member};
-use crate::client::{Client, Fault};
+use crate::client::{CliError, Client};
 
 /// The agent and its members at one moment.
 #[derive(Debug, Serialize)]
@@ -26,7 +26,7 @@ pub(super) struct Traffic {
     pub(super) bytes_received: f64,
 }
 
-pub(super) async fn poll(client: &Client) -> Result<Snapshot, Fault> {
+pub(super) async fn poll(client: &Client) -> Result<Snapshot, CliError> {
     let info = client.get("/v1/info").await?;
     let members = client.get("/v1/members").await?;
     let traffic = Traffic::read(&client.text("/metrics").await?);

@@ -7,10 +7,10 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::poll::{Snapshot, Traffic};
 use crate::api::types::{Event, Member, Why};
-use crate::command::{name, namesakes, plain};
+use crate::command::{duplicate_names, name, sanitize};
 
 /// Number of events that the view keeps.
-const EVENTS: usize = 200;
+const MAX_EVENTS: usize = 200;
 
 /// Number of members that a page key passes.
 const PAGE: isize = 10;
@@ -50,7 +50,7 @@ impl Sort {
     fn compare(self, a: &Member, b: &Member) -> Ordering {
         let first = match self {
             Self::Name => Ordering::Equal,
-            Self::Status => trouble(&b.status).cmp(&trouble(&a.status)),
+            Self::Status => severity(&b.status).cmp(&severity(&a.status)),
             Self::Since => a.since_s.total_cmp(&b.since_s),
             Self::RoundTrip => b.rtt_ms.unwrap_or(-1.0).total_cmp(&a.rtt_ms.unwrap_or(-1.0)),
         };
@@ -58,8 +58,8 @@ impl Sort {
     }
 }
 
-/// Returns how much a status deserves a look.
-fn trouble(status: &str) -> u8 {
+/// Returns the severity of a status.
+fn severity(status: &str) -> u8 {
     match status {
         "dead" => 4,
         "suspect" => 3,
@@ -104,7 +104,7 @@ pub(super) struct State {
     /// The id of the selected member. Without one it is the first member.
     selected: Option<String>,
     /// The names that several members have.
-    namesakes: BTreeSet<String>,
+    duplicate_names: BTreeSet<String>,
 }
 
 impl State {
@@ -113,7 +113,7 @@ impl State {
             let seconds = (snapshot.taken - before.taken).as_secs_f64();
             self.rate = snapshot.traffic.rate(before.traffic, seconds);
         }
-        self.namesakes = namesakes(&snapshot.members);
+        self.duplicate_names = duplicate_names(&snapshot.members);
         self.snapshot = Some(snapshot);
         self.lost = None;
     }
@@ -122,13 +122,13 @@ impl State {
     pub(super) fn on_event(&mut self, event: Event) {
         if event.kind != "key" && !self.events.contains(&event) {
             self.events.push_front(event);
-            self.events.truncate(EVENTS);
+            self.events.truncate(MAX_EVENTS);
         }
     }
 
     /// Returns the name of a member, with its short id if others have the same name.
     pub(super) fn name(&self, member: &Member) -> String {
-        name(member, &self.namesakes)
+        name(member, &self.duplicate_names)
     }
 
     pub(super) fn on_why(&mut self, why: Result<Why, String>) {
@@ -137,9 +137,9 @@ impl State {
             |why| {
                 format!(
                     "{} is {}\n{}",
-                    plain(&why.member.name),
+                    sanitize(&why.member.name),
                     why.member.status,
-                    plain(&why.text)
+                    sanitize(&why.text)
                 )
             },
         ));

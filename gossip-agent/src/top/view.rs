@@ -10,7 +10,7 @@ use ratatui::widgets::{Block, Clear, Paragraph, Row, Table, Widget, Wrap};
 
 use super::state::{Focus, State};
 use crate::api::types::{Event, Info, Member, STATUSES};
-use crate::command::{age, cluster_name, millis, plain, tags};
+use crate::command::{age, cluster_name, millis, sanitize, tags};
 
 /// Width from which the addresses of all members are shown. Below it the selected member shows its own.
 const WIDE: u16 = 120;
@@ -35,10 +35,10 @@ pub(super) fn draw(state: &State, area: Rect, buffer: &mut Buffer) {
         Constraint::Length(1),
     ];
     let [head, events, members, foot] = Layout::vertical(rows).areas(area);
-    draw_head(state, head, buffer);
+    draw_header(state, head, buffer);
     draw_events(state, events, buffer);
     draw_members(state, members, buffer);
-    draw_foot(state, foot, buffer);
+    draw_footer(state, foot, buffer);
     match &state.focus {
         Focus::Help => draw_box("Keys", HELP, area, buffer),
         Focus::Why(text) => draw_box("Why", text, area, buffer),
@@ -54,13 +54,13 @@ pub(super) fn remove_colors(buffer: &mut Buffer) {
 }
 
 /// Draws two lines about the agent: its cluster, and its encryption, health and traffic.
-fn draw_head(state: &State, area: Rect, buffer: &mut Buffer) {
+fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
     let Some(info) = state.snapshot.as_ref().map(|snapshot| &snapshot.info) else { return };
     let counts = STATUSES.into_iter().flat_map(|status| {
         let count = info.members.get(status).copied().filter(|count| *count > 0);
         count.map(|count| Span::styled(format!(" {count} {status} "), color(status)))
     });
-    let names = format!(" {} on {} ", cluster_name(&info.cluster), plain(&info.name));
+    let names = format!(" {} on {} ", cluster_name(&info.cluster), sanitize(&info.name));
     let names = truncate_str(&names, usize::from(area.width / 2), "… ").into_owned();
     let first = std::iter::once(names.bold()).chain(counts).chain([settled(info)]);
     let health = match info.health {
@@ -71,9 +71,9 @@ fn draw_head(state: &State, area: Rect, buffer: &mut Buffer) {
     let traffic = format!(
         "   sends {:.0}/s {}   receives {:.0}/s {}",
         rate.datagrams_sent,
-        volume(rate.bytes_sent),
+        format_throughput(rate.bytes_sent),
         rate.datagrams_received,
-        volume(rate.bytes_received),
+        format_throughput(rate.bytes_received),
     );
     let second = [encryption(&info.seal), health, traffic.into()];
     Paragraph::new(vec![Line::from_iter(first), Line::from_iter(second)]).render(area, buffer);
@@ -98,7 +98,7 @@ fn encryption(seal: &str) -> Span<'static> {
 }
 
 /// Returns bytes per second.
-fn volume(bytes: f64) -> String {
+fn format_throughput(bytes: f64) -> String {
     match bytes {
         bytes if bytes < 1e3 => format!("{bytes:.0} B/s"),
         bytes if bytes < 1e6 => format!("{:.1} kB/s", bytes / 1e3),
@@ -117,14 +117,14 @@ fn draw_members(state: &State, area: Rect, buffer: &mut Buffer) {
 
     let mut title = format!(" Members by {} ", state.sort.name());
     if !state.filter.is_empty() {
-        title += &format!("with \"{}\" ", plain(&state.filter));
+        title += &format!("with \"{}\" ", sanitize(&state.filter));
     }
     let range = if shown.is_empty() { 0 } else { first + 1 };
     let mut block = Block::bordered()
         .title(title)
         .title(Line::from(format!(" {range} to {last} of {} ", members.len())).right_aligned());
     if let Some(member) = members.get(selected) {
-        let detail = format!(" {} at {} ", member.id, plain(&member.address));
+        let detail = format!(" {} at {} ", member.id, sanitize(&member.address));
         block = block.title_bottom(fit(&detail, area.width.saturating_sub(2)));
     }
     let inner = block.inner(area);
@@ -162,7 +162,7 @@ fn draw_table(
             member.status.clone(),
             format!("{:>5}", age(member.since_s)),
             format!("{:>8}", member.rtt_ms.map(millis).unwrap_or_default()),
-            fit(&format!(" {}", plain(&member.address)), address),
+            fit(&format!(" {}", sanitize(&member.address)), address),
             fit(&tags(&member.tags), rest),
         ])
         .style(style)
@@ -221,13 +221,13 @@ fn headline(state: &State, event: &Event) -> String {
         "member-failed" => "failed and is dead",
         "member-left" => "left",
         "member-forgotten" => "is forgotten",
-        _ => return plain(&event.text),
+        _ => return sanitize(&event.text),
     };
     let name = event.member.as_ref().map(|member| state.name(member));
-    name.map_or_else(|| plain(&event.text), |name| format!("{name} {change}"))
+    name.map_or_else(|| sanitize(&event.text), |name| format!("{name} {change}"))
 }
 
-fn draw_foot(state: &State, area: Rect, buffer: &mut Buffer) {
+fn draw_footer(state: &State, area: Rect, buffer: &mut Buffer) {
     let line = match (&state.lost, &state.focus) {
         (Some(fault), _) => fit(&format!(" {fault}"), area.width).red().bold(),
         (None, Focus::Filter) => {

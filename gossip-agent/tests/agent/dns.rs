@@ -9,7 +9,7 @@ use domain::rdata::A;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::running::{Agent, LIMIT, wait_for};
+use crate::running::{Agent, TIMEOUT, wait_for};
 
 fn question(name: &str) -> Vec<u8> {
     let mut question = MessageBuilder::new_vec().question();
@@ -27,7 +27,7 @@ fn read(answer: Vec<u8>) -> (Rcode, Vec<IpAddr>) {
 
 fn ask_by_udp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(LIMIT)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.send_to(&question(name), server).unwrap();
     let mut answer = vec![0; 512];
     let len = socket.recv(&mut answer).unwrap();
@@ -36,7 +36,7 @@ fn ask_by_udp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
 
 fn ask_by_tcp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
     let mut stream = TcpStream::connect(server).unwrap();
-    stream.set_read_timeout(Some(LIMIT)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let question = question(name);
     stream.write_all(&(question.len() as u16).to_be_bytes()).unwrap();
     stream.write_all(&question).unwrap();

@@ -13,7 +13,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// Limit for each condition that a test waits for.
-pub(crate) const LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits until `check` returns a value.
 pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
@@ -22,7 +22,7 @@ pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T
         if let Some(value) = check() {
             return value;
         }
-        assert!(begun.elapsed() < LIMIT, "{what} did not happen in time");
+        assert!(begun.elapsed() < TIMEOUT, "{what} did not happen in time");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -76,7 +76,7 @@ impl Agent {
         let log = std::fs::File::create(dir.path().join("log")).unwrap();
         let manager = dir.path().join(format!("manager-of-{name}"));
         let notices = UnixDatagram::bind(&manager).unwrap();
-        notices.set_read_timeout(Some(LIMIT)).unwrap();
+        notices.set_read_timeout(Some(TIMEOUT)).unwrap();
         let common = ["agent", "--name", name, "--bind", "127.0.0.1:0", "--profile", "local"];
         let child = gossip(&common)
             .args(["--cluster", "test", "--socket"])
@@ -88,12 +88,12 @@ impl Agent {
             .spawn()
             .unwrap();
         let agent = Self { child, notices, dir };
-        assert_eq!(agent.notice(), "READY=1", "{}", agent.log());
+        assert_eq!(agent.next_notification(), "READY=1", "{}", agent.log());
         agent
     }
 
     /// Returns the next notice to the service manager.
-    pub(crate) fn notice(&self) -> String {
+    pub(crate) fn next_notification(&self) -> String {
         let mut notice = [0; 256];
         let len = self.notices.recv(&mut notice).expect("a notice");
         String::from_utf8_lossy(&notice[..len]).trim().into()
@@ -142,7 +142,7 @@ impl Agent {
         body: &str,
     ) -> impl Iterator<Item = Value> + use<> {
         let mut stream = UnixStream::connect(self.socket()).unwrap();
-        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         send(&mut stream, method, path, "", body);
         let mut lines = BufReader::new(stream).lines().map(|line| line.expect("the next line"));
         lines.find(String::is_empty).expect("a head");

@@ -141,7 +141,7 @@ fn data_directory_keeps_id_for_one_agent() {
     // Some programs send a signal to a process, and to its group.
     first.signal(Signal::TERM);
     first.signal(Signal::INT);
-    assert_eq!(first.notice(), "STOPPING=1");
+    assert_eq!(first.next_notification(), "STOPPING=1");
     assert!(first.wait().success());
     assert!(!first.log().contains("the agent stops without leaving"));
     let again = Agent::start("first", &arguments);
@@ -164,8 +164,10 @@ fn signal_reloads_settings() {
     let text = text.replace("> old", "> new") + "log-level = \"debug\"\ntoken = \"x\"\n";
     write_settings(dir.path(), &format!("{text}[tags]\nrack = \"8\"\n"));
     agent.signal(Signal::HUP);
-    assert!(agent.notice().starts_with("RELOADING=1\nMONOTONIC_USEC="));
-    assert!(agent.notice().starts_with("READY=1\nSTATUS=reloaded the settings; changed: "));
+    assert!(agent.next_notification().starts_with("RELOADING=1\nMONOTONIC_USEC="));
+    assert!(
+        agent.next_notification().starts_with("READY=1\nSTATUS=reloaded the settings; changed: ")
+    );
     assert_eq!(agent.get("/v1/tags"), json!({"name": "first", "rack": "8"}));
     let new = agent.get("/v1/seal");
     assert_eq!(new["keys"][1]["id"], old["keys"][0]["id"], "the new key is the primary one");
@@ -194,8 +196,8 @@ fn reload_tries_again_what_was_refused() {
     let reload = |text: &str| {
         write_settings(dir.path(), text);
         first.signal(Signal::HUP);
-        assert!(first.notice().starts_with("RELOADING=1"));
-        first.notice()
+        assert!(first.next_notification().starts_with("RELOADING=1"));
+        first.next_notification()
     };
     let with_key = format!("key-file = {keys:?}\n");
     let long = format!("{with_key}[tags]\nzone = \"b\"\nbig = \"{}\"\n", "x".repeat(600));

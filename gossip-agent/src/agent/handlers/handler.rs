@@ -10,12 +10,12 @@ use crate::api::types::{Event, KINDS};
 /// The kinds of events for which a handler may run: the first ones, up to warnings.
 const HANDLED: &[&str] = KINDS.split_at(12).0;
 
-/// A program, and the occasions on which it runs.
+/// A program, and the triggers for which it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Handler {
-    /// The occasions as the settings name them.
-    pub(crate) occasions: String,
-    pub(crate) when: Vec<When>,
+    /// The triggers as the settings name them.
+    pub(crate) triggers: String,
+    pub(crate) when: Vec<TriggerKind>,
     /// Whether the program is written for Serf: it reads lines about members instead of JSON, and runs for its own node,
     /// too.
     pub(crate) is_serf: bool,
@@ -23,9 +23,9 @@ pub(crate) struct Handler {
     pub(crate) command: String,
 }
 
-/// An occasion for a handler.
+/// A kind of event, message or query that runs a handler.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum When {
+pub(crate) enum TriggerKind {
     /// An event of this kind.
     Event(&'static str),
     /// A message on this topic.
@@ -39,23 +39,24 @@ impl Handler {
     pub(crate) fn has_literal_star(&self) -> bool {
         self.when
             .iter()
-            .any(|when| matches!(when, When::Topic(name) | When::Query(name) if name == "*"))
+            .any(|when| matches!(when, TriggerKind::Topic(name) | TriggerKind::Query(name) if name == "*"))
     }
 
     /// Returns whether the handler runs for an event.
-    pub(crate) fn hears(&self, event: &Event) -> bool {
+    pub(crate) fn matches(&self, event: &Event) -> bool {
         let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
-        let is_kind = |when: &When| matches!(when, When::Event(kind) if *kind == event.kind);
+        let is_kind =
+            |when: &TriggerKind| matches!(when, TriggerKind::Event(kind) if *kind == event.kind);
         // Serf tells only that a member has left.
         let is_leaving = event.member.as_ref().is_some_and(|member| member.status == "leaving");
-        let is_heard = if self.is_serf { !is_leaving } else { !is_own };
-        is_heard && self.when.iter().any(is_kind)
+        let is_relevant = if self.is_serf { !is_leaving } else { !is_own };
+        is_relevant && self.when.iter().any(is_kind)
     }
 }
 
 impl Display for Handler {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.occasions, self.command)
+        write!(f, "{}={}", self.triggers, self.command)
     }
 }
 
@@ -86,28 +87,27 @@ impl FromStr for Handler {
 
     fn from_str(text: &str) -> Result<Self, ParseHandlerError> {
         let parts = text.split_once('=').filter(|(_, command)| !command.trim().is_empty());
-        let (occasions, command) =
-            parts.ok_or_else(|| ParseHandlerError::NoCommand(text.into()))?;
-        let serf = occasions.strip_prefix("serf:");
+        let (triggers, command) = parts.ok_or_else(|| ParseHandlerError::NoCommand(text.into()))?;
+        let serf = triggers.strip_prefix("serf:");
         let when = match serf {
             Some(list) => {
                 let lists = list.split(',').map(|name| parse_serf(name.trim()));
                 lists.collect::<Result<Vec<_>, _>>()?.concat()
             }
-            None => parse(occasions)?,
+            None => parse(triggers)?,
         };
-        let (occasions, command) = (occasions.into(), command.into());
-        Ok(Self { occasions, when, is_serf: serf.is_some(), command })
+        let (triggers, command) = (triggers.into(), command.into());
+        Ok(Self { triggers, when, is_serf: serf.is_some(), command })
     }
 }
 
-fn parse(text: &str) -> Result<Vec<When>, ParseHandlerError> {
+fn parse(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
     match text.split_once(':') {
-        Some(("topic", name)) => Ok(vec![When::Topic(name.into())]),
-        Some(("query", name)) => Ok(vec![When::Query(name.into())]),
-        _ if text == "*" => Ok(HANDLED.iter().map(|kind| When::Event(kind)).collect()),
+        Some(("topic", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
+        Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
+        _ if text == "*" => Ok(HANDLED.iter().map(|kind| TriggerKind::Event(kind)).collect()),
         _ => match HANDLED.iter().find(|kind| **kind == text) {
-            Some(kind) => Ok(vec![When::Event(kind)]),
+            Some(kind) => Ok(vec![TriggerKind::Event(kind)]),
             None if text.split(',').all(|name| parse_serf(name).is_ok()) => {
                 Err(ParseHandlerError::Serf(text.into()))
             }
@@ -117,31 +117,31 @@ fn parse(text: &str) -> Result<Vec<When>, ParseHandlerError> {
 }
 
 /// Reads the name of an event as Serf has it.
-fn parse_serf(text: &str) -> Result<Vec<When>, ParseHandlerError> {
+fn parse_serf(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
     match text.split_once(':') {
         Some(("user" | "query", "" | "*")) => Err(ParseHandlerError::Nameless(text.into())),
-        Some(("user", name)) => Ok(vec![When::Topic(name.into())]),
-        Some(("query", name)) => Ok(vec![When::Query(name.into())]),
-        _ if text == "*" => Ok(serf::kinds().map(When::Event).collect()),
+        Some(("user", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
+        Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
+        _ if text == "*" => Ok(serf::kinds().map(TriggerKind::Event).collect()),
         _ if ["user", "query"].contains(&text) => Err(ParseHandlerError::Nameless(text.into())),
         _ => match serf::kind(text) {
-            Some(kind) => Ok(vec![When::Event(kind)]),
+            Some(kind) => Ok(vec![TriggerKind::Event(kind)]),
             None => Err(ParseHandlerError::UnknownInSerf(text.into())),
         },
     }
 }
 
 /// Returns the queries that have several handlers.
-pub(crate) fn contested(handlers: &[Handler]) -> BTreeSet<&str> {
-    let (mut queries, mut contested) = (BTreeSet::new(), BTreeSet::new());
+pub(crate) fn duplicate_queries(handlers: &[Handler]) -> BTreeSet<&str> {
+    let (mut queries, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
     for when in handlers.iter().flat_map(|handler| &handler.when) {
-        if let When::Query(name) = when
+        if let TriggerKind::Query(name) = when
             && !queries.insert(name)
         {
-            contested.insert(name.as_str());
+            duplicates.insert(name.as_str());
         }
     }
-    contested
+    duplicates
 }
 
 #[cfg(test)]
@@ -168,11 +168,15 @@ mod tests {
         ] {
             assert_eq!(handler(text).to_string(), text);
         }
-        let hears = |text, kind| handler(text).hears(&event(kind, String::new()));
-        assert!(hears("*=cat", "member-up") && !hears("*=cat", "key"));
-        assert!(hears("serf:*=cat", "member-up") && !hears("serf:*=cat", "warning"));
+        let matches = |text, kind| handler(text).matches(&event(kind, String::new()));
+        assert!(matches("*=cat", "member-up") && !matches("*=cat", "key"));
+        assert!(matches("serf:*=cat", "member-up") && !matches("serf:*=cat", "warning"));
         assert_eq!(HANDLED.last(), Some(&"warning"), "those behind it run no handler");
-        let when = [When::Event("member-up"), When::Topic("a".into()), When::Query("b".into())];
+        let when = [
+            TriggerKind::Event("member-up"),
+            TriggerKind::Topic("a".into()),
+            TriggerKind::Query("b".into()),
+        ];
         assert_eq!(handler("serf:member-join,user:a,query:b=run").when, when);
     }
 
@@ -190,7 +194,7 @@ mod tests {
             assert!(fault(text).contains(advice), "{}", fault(text));
         }
         let two = ["query:a=1", "serf:member-join,query:a=2"].map(handler);
-        assert_eq!(contested(&two[..1]), [].into());
-        assert_eq!(contested(&two), ["a"].into());
+        assert_eq!(duplicate_queries(&two[..1]), [].into());
+        assert_eq!(duplicate_queries(&two), ["a"].into());
     }
 }

@@ -1,12 +1,12 @@
 //! The tasks that run handlers.
 //!
 //! Each handler has a bounded queue of its own. Events and messages run it one after the other, so that their order
-//! holds, and queries up to `QUERIES` at a time. The node waits for none of them.
+//! holds, and queries up to `MAX_CONCURRENT_QUERIES` at a time. The node waits for none of them.
 
 pub(super) mod handler;
-mod occasion;
 mod script;
 mod serf;
+mod trigger;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,21 +19,21 @@ use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::handler::{Handler, When};
-use self::occasion::Occasion;
+use self::handler::{Handler, TriggerKind};
+use self::trigger::Trigger;
 use super::state::Agent;
 
 /// Longest time of a run.
-const TIME: Duration = Duration::from_secs(30);
+const RUN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Longest time that an agent which ends waits for its handlers. Service managers kill it after 30 seconds.
-const LAST_RUNS: Duration = Duration::from_secs(15);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Time in which most handlers end. An agent that waits longer for them says so.
-const SOON: Duration = Duration::from_millis(200);
+const QUIET_SHUTDOWN_WAIT: Duration = Duration::from_millis(200);
 
 /// Number of queries that a handler answers at a time.
-const QUERIES: usize = 4;
+const MAX_CONCURRENT_QUERIES: usize = 4;
 
 /// The handlers of an agent, and the tasks that run them.
 #[derive(Default)]
@@ -49,11 +49,11 @@ impl Handlers {
         let mut old = std::mem::take(&mut self.running);
         for handler in handlers {
             let is_same = |old: &watch::Sender<Arc<Handler>>| **old.borrow() == *handler;
-            let is_heir = |old: &watch::Sender<Arc<Handler>>| {
+            let is_replacement = |old: &watch::Sender<Arc<Handler>>| {
                 let old = old.borrow();
-                old.occasions == handler.occasions && !handlers.contains(&old)
+                old.triggers == handler.triggers && !handlers.contains(&old)
             };
-            let kept = old.iter().position(is_same).or_else(|| old.iter().position(is_heir));
+            let kept = old.iter().position(is_same).or_else(|| old.iter().position(is_replacement));
             let running = match kept {
                 Some(index) => old.swap_remove(index),
                 None => self.start(agent, handler),
@@ -68,16 +68,16 @@ impl Handlers {
         let (command, handler_now) = watch::channel(Arc::new(handler.clone()));
         let runner = Runner { agent: Arc::clone(agent), handler: handler_now };
         let mut ordered = SelectAll::new();
-        if handler.when.iter().any(|when| matches!(when, When::Event(_))) {
-            ordered.push(occasion::events(agent, handler).boxed());
+        if handler.when.iter().any(|when| matches!(when, TriggerKind::Event(_))) {
+            ordered.push(trigger::events(agent, handler).boxed());
         }
         for when in &handler.when {
             match when {
-                When::Event(_) => {}
-                When::Topic(name) => ordered.push(occasion::messages(agent, name).boxed()),
-                When::Query(name) => {
-                    let questions = occasion::questions(agent, name);
-                    self.tasks.spawn(runner.clone().serve(questions, QUERIES));
+                TriggerKind::Event(_) => {}
+                TriggerKind::Topic(name) => ordered.push(trigger::messages(agent, name).boxed()),
+                TriggerKind::Query(name) => {
+                    let questions = trigger::questions(agent, name);
+                    self.tasks.spawn(runner.clone().serve(questions, MAX_CONCURRENT_QUERIES));
                 }
             }
         }
@@ -90,20 +90,17 @@ impl Handlers {
     pub(super) async fn finish(&mut self, signals: [&mut Signal; 2]) {
         let tasks = &mut self.tasks;
         let mut all = Box::pin(async { while tasks.join_next().await.is_some() {} });
-        if tokio::time::timeout(SOON, &mut all).await.is_ok() {
+        if tokio::time::timeout(QUIET_SHUTDOWN_WAIT, &mut all).await.is_ok() {
             return;
         }
         tracing::info!("the agent waits for its handlers; a signal kills them");
         tokio::select! {
             () = all => return,
-            () = tokio::time::sleep(LAST_RUNS) => {}
+            () = tokio::time::sleep(SHUTDOWN_TIMEOUT) => {}
             _ = select_all(signals.map(|signal| Box::pin(signal.recv()))) => {}
         }
         for handler in self.running.iter().filter(|running| !running.is_closed()) {
-            tracing::warn!(
-                "the handler `{}` is killed: the agent ends",
-                handler.borrow().occasions
-            );
+            tracing::warn!("the handler `{}` is killed: the agent ends", handler.borrow().triggers);
         }
         self.tasks.shutdown().await;
     }
@@ -117,23 +114,23 @@ struct Runner {
 }
 
 impl Runner {
-    /// Runs the handler on each occasion, `limit` of them at a time, until the handler is removed.
-    async fn serve(self, occasions: impl Stream<Item = Occasion>, limit: usize) {
+    /// Runs the handler for each trigger, `limit` of them at a time, until the handler is removed.
+    async fn serve(self, triggers: impl Stream<Item = Trigger>, limit: usize) {
         let mut handler = self.handler.clone();
         let removed = async move { while handler.changed().await.is_ok() {} };
-        let occasions = occasions.take_until(removed);
-        occasions.for_each_concurrent(limit, |occasion| self.run(occasion)).await;
+        let triggers = triggers.take_until(removed);
+        triggers.for_each_concurrent(limit, |trigger| self.run(trigger)).await;
     }
 
     /// Runs the handler once. Its output answers a question. If it fails, the question is declined.
-    async fn run(&self, occasion: Occasion) {
+    async fn run(&self, trigger: Trigger) {
         let handler = Arc::clone(&self.handler.borrow());
         // The command may hold a secret.
-        let name = &handler.occasions;
-        let (input, variables) = (occasion.input(&handler), occasion.variables(&self.agent));
-        match script::run(&handler.command, &variables, &input, TIME).await {
+        let name = &handler.triggers;
+        let (input, variables) = (trigger.input(&handler), trigger.env_vars(&self.agent));
+        match script::run(&handler.command, &variables, &input, RUN_TIMEOUT).await {
             Ok(output) => {
-                if let Some(question) = occasion.question
+                if let Some(question) = trigger.question
                     && let Err(error) = question.answer(output)
                 {
                     tracing::warn!("cannot send the answer of the handler `{name}`: {error}");

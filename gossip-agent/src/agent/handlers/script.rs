@@ -10,10 +10,10 @@ use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command::plain;
+use crate::command::sanitize;
 
 /// Largest output of a run, in bytes. The answer to a query can be no longer.
-const OUTPUT: usize = 64 << 10;
+const MAX_OUTPUT: usize = 64 << 10;
 
 /// A reason why a run failed.
 #[derive(Debug, thiserror::Error)]
@@ -23,8 +23,8 @@ pub(super) enum ScriptError {
     #[error("it cannot be read")]
     Read(#[from] io::Error),
     #[error("it took longer than {0:?} and was killed")]
-    Time(Duration),
-    #[error("it wrote more than {} KiB and was killed", OUTPUT >> 10)]
+    Timeout(Duration),
+    #[error("it wrote more than {} KiB and was killed", MAX_OUTPUT >> 10)]
     Output,
     #[error("it ended with {status}{}{errors}", if errors.is_empty() { "" } else { ": " })]
     Status { status: ExitStatus, errors: String },
@@ -47,29 +47,29 @@ pub(super) async fn run(
         .spawn()
         .map_err(ScriptError::Start)?;
     let id = child.id().and_then(|id| Pid::from_raw(id as i32));
-    let mut group = Group { id, is_over: false };
-    let late = |_| ScriptError::Time(time);
-    let talk = tokio::time::timeout(time, talk(&mut child, input));
-    let (output, errors) = talk.await.map_err(late)??;
+    let mut group = ProcessGroup { id, has_exited: false };
+    let late = |_| ScriptError::Timeout(time);
+    let communicate = tokio::time::timeout(time, communicate(&mut child, input));
+    let (output, errors) = communicate.await.map_err(late)??;
     // The shell is a zombie at least until here, so its id belongs to no other process.
     let status = tokio::time::timeout(time, child.wait()).await.map_err(late)??;
-    group.is_over = true;
+    group.has_exited = true;
     if status.success() {
         return Ok(output);
     }
     // On a terminal, a carriage return would write over the line of the log.
-    let errors = plain(String::from_utf8_lossy(&errors).lines().last().unwrap_or_default());
+    let errors = sanitize(String::from_utf8_lossy(&errors).lines().last().unwrap_or_default());
     Err(ScriptError::Status { status, errors })
 }
 
 /// Returns the name of the variable for a tag.
-pub(super) fn variable(prefix: &str, tag: &str) -> String {
+pub(super) fn tag_env_name(prefix: &str, tag: &str) -> String {
     let tag = tag.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
     format!("{prefix}_{}", tag.to_ascii_uppercase())
 }
 
 /// Writes the input, and reads both outputs to their ends.
-async fn talk(child: &mut Child, input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScriptError> {
+async fn communicate(child: &mut Child, input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScriptError> {
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let write = async {
         if let Some(mut stdin) = stdin {
@@ -85,23 +85,23 @@ async fn talk(child: &mut Child, input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Scr
 async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, ScriptError> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
-        pipe.take(OUTPUT as u64 + 1).read_to_end(&mut bytes).await?;
+        pipe.take(MAX_OUTPUT as u64 + 1).read_to_end(&mut bytes).await?;
     }
-    if bytes.len() > OUTPUT { Err(ScriptError::Output) } else { Ok(bytes) }
+    if bytes.len() > MAX_OUTPUT { Err(ScriptError::Output) } else { Ok(bytes) }
 }
 
 /// The processes of a run.
-struct Group {
+struct ProcessGroup {
     /// The id of the shell, and of its group.
     id: Option<Pid>,
     /// Whether the shell has ended. It may have left others behind on purpose.
-    is_over: bool,
+    has_exited: bool,
 }
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     fn drop(&mut self) {
         let Some(id) = self.id else { return };
-        if !self.is_over {
+        if !self.has_exited {
             // They may have ended by themselves.
             let _ = kill_process_group(id, Signal::KILL);
         }

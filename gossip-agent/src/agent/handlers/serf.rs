@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use gossip_tokio::Member;
 
-use super::script::variable;
+use super::script::tag_env_name;
 use crate::api::types;
 
 /// The names of Serf's events of members, and the kinds of events here.
@@ -27,10 +27,10 @@ pub(super) fn kind(name: &str) -> Option<&'static str> {
     EVENTS.into_iter().find(|(serf, _)| *serf == name).map(|(_, kind)| kind)
 }
 
-/// Returns the variables that Serf sets on an occasion, if it knows such ones.
-pub(super) fn variables(own: &Member, occasion: &str) -> Vec<(String, String)> {
-    let event = EVENTS.into_iter().find(|(_, kind)| *kind == occasion);
-    let mut variables = match (event, occasion.split_once(':')) {
+/// Returns the variables that Serf sets for a trigger, if it knows such ones.
+pub(super) fn env_vars(own: &Member, trigger: &str) -> Vec<(String, String)> {
+    let event = EVENTS.into_iter().find(|(_, kind)| *kind == trigger);
+    let mut variables = match (event, trigger.split_once(':')) {
         (Some((name, _)), _) => vec![("SERF_EVENT".into(), name.into())],
         (_, Some(("topic", name))) => named("user", "SERF_USER_EVENT", name, "SERF_USER_LTIME"),
         (_, Some(("query", name))) => named("query", "SERF_QUERY_NAME", name, "SERF_QUERY_LTIME"),
@@ -40,7 +40,7 @@ pub(super) fn variables(own: &Member, occasion: &str) -> Vec<(String, String)> {
     variables
         .extend([("SERF_SELF_NAME".into(), tag("name")), ("SERF_SELF_ROLE".into(), tag("role"))]);
     let tags = own.tags().filter(|(key, _)| *key != "name");
-    variables.extend(tags.map(|(key, value)| (variable("SERF_TAG", key), value.into())));
+    variables.extend(tags.map(|(key, value)| (tag_env_name("SERF_TAG", key), value.into())));
     variables
 }
 

@@ -9,38 +9,39 @@ use tokio::sync::broadcast::{self, Receiver};
 use crate::api::types::Event;
 
 /// Number of events that a slow reader may lag behind. All readers share them.
-const LAG: usize = 1_024;
+const READER_QUEUE: usize = 1_024;
 
 /// Number of events that may wait for a handler: all members of a large cluster may come at once.
-const WAITING: usize = 16_384;
+const HANDLER_QUEUE: usize = 16_384;
 
 /// Number of past events that an agent keeps for new readers.
-pub(crate) const PAST: usize = 100;
+pub(crate) const HISTORY_LEN: usize = 100;
 
 /// The events of an agent.
 pub(crate) struct Events(Mutex<State>);
 
 struct State {
     past: VecDeque<Arc<Event>>,
-    /// The way to all readers, until the node stops.
+    /// The channel to all readers, until the node stops.
     readers: Option<broadcast::Sender<Arc<Event>>>,
-    selections: Vec<Selection>,
+    filtered: Vec<FilteredReader>,
 }
 
-/// The way to one reader that wants to hear of some events alone. Others take no room in its queue.
-struct Selection {
+/// The channel to a reader that wants only some events. Others take no room in its queue.
+struct FilteredReader {
     is_wanted: Box<dyn Fn(&Event) -> bool + Send>,
     reader: broadcast::Sender<Arc<Event>>,
 }
 
 impl Events {
     pub(crate) fn new() -> Self {
-        let (past, readers) = (VecDeque::with_capacity(PAST), broadcast::Sender::new(LAG));
-        Self(Mutex::new(State { past, readers: Some(readers), selections: Vec::new() }))
+        let (past, readers) =
+            (VecDeque::with_capacity(HISTORY_LEN), broadcast::Sender::new(READER_QUEUE));
+        Self(Mutex::new(State { past, readers: Some(readers), filtered: Vec::new() }))
     }
 
     /// Returns the last events, the oldest first, and a subscription to all that follow them.
-    pub(crate) fn follow(&self, last: usize) -> (Vec<Arc<Event>>, Receiver<Arc<Event>>) {
+    pub(crate) fn subscribe(&self, last: usize) -> (Vec<Arc<Event>>, Receiver<Arc<Event>>) {
         let state = self.state();
         let skipped = state.past.len().saturating_sub(last);
         let past = state.past.iter().skip(skipped).cloned().collect();
@@ -49,32 +50,32 @@ impl Events {
     }
 
     /// Subscribes to some of the events to come. They may be about this node itself.
-    pub(crate) fn select(
+    pub(crate) fn subscribe_filtered(
         &self,
         is_wanted: impl Fn(&Event) -> bool + Send + 'static,
     ) -> Receiver<Arc<Event>> {
-        let (reader, events) = broadcast::channel(WAITING);
+        let (reader, events) = broadcast::channel(HANDLER_QUEUE);
         let mut state = self.state();
         if state.readers.is_some() {
-            state.selections.push(Selection { is_wanted: Box::new(is_wanted), reader });
+            state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), reader });
         }
         events
     }
 
     /// Passes an event on. Readers of all events hear of their own node only that its tags changed.
-    pub(crate) fn tell(&self, event: Event) {
+    pub(crate) fn publish(&self, event: Event) {
         let event = Arc::new(event);
         let mut state = self.state();
-        state.selections.retain(|selection| selection.reader.receiver_count() > 0);
-        for selection in state.selections.iter().filter(|it| (it.is_wanted)(&event)) {
+        state.filtered.retain(|filtered_reader| filtered_reader.reader.receiver_count() > 0);
+        for filtered_reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
             // It may have gone since.
-            let _ = selection.reader.send(Arc::clone(&event));
+            let _ = filtered_reader.reader.send(Arc::clone(&event));
         }
         let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
         if is_own && event.kind != "member-updated" {
             return;
         }
-        if state.past.len() == PAST {
+        if state.past.len() == HISTORY_LEN {
             // Keys may change all the time. They must not hide that a member has failed.
             let oldest_key = state.past.iter().position(|event| event.kind == "key");
             state.past.remove(oldest_key.unwrap_or(0));
@@ -90,7 +91,7 @@ impl Events {
     pub(crate) fn end(&self) {
         let mut state = self.state();
         state.readers = None;
-        state.selections.clear();
+        state.filtered.clear();
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -117,23 +118,23 @@ mod tests {
         let texts = |events: Vec<Arc<Event>>| {
             events.iter().map(|event| event.text.clone()).collect::<Vec<_>>()
         };
-        for number in 0..PAST + 5 {
-            events.tell(event("other", number.to_string()));
+        for number in 0..HISTORY_LEN + 5 {
+            events.publish(event("other", number.to_string()));
         }
-        assert_eq!(events.follow(PAST).0.len(), PAST);
-        let (past, mut next) = events.follow(2);
+        assert_eq!(events.subscribe(HISTORY_LEN).0.len(), HISTORY_LEN);
+        let (past, mut next) = events.subscribe(2);
         assert_eq!(texts(past), ["103", "104"]);
-        events.tell(event("other", "105".into()));
+        events.publish(event("other", "105".into()));
         assert_eq!(next.try_recv().unwrap().text, "105");
         events.end();
         assert_eq!(next.try_recv(), Err(TryRecvError::Closed));
-        assert_eq!(texts(events.follow(1).0), ["105"]);
-        for number in 0..2 * PAST {
-            events.tell(event("key", number.to_string()));
+        assert_eq!(texts(events.subscribe(1).0), ["105"]);
+        for number in 0..2 * HISTORY_LEN {
+            events.publish(event("key", number.to_string()));
         }
-        let (past, _) = events.follow(PAST);
+        let (past, _) = events.subscribe(HISTORY_LEN);
         assert_eq!(
-            [&past[0].text, &past[PAST - 2].text, &past[PAST - 1].text],
+            [&past[0].text, &past[HISTORY_LEN - 2].text, &past[HISTORY_LEN - 1].text],
             ["7", "105", "199"]
         );
     }
@@ -141,12 +142,12 @@ mod tests {
     #[test]
     fn unwanted_events_displace_no_other() {
         let events = Events::new();
-        let mut warnings = events.select(|event| event.kind == "warning");
-        events.tell(event("warning", "first".into()));
-        for _ in 0..=WAITING {
-            events.tell(event("key", String::new()));
+        let mut warnings = events.subscribe_filtered(|event| event.kind == "warning");
+        events.publish(event("warning", "first".into()));
+        for _ in 0..=HANDLER_QUEUE {
+            events.publish(event("key", String::new()));
         }
-        events.tell(event("warning", "last".into()));
+        events.publish(event("warning", "last".into()));
         events.end();
         for text in ["first", "last"] {
             assert_eq!(warnings.try_recv().unwrap().text, text);

@@ -1,9 +1,9 @@
 //! What an agent knows about the members beyond the node's own table: events, history and measurements.
 
+pub(super) mod cache;
+pub(crate) mod diagnostics;
 pub(crate) mod events;
-pub(crate) mod inquiry;
-pub(super) mod memory;
-pub(crate) mod spread;
+pub(crate) mod propagation;
 pub(crate) mod watcher;
 
 use gossip_tokio::Member;

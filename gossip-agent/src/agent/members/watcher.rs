@@ -18,35 +18,35 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
     let mut events = agent.gossip.events();
     while let Some(update) = events.next().await {
         match update {
-            Update::Snapshot(members) => compare(&agent, &members),
-            update => agent.events.tell(describe(&agent, &update)),
+            Update::Snapshot(members) => reconcile(&agent, &members),
+            update => agent.events.publish(describe(&agent, &update)),
         }
     }
     let own = agent.gossip.local();
     if own.status() == Status::Left {
-        agent.events.tell(agent.member_event("member-left", &own));
+        agent.events.publish(agent.member_event("member-left", &own));
     }
     agent.events.end();
 }
 
 /// Tells how the members differ from those that the agent knows. It knows none when it starts, and too little after
 /// lost events.
-fn compare(agent: &Agent, members: &[Member]) {
+fn reconcile(agent: &Agent, members: &[Member]) {
     let present: HashSet<NodeId> = members.iter().map(Member::id).collect();
-    for id in agent.known().into_iter().filter(|id| !present.contains(id)) {
+    for id in agent.known_ids().into_iter().filter(|id| !present.contains(id)) {
         let forgotten = Update::Event(Event::Member(MemberEvent::Forgotten { id }));
-        agent.events.tell(describe(agent, &forgotten));
+        agent.events.publish(describe(agent, &forgotten));
     }
     for member in members {
-        match difference(agent.last(&member.id()).as_ref(), member) {
-            Some(kind) => agent.events.tell(agent.member_event(kind, member)),
-            None => agent.remember(member),
+        match transition_kind(agent.last_seen(&member.id()).as_ref(), member) {
+            Some(kind) => agent.events.publish(agent.member_event(kind, member)),
+            None => agent.update_cache(member),
         }
     }
 }
 
 /// Returns the kind of event that leads from the known state of a member to the present one.
-fn difference(known: Option<&Member>, now: &Member) -> Option<&'static str> {
+fn transition_kind(known: Option<&Member>, now: &Member) -> Option<&'static str> {
     let before = known.map(Member::status);
     let was_live = before.is_some_and(Status::is_live);
     match now.status() {
@@ -54,7 +54,9 @@ fn difference(known: Option<&Member>, now: &Member) -> Option<&'static str> {
         Status::Dead if was_live => Some("member-failed"),
         Status::Left if before.is_some_and(|before| before != Status::Left) => Some("member-left"),
         Status::Dead | Status::Left => None,
-        _ if known.is_none_or(|known| claims(known) != claims(now)) => Some("member-updated"),
+        _ if known.is_none_or(|known| advertised_state(known) != advertised_state(now)) => {
+            Some("member-updated")
+        }
         Status::Leaving if before != Some(Status::Leaving) => Some("member-updated"),
         Status::Suspect if before != Some(Status::Suspect) => Some("member-suspected"),
         Status::Up if before == Some(Status::Suspect) => Some("member-refuted"),
@@ -63,27 +65,28 @@ fn difference(known: Option<&Member>, now: &Member) -> Option<&'static str> {
 }
 
 /// Returns what a live member says of itself.
-fn claims(member: &Member) -> (u64, &SocketAddr, &[u8]) {
+fn advertised_state(member: &Member) -> (u64, &SocketAddr, &[u8]) {
     (member.epoch().get(), member.address(), member.meta())
 }
 
 fn describe(agent: &Agent, update: &Update) -> types::Event {
-    let mut told = event(kind(update), update.to_string());
+    let mut api_event = event(kind(update), update.to_string());
     match update {
         Update::Event(Event::Member(MemberEvent::Forgotten { id })) => {
-            told.text = agent.with_name(told.text, id);
-            told.id = Some(id.to_string());
-            told.forgotten = agent.forget(id);
+            api_event.text = agent.with_name(api_event.text, id);
+            api_event.id = Some(id.to_string());
+            api_event.forgotten = agent.forget(id);
         }
         Update::Event(Event::Member(change)) => {
             if let Some(member) = change.member() {
-                agent.remember(member);
-                told.text = agent.with_name(told.text, &member.id());
-                told.member = Some(agent.describe(member));
+                agent.update_cache(member);
+                api_event.text = agent.with_name(api_event.text, &member.id());
+                api_event.member = Some(agent.describe(member));
             }
             if let MemberEvent::Failed { why, .. } = change {
                 let accusers = why.accusers.iter();
-                told.text = accusers.fold(told.text, |text, id| with_last_name(agent, text, id));
+                api_event.text =
+                    accusers.fold(api_event.text, |text, id| with_last_name(agent, text, id));
             }
         }
         Update::Event(Event::Detector(
@@ -92,20 +95,21 @@ fn describe(agent: &Agent, update: &Update) -> types::Event {
             | DetectorEvent::ClockDiffers { id, .. }
             | DetectorEvent::ZoneDiffers { id, .. }
             | DetectorEvent::ClockAgrees { id },
-        )) => told.text = agent.with_name(told.text, id),
+        )) => api_event.text = agent.with_name(api_event.text, id),
         Update::Event(Event::Key(event)) => {
-            let (key, owner) = subject(event);
-            told.key = key.map(Into::into);
-            told.owner = owner.map(ToString::to_string);
-            told.text = owner.iter().fold(told.text, |text, id| with_last_name(agent, text, id));
+            let (key, owner) = key_and_owner(event);
+            api_event.key = key.map(Into::into);
+            api_event.owner = owner.map(ToString::to_string);
+            api_event.text =
+                owner.iter().fold(api_event.text, |text, id| with_last_name(agent, text, id));
         }
         _ => {}
     }
-    told
+    api_event
 }
 
 /// Returns the key that an event is about, and its owner.
-fn subject(event: &KeyEvent) -> (Option<&[u8]>, Option<&NodeId>) {
+fn key_and_owner(event: &KeyEvent) -> (Option<&[u8]>, Option<&NodeId>) {
     match event {
         KeyEvent::Changed { key, owner } | KeyEvent::Removed { key, owner } => {
             (Some(&**key), owner.as_ref())
@@ -174,9 +178,9 @@ mod tests {
         };
         let (first, second) = (node("first").await, node("second").await);
         let agent = Agent::new(first, "test".into(), PathBuf::new());
-        let (_, mut events) = agent.events.follow(0);
-        let mut told = |members: &[Member]| {
-            compare(&agent, members);
+        let (_, mut events) = agent.events.subscribe(0);
+        let mut api_event = |members: &[Member]| {
+            reconcile(&agent, members);
             let events = std::iter::from_fn(|| events.try_recv().ok());
             events.map(|event| (event.kind.clone(), event.text.clone())).collect::<Vec<_>>()
         };
@@ -185,11 +189,11 @@ mod tests {
         let line = |member: &Member, name: &str| {
             member.to_string().replacen(&format!("{:.8}", member.id()), name, 1)
         };
-        assert_eq!(told(&here), [("member-up".into(), line(&here[1], "second"))]);
-        assert_eq!(told(&here), []);
+        assert_eq!(api_event(&here), [("member-up".into(), line(&here[1], "second"))]);
+        assert_eq!(api_event(&here), []);
         second.set_tag("name", "other").unwrap();
         let changed = [own.clone(), second.local()];
-        assert_eq!(told(&changed), [("member-updated".into(), line(&changed[1], "other"))]);
-        assert_eq!(told(&[own]), [("member-forgotten".into(), "other is forgotten".into())]);
+        assert_eq!(api_event(&changed), [("member-updated".into(), line(&changed[1], "other"))]);
+        assert_eq!(api_event(&[own]), [("member-forgotten".into(), "other is forgotten".into())]);
     }
 }

@@ -8,7 +8,7 @@ use crate::agent::error::AgentError;
 use crate::agent::node;
 use crate::dns;
 
-/// Looks for faults that would stop an agent with these settings, and prints the settings without secrets.
+/// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
     node::check(settings).await?;
     if let Some(address) = &settings.http {
@@ -30,7 +30,7 @@ pub(crate) async fn check_dns(address: &str, cluster: &str) -> Result<Vec<Socket
 fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
     let tags = settings.tags.iter().map(|(key, value)| format!("{key}={value}"));
     let seal = settings.keys.as_ref().map(|_| settings.seal.to_string());
-    let handlers = settings.handlers.iter().map(|handler| handler.occasions.clone());
+    let handlers = settings.handlers.iter().map(|handler| handler.triggers.clone());
     let path = |path: &std::path::PathBuf| path.display().to_string();
     let lines = [
         ("cluster", settings.cluster.clone()),

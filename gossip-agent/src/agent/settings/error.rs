@@ -6,7 +6,7 @@ use gossip_tokio::{ParseKeyRingError, ParseSealModeError};
 
 use crate::agent::handlers::handler::ParseHandlerError;
 
-/// A fault in the settings.
+/// An error in the settings.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SettingsError {
     #[error("cannot read {}", file.display())]

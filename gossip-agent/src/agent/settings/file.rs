@@ -53,7 +53,7 @@ impl File {
         }
         let settings: Self = toml::from_str(&text).map_err(|error| {
             let line = line_of(error.span().map_or(0, |span| span.start));
-            fault(line, in_words(&text, line, &error))
+            fault(line, explain_toml_error(&text, line, &error))
         })?;
         // Tags are public, so a misplaced token would leak to all members. Any other name gets at most a warning:
         // a new setting must not invalidate an existing file.
@@ -81,8 +81,8 @@ pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
 /// Advice for what may be a setting, and follows the table of tags.
 const MISPLACED: &str = "; a setting stands above [tags]";
 
-/// Returns the fault in a line with advice. The value may be a secret, so the message names the field alone.
-fn in_words(text: &str, line: usize, error: &toml::de::Error) -> String {
+/// Returns the error in a line with advice. The value may be a secret, so the message names the field alone.
+fn explain_toml_error(text: &str, line: usize, error: &toml::de::Error) -> String {
     let field = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
     let field = field.map(|(field, _)| format!("`{}`", field.trim())).unwrap_or_default();
     let mut message = match error.message() {
@@ -210,8 +210,8 @@ mod tests {
         assert_eq!(json, "line 1: this is JSON; write TOML, as in cluster = \"orders\"");
         let file = tempfile::NamedTempFile::new().unwrap();
         let text: Vec<u8> = "name = \"a\"".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for mark in [&b""[..], b"\xff\xfe"] {
-            std::fs::write(file.path(), [mark, &text].concat()).unwrap();
+        for bom in [&b""[..], b"\xff\xfe"] {
+            std::fs::write(file.path(), [bom, &text].concat()).unwrap();
             let error = File::read(file.path()).unwrap_err();
             assert!(gossip_tokio::Report(&error).to_string().ends_with("save it as UTF-8"));
         }

@@ -31,14 +31,14 @@ pub(crate) async fn check(address: &str, token: Option<&str>) -> Result<(), Agen
 }
 
 /// Resolves the address of a server. A host alone has the usual port.
-pub(crate) async fn resolve(address: &str, usual: u16) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn resolve(address: &str, default_port: u16) -> io::Result<Vec<SocketAddr>> {
     if address.parse::<u16>().is_ok() {
         // The system would take the number for an IP address.
         return Err(io::Error::other("this is a port: write it as 127.0.0.1:PORT"));
     }
     let is_host = !address.contains(':') || address.parse::<IpAddr>().is_ok();
     let found = if is_host {
-        lookup_host((address, usual)).await?.collect()
+        lookup_host((address, default_port)).await?.collect()
     } else {
         lookup_host(address).await?.collect()
     };

@@ -16,7 +16,7 @@ use self::error::SettingsError;
 use self::file::{File, read_text};
 use super::handlers::handler::Handler;
 use crate::api::socket;
-use crate::cli::{AgentOptions, LogFormat, Profile, at_home};
+use crate::cli::{AgentOptions, LogFormat, Profile, expand_tilde};
 
 /// All settings of an agent, with their defaults.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,7 +54,7 @@ impl Settings {
     /// Reads the settings: flags and variables win over the file.
     pub(crate) fn read(options: &AgentOptions) -> Result<Self, SettingsError> {
         let options = options.clone();
-        let config = options.config.map(at_home);
+        let config = options.config.map(expand_tilde);
         let file = config.as_deref().map(File::read).transpose()?.unwrap_or_default();
         let ambiguous_tags = file.ambiguous_tags();
         let file_tags = file.tags.into_iter().map(|(key, value)| (key.into_inner(), value));
@@ -63,14 +63,15 @@ impl Settings {
         let handlers = options.handlers.iter().map(|handler| handler.parse());
         let handlers = handlers.collect::<Result<Vec<Handler>, _>>()?;
         let mode = options.seal.map(|mode| mode.parse()).transpose()?.or(file.seal);
-        let key_file = options.key_file.or(file.key_file).map(at_home);
+        let key_file = options.key_file.or(file.key_file).map(expand_tilde);
         if mode.is_some() && key_file.is_none() {
             return Err(SettingsError::NoKeys);
         }
         let (seal, learn_keys) =
             (mode.unwrap_or_default(), options.learn_keys.unwrap_or(file.learn_keys));
         let keys = key_file.as_deref().map(read_keys).transpose()?.map(|keys| keys.mode(seal));
-        let log_level = first([options.log_level, file.log_level]).unwrap_or_else(|| "info".into());
+        let log_level =
+            first_non_empty([options.log_level, file.log_level]).unwrap_or_else(|| "info".into());
         if log_level.parse::<tracing::Level>().is_err() {
             return Err(SettingsError::LogLevel(log_level));
         }
@@ -81,7 +82,7 @@ impl Settings {
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
             advertise: address([options.advertise, file.advertise]),
             join: if join.is_empty() { addresses(file.join) } else { join },
-            cluster: first([options.cluster, file.cluster]).unwrap_or_default(),
+            cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
             ambiguous_tags,
             profile,
@@ -90,8 +91,8 @@ impl Settings {
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
             learn_keys,
             seal,
-            data_dir: options.data_dir.or(file.data_dir).map(at_home),
-            socket: options.socket.or(file.socket).map_or_else(socket::default_path, at_home),
+            data_dir: options.data_dir.or(file.data_dir).map(expand_tilde),
+            socket: options.socket.or(file.socket).map_or_else(socket::default_path, expand_tilde),
             http: address([options.http, file.http]),
             has_file_token: file.token.is_some(),
             token: read_token([options.token, file.token]),
@@ -129,12 +130,12 @@ fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize,
 }
 
 /// Returns the first text that is given. An empty one is as good as none.
-fn first<const N: usize>(texts: [Option<String>; N]) -> Option<String> {
+fn first_non_empty<const N: usize>(texts: [Option<String>; N]) -> Option<String> {
     texts.into_iter().flatten().find(|text| !text.trim().is_empty())
 }
 
 fn address(texts: [Option<String>; 2]) -> Option<String> {
-    first(texts).map(|text| text.trim().into())
+    first_non_empty(texts).map(|text| text.trim().into())
 }
 
 /// Returns the addresses of a list. Each text may hold several with commas and spaces between them, as in a variable.
@@ -149,14 +150,14 @@ fn read_tags(
     mut tags: BTreeMap<String, String>,
     [name, file_name]: [Option<String>; 2],
 ) -> Result<BTreeMap<String, String>, SettingsError> {
-    let file_name = first([file_name, tags.remove("name")]);
+    let file_name = first_non_empty([file_name, tags.remove("name")]);
     for tag in given.iter().filter(|tag| !tag.trim().is_empty()) {
         let pair = tag.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
         let pair = pair.filter(|(key, _)| !key.is_empty());
         let (key, value) = pair.ok_or_else(|| SettingsError::Tag(tag.clone()))?;
         tags.insert(key.into(), value.into());
     }
-    let name = first([name, tags.remove("name"), file_name]).unwrap_or_else(host_name);
+    let name = first_non_empty([name, tags.remove("name"), file_name]).unwrap_or_else(host_name);
     tags.insert("name".into(), name);
     Ok(tags)
 }
@@ -168,7 +169,7 @@ fn read_keys(file: &Path) -> Result<KeyRing, SettingsError> {
 
 /// Returns the token without the end of its line, which a file of secrets may have.
 fn read_token(texts: [Option<String>; 2]) -> Option<String> {
-    first(texts).map(|token| token.trim_end().to_owned())
+    first_non_empty(texts).map(|token| token.trim_end().to_owned())
 }
 
 fn host_name() -> String {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use axum::http::HeaderValue;
 
 use super::Settings;
-use crate::agent::handlers::handler::contested;
+use crate::agent::handlers::handler::duplicate_queries;
 use crate::api::is_loopback;
 
 /// The right of all accounts to read a file.
@@ -52,7 +52,7 @@ impl Settings {
             ),
         ];
         let warnings = warnings.into_iter().filter(|(applies, _)| *applies);
-        let queries = contested(&self.handlers).into_iter();
+        let queries = duplicate_queries(&self.handlers).into_iter();
         let queries = queries
             .map(|name| format!("`query:{name}` has several handlers, and only one answers"));
         let tags = self.ambiguous_tags.iter().map(|key| {
@@ -62,7 +62,7 @@ impl Settings {
         });
         let stars = self.handlers.iter().filter(|handler| handler.has_literal_star());
         let stars = stars.map(|handler| {
-            let when = &handler.occasions;
+            let when = &handler.triggers;
             format!("`{when}` is not a wildcard and matches only the name `*`: add a handler for each name")
         });
         warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).chain(stars).collect()

@@ -3,23 +3,23 @@
 use std::io::{Cursor, Read};
 use std::path::Path;
 
-use super::capture::{Form, payload};
-use crate::client::Fault;
+use super::capture::{Format, payload};
+use crate::client::CliError;
 use crate::command::text::{BYTE_ORDER_MARK, open, unreadable};
 
 pub(super) enum Input {
     /// A datagram or frames.
     Bytes(Vec<u8>),
     /// A capture. It may be long, or still grow.
-    Capture(Form, Box<dyn Read>),
+    Capture(Format, Box<dyn Read>),
 }
 
 impl Input {
-    pub(super) fn read(path: &Path) -> Result<Self, Fault> {
+    pub(super) fn read(path: &Path) -> Result<Self, CliError> {
         let mut file = open(path)?;
         let mut start = Vec::new();
         file.by_ref().take(4).read_to_end(&mut start).map_err(|error| unreadable(path, &error))?;
-        if let Some(form) = start.first_chunk().and_then(|magic| Form::of(*magic)) {
+        if let Some(form) = start.first_chunk().and_then(|magic| Format::of(*magic)) {
             return Ok(Self::Capture(form, Box::new(Cursor::new(start).chain(file))));
         }
         file.read_to_end(&mut start).map_err(|error| unreadable(path, &error))?;
@@ -29,7 +29,7 @@ impl Input {
 
 /// Returns the bytes of a file, which may hold them as hexadecimal digits. Those may have spaces, colons and commas
 /// between them, and comments after `#`.
-pub(super) fn bytes(file: Vec<u8>) -> Result<Vec<u8>, Fault> {
+pub(super) fn bytes(file: Vec<u8>) -> Result<Vec<u8>, CliError> {
     let is_text = file.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
     // A datagram begins with a control character, and so does a frame.
     if !is_text && file.first().is_some_and(|first| *first < 0x20) {
@@ -46,8 +46,8 @@ pub(super) fn bytes(file: Vec<u8>) -> Result<Vec<u8>, Fault> {
 }
 
 /// Reads a dump as `xxd`, `hexdump -C`, `tcpdump -x` and Wireshark print it. Returns `None` for another text.
-fn dump(text: &str) -> Result<Option<Vec<u8>>, Fault> {
-    let mut lines = text.lines().filter_map(dumped).peekable();
+fn dump(text: &str) -> Result<Option<Vec<u8>>, CliError> {
+    let mut lines = text.lines().filter_map(parse_dump_line).peekable();
     if lines.peek().is_none_or(|(offset, _)| *offset != 0) {
         return Ok(None);
     }
@@ -55,7 +55,7 @@ fn dump(text: &str) -> Result<Option<Vec<u8>>, Fault> {
     for (offset, digits) in lines {
         if offset != bytes.len() {
             let text = "lines are missing from the dump, or holds several packets: use `hexdump -v`, or `tcpdump -w`";
-            return Err(Fault::Usage(text.to_owned()));
+            return Err(CliError::Usage(text.to_owned()));
         }
         bytes.extend(hexadecimal(digits.chars())?);
     }
@@ -64,7 +64,7 @@ fn dump(text: &str) -> Result<Option<Vec<u8>>, Fault> {
 
 /// Returns the offset at the beginning of a line, and the digits after it. Text may follow them: after a wide gap, or
 /// after sixteen bytes.
-fn dumped(line: &str) -> Option<(usize, String)> {
+fn parse_dump_line(line: &str) -> Option<(usize, String)> {
     let (offset, rest) = line.trim_start().split_once(char::is_whitespace)?;
     let number = offset.trim_start_matches("0x").trim_end_matches(':');
     let mut groups = rest.trim_start().split("   ").next()?.split_whitespace().peekable();
@@ -77,18 +77,18 @@ fn dumped(line: &str) -> Option<(usize, String)> {
 }
 
 /// Returns the bytes that digits stand for.
-fn hexadecimal(digits: impl Iterator<Item = char>) -> Result<Vec<u8>, Fault> {
+fn hexadecimal(digits: impl Iterator<Item = char>) -> Result<Vec<u8>, CliError> {
     let digits: Option<Vec<u8>> = digits.map(|c| c.to_digit(16).map(|digit| digit as u8)).collect();
     let digits = digits.filter(|digits| !digits.is_empty()).ok_or_else(no_digits)?;
     let (pairs, rest) = digits.as_chunks::<2>();
     if !rest.is_empty() {
-        return Err(Fault::Usage("the number of hexadecimal digits is odd".to_owned()));
+        return Err(CliError::Usage("the number of hexadecimal digits is odd".to_owned()));
     }
     Ok(pairs.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
-fn no_digits() -> Fault {
-    Fault::Usage("the file holds no datagram, hexadecimal digits or capture".to_owned())
+fn no_digits() -> CliError {
+    CliError::Usage("the file holds no datagram, hexadecimal digits or capture".to_owned())
 }
 
 #[cfg(test)]

@@ -10,13 +10,13 @@ use gossip_tokio::KeyRing;
 use serde::Serialize;
 
 use self::input::Input;
-use super::plain;
-use super::text::{read_text, say, say_json};
-use crate::cli::{Decode, at_home};
-use crate::client::Fault;
+use super::sanitize;
+use super::text::{print_json, print_line, read_text};
+use crate::cli::{Decode, expand_tilde};
+use crate::client::CliError;
 
 /// Number of bytes that a line shows.
-const SHOWN: usize = 7;
+const BYTES_PER_LINE: usize = 7;
 
 /// The meaning of a datagram or frame.
 #[derive(Debug, Default, Serialize)]
@@ -33,11 +33,11 @@ struct Explanation {
 }
 
 /// Explains the bytes in a file.
-pub(super) fn run(options: &Decode) -> Result<(), Fault> {
+pub(super) fn run(options: &Decode) -> Result<(), CliError> {
     let ring = match &options.key_file {
         Some(file) => {
-            let wrong = |error| Fault::Usage(format!("{}: {error}", file.display()));
-            read_text(&at_home(file.clone()))?.parse().map_err(wrong)?
+            let wrong = |error| CliError::Usage(format!("{}: {error}", file.display()));
+            read_text(&expand_tilde(file.clone()))?.parse().map_err(wrong)?
         }
         None => KeyRing::default(),
     };
@@ -49,13 +49,13 @@ pub(super) fn run(options: &Decode) -> Result<(), Fault> {
     let mut fault = None;
     for explanation in explain(&bytes, &inspector) {
         if options.json {
-            say_json(&explanation)?;
+            print_json(&explanation)?;
         } else {
             explanation.print()?;
         }
         fault = fault.or(explanation.fault);
     }
-    fault.map_or(Ok(()), |fault| Err(Fault::Refused(fault)))
+    fault.map_or(Ok(()), |fault| Err(CliError::Refused(fault)))
 }
 
 /// Explains a datagram, or one frame after another.
@@ -101,11 +101,11 @@ impl Explanation {
         Self { form: "frame", length: bytes.len(), fault, ..Self::default() }
     }
 
-    fn print(&self) -> Result<(), Fault> {
-        say(format_args!("{} of {} bytes", self.form, self.length))?;
+    fn print(&self) -> Result<(), CliError> {
+        print_line(format_args!("{} of {} bytes", self.form, self.length))?;
         self.around.iter().try_for_each(print_field)?;
         for Message { kind, name, length, fields } in &self.messages {
-            say(format_args!("{name}: kind 0x{kind:02x}, {length} bytes"))?;
+            print_line(format_args!("{name}: kind 0x{kind:02x}, {length} bytes"))?;
             fields.iter().try_for_each(print_field)?;
         }
         Ok(())
@@ -113,12 +113,13 @@ impl Explanation {
 }
 
 /// Prints a line: the bytes, or the first of many, then the name and the value.
-fn print_field(Field { name, bytes, value }: &Field) -> Result<(), Fault> {
-    let mut shown: String = bytes.iter().take(SHOWN).map(|byte| format!("{byte:02x} ")).collect();
-    if bytes.len() > SHOWN {
+fn print_field(Field { name, bytes, value }: &Field) -> Result<(), CliError> {
+    let mut shown: String =
+        bytes.iter().take(BYTES_PER_LINE).map(|byte| format!("{byte:02x} ")).collect();
+    if bytes.len() > BYTES_PER_LINE {
         shown += "…";
     }
-    say(format_args!("  {shown:<24}{name}: {}", plain(value)))
+    print_line(format_args!("  {shown:<24}{name}: {}", sanitize(value)))
 }
 
 /// Returns why a node refuses bytes, with a way out where there is one.

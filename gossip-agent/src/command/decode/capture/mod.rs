@@ -14,17 +14,17 @@ use serde::Serialize;
 
 use self::packet::{Datagram, Skipped, datagram};
 use super::{Explanation, Inspector};
-use crate::client::Fault;
-use crate::command::text::{note, say, say_json};
+use crate::client::CliError;
+use crate::command::text::{print_json, print_line, print_stderr};
 
-/// The form of a capture.
+/// The format of a capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum Format {
     Pcap,
     PcapNg,
 }
 
-impl Form {
+impl Format {
     /// Recognises a capture by its first bytes. Neither form depends on the order of bytes.
     pub(super) fn of(magic: [u8; 4]) -> Option<Self> {
         let number = u32::from_be_bytes(magic);
@@ -43,7 +43,7 @@ impl Form {
 }
 
 /// The last second that a time in text can name: the end of the year 9999.
-const LAST: Duration = Duration::from_secs(253_402_300_799);
+const MAX_TIMESTAMP: Duration = Duration::from_secs(253_402_300_799);
 
 /// A packet of a capture.
 struct Packet<'a> {
@@ -65,9 +65,9 @@ struct Captured<'a> {
     explanation: Explanation,
 }
 
-/// The account of a capture.
+/// The summary of a capture.
 #[derive(Debug, Default, PartialEq, Serialize)]
-struct Account {
+struct Summary {
     /// Number of datagrams of a cluster.
     explained: usize,
     /// Number of other packets, by the reason why they are left out.
@@ -76,44 +76,44 @@ struct Account {
 
 /// Explains the datagrams of a capture as they come. At its end it tells how many packets it left out.
 pub(super) fn run(
-    form: Form,
+    form: Format,
     input: impl Read,
     inspector: &Inspector,
     json: bool,
-) -> Result<(), Fault> {
-    let mut account = Account::default();
+) -> Result<(), CliError> {
+    let mut summary = Summary::default();
     let end = read(form, input, |packet| match captured(&packet, inspector) {
         Ok(captured) => {
-            account.explained += 1;
-            if json { say_json(&captured) } else { captured.print() }
+            summary.explained += 1;
+            if json { print_json(&captured) } else { captured.print() }
         }
         Err(reason) => {
-            *account.skipped.entry(reason).or_default() += 1;
+            *summary.skipped.entry(reason).or_default() += 1;
             Ok(())
         }
     });
     match &end {
         Err(fault) if fault.is_closed_pipe() => return end,
-        _ if json => say_json(&account)?,
-        _ => account.print(),
+        _ if json => print_json(&summary)?,
+        _ => summary.print(),
     }
     end?;
-    if account.explained == 0 {
+    if summary.explained == 0 {
         let advice =
             "the capture holds no datagram of the cluster: look at its port, and at --cluster";
-        return Err(Fault::Refused(advice.to_owned()));
+        return Err(CliError::Refused(advice.to_owned()));
     }
     Ok(())
 }
 
 /// Calls `take` with each packet.
 fn read(
-    form: Form,
+    form: Format,
     input: impl Read,
-    mut take: impl FnMut(Packet<'_>) -> Result<(), Fault>,
-) -> Result<(), Fault> {
+    mut take: impl FnMut(Packet<'_>) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     match form {
-        Form::Pcap => {
+        Format::Pcap => {
             let mut reader = PcapReader::new(input).map_err(broken)?;
             // The upper bits tell the length of a check at the end of each frame.
             let link = DataLink::from(u32::from(reader.header().datalink) & 0xffff);
@@ -123,7 +123,7 @@ fn read(
                 take(Packet { time, link, bytes: packet.data(), length })?;
             }
         }
-        Form::PcapNg => {
+        Format::PcapNg => {
             let mut reader = PcapNgReader::new(input).map_err(broken)?;
             while let Some(block) = reader.next_block() {
                 let (block, state) = block.map_err(broken)?;
@@ -157,9 +157,9 @@ pub(super) fn payload(bytes: Vec<u8>) -> Vec<u8> {
     }
 }
 
-fn broken(error: impl Error) -> Fault {
+fn broken(error: impl Error) -> CliError {
     let reason = error.source().map_or_else(|| error.to_string(), ToString::to_string);
-    Fault::Refused(format!("the capture is damaged, or its end is missing: {reason}"))
+    CliError::Refused(format!("the capture is damaged, or its end is missing: {reason}"))
 }
 
 /// Explains the datagram in a packet, if it is one of the cluster.
@@ -169,28 +169,29 @@ fn captured<'a>(packet: &Packet<'a>, inspector: &Inspector) -> Result<Captured<'
         return Err(Skipped::Foreign);
     }
     let explanation = Explanation::datagram(datagram.payload, inspector);
-    let time = humantime::format_rfc3339_micros(UNIX_EPOCH + packet.time.min(LAST)).to_string();
+    let time =
+        humantime::format_rfc3339_micros(UNIX_EPOCH + packet.time.min(MAX_TIMESTAMP)).to_string();
     Ok(Captured { time, datagram, explanation })
 }
 
 impl Captured<'_> {
-    fn print(&self) -> Result<(), Fault> {
+    fn print(&self) -> Result<(), CliError> {
         let Datagram { from, to, .. } = self.datagram;
-        say(format_args!("{}  {from} > {to}", self.time))?;
+        print_line(format_args!("{}  {from} > {to}", self.time))?;
         self.explanation.print()?;
         match &self.explanation.fault {
-            Some(fault) => say(format_args!("fault: {fault}\n")),
-            None => say(""),
+            Some(fault) => print_line(format_args!("fault: {fault}\n")),
+            None => print_line(""),
         }
     }
 }
 
-impl Account {
-    /// Prints the account on the standard error, apart from the datagrams.
+impl Summary {
+    /// Prints the summary on the standard error, apart from the datagrams.
     fn print(&self) {
-        note(format_args!("datagrams explained: {}", self.explained));
+        print_stderr(format_args!("datagrams explained: {}", self.explained));
         for (reason, number) in &self.skipped {
-            note(format_args!("packets skipped: {number} {}", reason.words()));
+            print_stderr(format_args!("packets skipped: {number} {}", reason.description()));
         }
     }
 }

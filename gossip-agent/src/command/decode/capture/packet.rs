@@ -40,7 +40,7 @@ pub(super) enum Skipped {
 
 impl Skipped {
     /// Returns the reason in words that follow a number of packets.
-    pub(super) fn words(self) -> &'static str {
+    pub(super) fn description(self) -> &'static str {
         match self {
             Self::Foreign => "of UDP, from other clusters or programs",
             Self::Tcp => "of TCP, which also carries the requests of a cluster",

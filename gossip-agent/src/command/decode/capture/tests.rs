@@ -88,9 +88,9 @@ fn other_packets_are_skipped_with_reason() {
     assert_eq!(reason(&packet(&ping, true), &open(Some("orders"))), Some(Skipped::Foreign));
 }
 
-/// Returns the times of the packets in a capture, and its fault.
+/// Returns the times of the packets in a capture, and its error.
 fn times(capture: &[u8]) -> (Vec<Duration>, Option<String>) {
-    let form = Form::of(*capture.first_chunk().unwrap()).unwrap();
+    let form = Format::of(*capture.first_chunk().unwrap()).unwrap();
     let mut times = Vec::new();
     let end = read(form, capture, |packet| {
         assert_eq!((packet.link, packet.bytes), (DataLink::RAW, &b"packet"[..]));

@@ -1,4 +1,4 @@
-//! The occasions on which handlers run, and what a handler learns of them.
+//! The triggers for which handlers run, and what a handler learns of them.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use gossip_tokio::{NodeId, Question, TopicUpdate};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::handler::Handler;
-use super::script::variable;
+use super::script::tag_env_name;
 use super::serf;
 use crate::agent::state::Agent;
 use crate::api::types;
 
 /// An event, a message or a query for which a handler runs.
-pub(super) struct Occasion {
+pub(super) struct Trigger {
     /// The kind of the event, `topic:NAME` or `query:NAME`.
     name: String,
     /// The member that the event is about, or that sent the payload.
@@ -30,10 +30,10 @@ pub(super) struct Occasion {
 pub(super) fn events(
     agent: &Agent,
     handler: &Handler,
-) -> impl Stream<Item = Occasion> + Send + use<> {
+) -> impl Stream<Item = Trigger> + Send + use<> {
     let wanted = handler.clone();
-    let events = agent.events.select(move |event| wanted.hears(event));
-    let handler = handler.occasions.clone();
+    let events = agent.events.subscribe_filtered(move |event| wanted.matches(event));
+    let handler = handler.triggers.clone();
     stream::unfold((events, handler), async |(mut events, handler)| {
         loop {
             match events.recv().await {
@@ -41,9 +41,9 @@ pub(super) fn events(
                     let input = serde_json::to_vec(&*event).unwrap_or_default();
                     let types::Event { kind, member, forgotten, .. } = Arc::unwrap_or_clone(event);
                     let member = member.or(forgotten);
-                    let occasion =
-                        Occasion { name: kind, member, input, payload_len: None, question: None };
-                    return Some((occasion, (events, handler)));
+                    let trigger =
+                        Trigger { name: kind, member, input, payload_len: None, question: None };
+                    return Some((trigger, (events, handler)));
                 }
                 Err(RecvError::Lagged(lost)) => {
                     tracing::warn!("the handler `{handler}` is too slow: {lost} events lost");
@@ -58,22 +58,22 @@ pub(super) fn events(
 pub(super) fn messages(
     agent: &Arc<Agent>,
     topic: &str,
-) -> impl Stream<Item = Occasion> + Send + use<> {
+) -> impl Stream<Item = Trigger> + Send + use<> {
     let (agent, name) = (Arc::clone(agent), format!("topic:{topic}"));
     agent.gossip.topic(topic).subscribe().filter_map(move |update| {
-        let occasion = match update {
+        let trigger = match update {
             TopicUpdate::Message(message) => {
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
                 let payload_len = Some(input.len());
-                Some(Occasion { name: name.clone(), member, input, payload_len, question: None })
+                Some(Trigger { name: name.clone(), member, input, payload_len, question: None })
             }
             _ => {
                 tracing::warn!("messages for the handler of `{name}` are missing");
                 None
             }
         };
-        std::future::ready(occasion)
+        std::future::ready(trigger)
     })
 }
 
@@ -81,9 +81,9 @@ pub(super) fn messages(
 pub(super) fn questions(
     agent: &Arc<Agent>,
     query: &str,
-) -> impl Stream<Item = Occasion> + Send + use<> {
+) -> impl Stream<Item = Trigger> + Send + use<> {
     let (agent, name) = (Arc::clone(agent), format!("query:{query}"));
-    agent.gossip.questions(query).map(move |mut question| Occasion {
+    agent.gossip.questions(query).map(move |mut question| Trigger {
         name: name.clone(),
         member: describe(&agent, &question.from),
         payload_len: Some(question.payload.len()),
@@ -96,7 +96,7 @@ fn describe(agent: &Agent, id: &NodeId) -> Option<types::Member> {
     agent.gossip.member(id).map(|member| agent.describe(&member))
 }
 
-impl Occasion {
+impl Trigger {
     /// Returns the input of a handler. A text ends with a newline, since `read` of a shell waits for one. Other bytes stay
     /// as they are, and so does a question, which may be a part of its answer.
     pub(super) fn input(&self, handler: &Handler) -> Vec<u8> {
@@ -115,8 +115,8 @@ impl Occasion {
     }
 
     /// Returns the variables of a handler.
-    pub(super) fn variables(&self, agent: &Agent) -> Vec<(String, String)> {
-        let mut variables = serf::variables(&agent.gossip.local(), &self.name);
+    pub(super) fn env_vars(&self, agent: &Agent) -> Vec<(String, String)> {
+        let mut variables = serf::env_vars(&agent.gossip.local(), &self.name);
         let mut add = |name: &str, value: &str| variables.push((name.into(), value.into()));
         add("GOSSIP_EVENT", &self.name);
         add("GOSSIP_AGENT", &agent.socket.display().to_string());
@@ -129,7 +129,10 @@ impl Occasion {
             add("GOSSIP_MEMBER_NAME", &member.name);
             add("GOSSIP_MEMBER_ADDRESS", &member.address);
             add("GOSSIP_MEMBER_STATUS", &member.status);
-            member.tags.iter().for_each(|(key, value)| add(&variable("GOSSIP_TAG", key), value));
+            member
+                .tags
+                .iter()
+                .for_each(|(key, value)| add(&tag_env_name("GOSSIP_TAG", key), value));
         }
         // No variable can hold the byte 0.
         variables.iter_mut().for_each(|(_, value)| value.retain(|letter| letter != '\0'));

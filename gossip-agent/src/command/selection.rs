@@ -1,14 +1,14 @@
 //! Commands that choose members: by key, or by distance.
 
-use super::members::{choose, namesakes, print};
-use super::text::{millis, note, pairs, plain, say, say_json};
-use super::{Ask, Client, Fault};
+use super::members::{choose, duplicate_names, print};
+use super::text::{millis, pairs, print_json, print_line, print_stderr, sanitize};
+use super::{CliError, Client, ClientOptions};
 use crate::api::types::Member;
 use crate::cli::{Nearest, Owners};
-use crate::client::part;
+use crate::client::url_encode;
 
 /// Prints the owners of a key, the first one first.
-pub(super) async fn owners(options: &Owners) -> Result<(), Fault> {
+pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
     let Owners { key, count, tags, apart, weight, ask } = options;
     let options = [
         ("owners", Some(key.clone())),
@@ -20,20 +20,20 @@ pub(super) async fn owners(options: &Owners) -> Result<(), Fault> {
     // A slip in these names would else change the owners without a word.
     for key in apart.iter().chain(weight) {
         if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
-            note(format_args!("note: no owner has the tag `{}`", plain(key)));
+            print_stderr(format_args!("note: no owner has the tag `{}`", sanitize(key)));
         }
     }
     let mut weights = owners.iter().filter_map(|owner| owner.tags.get(weight.as_ref()?));
     let is_weight =
         |text: &str| text.trim().parse().is_ok_and(|it: f64| it.is_finite() && it >= 0.0);
     if let Some(text) = weights.find(|text| !is_weight(text)) {
-        note(format_args!("note: `{}` is no weight, and counts as 1", plain(text)));
+        print_stderr(format_args!("note: `{}` is no weight, and counts as 1", sanitize(text)));
     }
     Ok(())
 }
 
 /// Prints the members that are up, the nearest first.
-pub(super) async fn nearest(options: &Nearest) -> Result<(), Fault> {
+pub(super) async fn nearest(options: &Nearest) -> Result<(), CliError> {
     let Nearest { tags, count, ask } = options;
     let count = count.map(|count| count.to_string());
     list([("nearest", Some("true".into())), ("count", count)], tags, ask).await?;
@@ -44,36 +44,37 @@ pub(super) async fn nearest(options: &Nearest) -> Result<(), Fault> {
 async fn list<const N: usize>(
     options: [(&str, Option<String>); N],
     tags: &[String],
-    ask: &Ask,
-) -> Result<Vec<Member>, Fault> {
+    ask: &ClientOptions,
+) -> Result<Vec<Member>, CliError> {
     let tags = pairs(tags)?.into_iter().map(|(key, value)| ("tag", Some(format!("{key}={value}"))));
-    let option = |(name, value): (&str, Option<String>)| Some(format!("{name}={}", part(&value?)));
+    let option =
+        |(name, value): (&str, Option<String>)| Some(format!("{name}={}", url_encode(&value?)));
     let options: Vec<_> = options.into_iter().chain(tags).filter_map(option).collect();
     let members: Vec<Member> =
         Client::new(ask)?.get(&format!("/v1/members?{}", options.join("&"))).await?;
     if members.is_empty() {
-        return Err(Fault::Refused("no member qualifies: `gossip members` lists all".into()));
+        return Err(CliError::Refused("no member qualifies: `gossip members` lists all".into()));
     }
-    print(&members, &namesakes(&members), ask)?;
+    print(&members, &duplicate_names(&members), ask)?;
     Ok(members)
 }
 
 /// Prints the round trip between two members.
-pub(super) async fn distance(one: &str, other: &str, ask: &Ask) -> Result<(), Fault> {
-    let path = format!("/v1/members?from={}", part(one));
+pub(super) async fn distance(one: &str, other: &str, ask: &ClientOptions) -> Result<(), CliError> {
+    let path = format!("/v1/members?from={}", url_encode(one));
     let mut members: Vec<Member> = Client::new(ask)?.get(&path).await?;
     members.retain(|member| !["dead", "left"].contains(&member.status.as_str()));
     choose(&mut members, other, |member| [&member.name, &member.id]);
     let text = match &members[..] {
         [Member { name, rtt_ms: Some(rtt), .. }] if ask.json => {
-            return say_json(&serde_json::json!({ "from": one, "to": name, "rtt_ms": rtt }));
+            return print_json(&serde_json::json!({ "from": one, "to": name, "rtt_ms": rtt }));
         }
         [Member { name, rtt_ms: Some(rtt), .. }] => {
-            return say(format_args!(
+            return print_line(format_args!(
                 "{} between {} and {}",
                 millis(*rtt),
-                plain(one),
-                plain(name)
+                sanitize(one),
+                sanitize(name)
             ));
         }
         [_] => format!(
@@ -83,5 +84,5 @@ pub(super) async fn distance(one: &str, other: &str, ask: &Ask) -> Result<(), Fa
         [] => format!("no live member is called {other}: `gossip members` lists them"),
         _ => format!("several members fit {other}: choose one by its id"),
     };
-    Err(Fault::Refused(text))
+    Err(CliError::Refused(text))
 }

@@ -1,4 +1,4 @@
-//! What an agent remembers of the members.
+//! The agent's cache of the members: their last state, when it changed, and their RTT.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::SocketAddr;
@@ -10,33 +10,33 @@ use siphasher::sip::SipHasher13;
 use super::name_of;
 
 /// Number of forgotten members whose names the agent keeps: later events may concern them.
-const FORMER: usize = 1_024;
+const MAX_FORMER_NAMES: usize = 1_024;
 
 /// All known members, and the names of some that are forgotten.
 #[derive(Default)]
-pub(crate) struct Memory {
-    members: HashMap<NodeId, Seen>,
+pub(crate) struct MemberCache {
+    members: HashMap<NodeId, CachedMember>,
     /// The live members of each name.
     names: HashMap<String, Vec<NodeId>>,
     /// The names of forgotten members, the latest first.
     former: VecDeque<(NodeId, String)>,
 }
 
-/// The memory of one member.
-pub(crate) struct Seen {
+/// The cache entry of one member.
+pub(crate) struct CachedMember {
     pub(crate) member: Member,
     /// When the agent first saw it in its present status.
     pub(crate) since: Instant,
     /// The time of the last change that others see.
     pub(crate) changed: Instant,
-    /// When the agent first saw the member in its present life, which has this epoch.
-    pub(crate) met: Instant,
-    /// The smoothed round trip, if one was measured.
+    /// When the agent first saw the member with its current epoch.
+    pub(crate) first_seen: Instant,
+    /// The smoothed RTT, if one was measured.
     pub(crate) rtt: Option<Duration>,
 }
 
-impl Memory {
-    pub(crate) fn get(&self, id: &NodeId) -> Option<&Seen> {
+impl MemberCache {
+    pub(crate) fn get(&self, id: &NodeId) -> Option<&CachedMember> {
         self.members.get(id)
     }
 
@@ -54,17 +54,17 @@ impl Memory {
 
     /// Remembers the present state of a member, and since when it holds. Returns another live member whose name it
     /// has taken.
-    pub(crate) fn see(&mut self, member: &Member) -> Option<Member> {
+    pub(crate) fn update(&mut self, member: &Member) -> Option<Member> {
         let now = Instant::now();
         let old = self.members.remove(&member.id());
-        let since = |is_same: fn(&Member, &Member) -> bool, then: fn(&Seen) -> Instant| {
+        let since = |is_same: fn(&Member, &Member) -> bool, then: fn(&CachedMember) -> Instant| {
             old.as_ref().filter(|old| is_same(&old.member, member)).map_or(now, then)
         };
-        let seen = Seen {
+        let seen = CachedMember {
             member: member.clone(),
             since: since(|a, b| a.status() == b.status(), |seen| seen.since),
             changed: since(|a, b| state(a) == state(b), |seen| seen.changed),
-            met: since(|a, b| a.epoch() == b.epoch(), |seen| seen.met),
+            first_seen: since(|a, b| a.epoch() == b.epoch(), |seen| seen.first_seen),
             rtt: old.as_ref().and_then(|old| old.rtt),
         };
         self.members.insert(member.id(), seen);
@@ -83,16 +83,16 @@ impl Memory {
 
     /// Forgets all of a member but its name.
     pub(crate) fn forget(&mut self, id: &NodeId) {
-        let Some(Seen { member, .. }) = self.members.remove(id) else { return };
+        let Some(CachedMember { member, .. }) = self.members.remove(id) else { return };
         if let Some(name) = live_name(&member) {
             self.release(&name, id);
         }
         self.former.push_front((*id, name_of(&member)));
-        self.former.truncate(FORMER);
+        self.former.truncate(MAX_FORMER_NAMES);
     }
 
     /// Notes the time after which a member answered.
-    pub(crate) fn sample(&mut self, id: &NodeId, rtt: Duration) {
+    pub(crate) fn record_rtt(&mut self, id: &NodeId, rtt: Duration) {
         if let Some(seen) = self.members.get_mut(id) {
             seen.rtt = Some(seen.rtt.map_or(rtt, |smooth| (smooth * 7 + rtt) / 8));
         }
@@ -118,8 +118,8 @@ fn state(member: &Member) -> (u64, Status, &SocketAddr, &[u8]) {
     (member.epoch().get(), member.status(), member.address(), member.meta())
 }
 
-/// Returns a number that differs with all that others see of a member.
-pub(crate) fn mark(member: &Member) -> u64 {
+/// Returns a hash of all that others see of a member.
+pub(crate) fn fingerprint(member: &Member) -> u64 {
     let (epoch, status, address, meta) = state(member);
     let text = format!("{epoch} {status} {address} ");
     SipHasher13::new().hash(&[text.as_bytes(), meta].concat())
@@ -140,16 +140,16 @@ mod tests {
 
     #[test]
     fn second_live_member_of_a_name_is_noticed_once() {
-        let mut memory = Memory::default();
+        let mut cache = MemberCache::default();
         let [first, second] = [1, 2].map(|id| member(id, "web"));
-        assert_eq!(memory.see(&first), None);
-        assert_eq!(memory.see(&second), Some(first.clone()));
-        assert_eq!(memory.see(&second), None);
-        memory.forget(&first.id());
-        assert_eq!(memory.see(&member(3, "web")), Some(second));
-        assert_eq!(memory.see(&member(2, "db")), None);
-        assert_eq!(memory.see(&member(3, "db")), Some(member(2, "db")));
-        assert_eq!(memory.names.len(), 1);
-        assert_eq!(memory.name(&first.id()).unwrap(), "web", "it is forgotten");
+        assert_eq!(cache.update(&first), None);
+        assert_eq!(cache.update(&second), Some(first.clone()));
+        assert_eq!(cache.update(&second), None);
+        cache.forget(&first.id());
+        assert_eq!(cache.update(&member(3, "web")), Some(second));
+        assert_eq!(cache.update(&member(2, "db")), None);
+        assert_eq!(cache.update(&member(3, "db")), Some(member(2, "db")));
+        assert_eq!(cache.names.len(), 1);
+        assert_eq!(cache.name(&first.id()).unwrap(), "web", "it is forgotten");
     }
 }

@@ -1,4 +1,4 @@
-//! Connections of clients that must read.
+//! A write timeout for connections whose client stops reading.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::Pin;
@@ -9,35 +9,39 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 /// Time for which a client on the network may read nothing while bytes wait for it.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A connection that breaks off if its client does not read.
-pub(super) struct Patient<S> {
+pub(super) struct WriteTimeout<S> {
     stream: S,
     /// Time for which the client may read nothing.
-    limit: Duration,
-    /// When the patience ends, while bytes wait.
-    end: Option<Pin<Box<Sleep>>>,
+    timeout: Duration,
+    /// When the timeout expires, while bytes wait.
+    deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Patient<S> {
-    pub(super) fn new(stream: S, limit: Duration) -> Self {
-        Self { stream, limit, end: None }
+impl<S> WriteTimeout<S> {
+    pub(super) fn new(stream: S, timeout: Duration) -> Self {
+        Self { stream, timeout, deadline: None }
     }
 
-    fn limit<T>(&mut self, cx: &mut Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+    fn poll_with_timeout<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        poll: Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
         if poll.is_ready() {
-            self.end = None;
+            self.deadline = None;
             return poll;
         }
-        let limit = self.limit;
-        let end = self.end.get_or_insert_with(|| Box::pin(sleep(limit)));
-        ready!(end.as_mut().poll(cx));
+        let timeout = self.timeout;
+        let deadline = self.deadline.get_or_insert_with(|| Box::pin(sleep(timeout)));
+        ready!(deadline.as_mut().poll(cx));
         Poll::Ready(Err(ErrorKind::TimedOut.into()))
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -47,14 +51,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
         let poll = Pin::new(&mut self.stream).poll_write(cx, buf);
-        self.limit(cx, poll)
+        self.poll_with_timeout(cx, poll)
     }
 
     fn poll_write_vectored(
@@ -63,7 +67,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let poll = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
-        self.limit(cx, poll)
+        self.poll_with_timeout(cx, poll)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -88,10 +92,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn connection_breaks_if_client_stops_reading() {
         let (server, mut client) = duplex(4);
-        let mut server = Patient::new(server, PATIENCE);
+        let mut server = WriteTimeout::new(server, WRITE_TIMEOUT);
         let write = tokio::spawn(async move { server.write_all(&[0; 12]).await });
         for _ in 0..2 {
-            sleep(PATIENCE * 2 / 3).await;
+            sleep(WRITE_TIMEOUT * 2 / 3).await;
             client.read_exact(&mut [0; 3]).await.unwrap();
         }
         assert_eq!(write.await.unwrap().unwrap_err().kind(), ErrorKind::TimedOut);

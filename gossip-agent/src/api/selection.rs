@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use gossip_tokio::{Member, NodeId};
 use utoipa::IntoParams;
 
-use super::error::{Answer, Refusal};
+use super::error::{ApiError, ApiResult};
 use super::input::Options;
 use super::members::find_live;
 use super::types::{self, STATUSES};
@@ -18,7 +18,7 @@ use crate::agent::state::{Agent, millis};
 /// The members to list, and their order.
 #[derive(Default, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct Choice {
+struct Selection {
     #[param(schema_with = types::status)]
     status: Option<String>,
     /// Only members with this tag, as in `role=cache`. Repeatable.
@@ -38,15 +38,19 @@ struct Choice {
     from: Option<String>,
 }
 
-impl Choice {
+impl Selection {
     /// Reads the options of a URL. Serde could not put one that is repeated into a struct.
-    fn read(options: Vec<(String, String)>) -> Answer<Self> {
+    fn read(options: Vec<(String, String)>) -> ApiResult<Self> {
         let mut choice = Self::default();
         for (name, value) in options {
             match name.as_str() {
                 "status" => set(&mut choice.status, &name, &value)?,
                 "tag" if value.contains('=') => choice.tag.push(value),
-                "tag" => return Err(Refusal::bad(format!("the tag `{value}` must be KEY=VALUE"))),
+                "tag" => {
+                    return Err(ApiError::bad_request(format!(
+                        "the tag `{value}` must be KEY=VALUE"
+                    )));
+                }
                 "count" => set(&mut choice.count, &name, &value)?,
                 "owners" => set(&mut choice.owners, &name, &value)?,
                 "apart" => set(&mut choice.apart, &name, &value)?,
@@ -54,16 +58,16 @@ impl Choice {
                 "nearest" => set(&mut choice.nearest, &name, &value)?,
                 "from" => set(&mut choice.from, &name, &value)?,
                 _ => {
-                    return Err(Refusal::bad(format!(
+                    return Err(ApiError::bad_request(format!(
                         "unknown field `{name}`: see /v1/openapi.json"
                     )));
                 }
             }
         }
-        choice.fault().map_or(Ok(choice), |text| Err(Refusal::bad(text)))
+        choice.invalid_option().map_or(Ok(choice), |text| Err(ApiError::bad_request(text)))
     }
 
-    fn fault(&self) -> Option<String> {
+    fn invalid_option(&self) -> Option<String> {
         match (&self.status, &self.owners) {
             (Some(status), _) if !STATUSES.contains(&status.as_str()) => {
                 Some(format!("`{status}` is no status: choose among {}", STATUSES.join(", ")))
@@ -105,10 +109,10 @@ impl Choice {
 }
 
 /// Reads an option that may be given once.
-fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> Answer<()> {
-    let wrong = |_| Refusal::bad(format!("`{value}` is no value of `{name}`"));
+fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult<()> {
+    let wrong = |_| ApiError::bad_request(format!("`{value}` is no value of `{name}`"));
     match option.replace(value.parse().map_err(wrong)?) {
-        Some(_) => Err(Refusal::bad(format!("duplicate field `{name}`"))),
+        Some(_) => Err(ApiError::bad_request(format!("duplicate field `{name}`"))),
         None => Ok(()),
     }
 }
@@ -120,17 +124,17 @@ fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> Answer<()
 #[utoipa::path(
     get,
     path = "/v1/members",
-    params(Choice),
+    params(Selection),
     responses((status = 200, body = [types::Member]))
 )]
 pub(super) async fn members(
     State(agent): State<Arc<Agent>>,
     Options(options): Options<Vec<(String, String)>>,
-) -> Answer<Json<Vec<types::Member>>> {
-    let choice = Choice::read(options)?;
+) -> ApiResult<Json<Vec<types::Member>>> {
+    let choice = Selection::read(options)?;
     // The nearest ones show the round trips by which the node has ranked them.
     let own = choice.is_nearest().then(|| agent.gossip.id());
-    let from = choice.from.as_deref().map(|name| live(&agent, name)).transpose()?.or(own);
+    let from = choice.from.as_deref().map(|name| find_live_id(&agent, name)).transpose()?.or(own);
     let describe = |member: &Member| {
         let told = agent.describe(member);
         let rtt = |from| agent.gossip.rtt(&from, &member.id()).map(millis);
@@ -141,9 +145,9 @@ pub(super) async fn members(
 }
 
 /// Returns the id of a live member.
-fn live(agent: &Agent, name: &str) -> Answer<NodeId> {
+fn find_live_id(agent: &Agent, name: &str) -> ApiResult<NodeId> {
     let member = find_live(&agent.gossip, name)?;
     let text = || format!("{name} is not live: its status is {}", member.status());
     let id = member.status().is_live().then(|| member.id());
-    id.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, text()))
+    id.ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, text()))
 }

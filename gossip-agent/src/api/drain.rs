@@ -1,4 +1,4 @@
-//! What a refusal leaves of the body of a request. A connection that closes over unread bytes may lose the answer,
+//! Draining of request bodies after an error. A connection that closes over unread bytes may lose the answer,
 //! and the client would see a broken connection instead of the reason.
 
 use std::pin::Pin;
@@ -13,32 +13,31 @@ use hyper::body::{Frame, SizeHint};
 use tokio::time::timeout;
 
 /// Longest time to read the rest of a body.
-const LIMIT: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A body that is read to its end, even if nobody wants it.
-struct Complete(Body);
+struct DrainOnDrop(Body);
 
-/// Lets the body of a request be read to its end. A client that waits for a leave to send it has read the answer.
-pub(super) async fn read_all(request: Request) -> Request {
+/// Lets the body of a request be read to its end. A client that waits for `100 Continue` has read the answer.
+pub(super) async fn drain_on_drop(request: Request) -> Request {
     if request.headers().contains_key(EXPECT) {
         return request;
     }
-    request.map(|body| Body::new(Complete(body)))
+    request.map(|body| Body::new(DrainOnDrop(body)))
 }
 
-impl Drop for Complete {
+impl Drop for DrainOnDrop {
     fn drop(&mut self) {
         if !self.0.is_end_stream() {
             let mut rest = std::mem::take(&mut self.0);
-            tokio::spawn(timeout(
-                LIMIT,
-                async move { while let Some(Ok(_)) = rest.frame().await {} },
-            ));
+            tokio::spawn(timeout(DRAIN_TIMEOUT, async move {
+                while let Some(Ok(_)) = rest.frame().await {}
+            }));
         }
     }
 }
 
-impl HttpBody for Complete {
+impl HttpBody for DrainOnDrop {
     type Data = Bytes;
     type Error = axum::Error;
 
