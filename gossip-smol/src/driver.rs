@@ -11,12 +11,12 @@ use async_io::Async;
 use futures_lite::future::yield_now;
 use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
 
-use crate::alarm::Alarm;
 use crate::stream;
 use crate::tasks::Tasks;
+use crate::timer::DeadlineTimer;
 
 /// Datagrams that arrive within this time of each other are a burst.
-const BURST: Duration = Duration::from_millis(5);
+const BURST_WINDOW: Duration = Duration::from_millis(5);
 
 /// Drives a node until it stops. Errors of sockets do not end it.
 ///
@@ -24,7 +24,7 @@ const BURST: Duration = Duration::from_millis(5);
 pub(crate) async fn drive<E: Driven>(
     udp: Async<UdpSocket>,
     tcp: Option<Async<TcpListener>>,
-    alarm: Alarm,
+    timer: DeadlineTimer,
     guard: DriverGuard<E>,
 ) {
     let engine = guard.engine();
@@ -32,7 +32,7 @@ pub(crate) async fn drive<E: Driven>(
         engine: Arc::clone(engine),
         datagrams: Datagrams::new(engine, &udp),
         udp,
-        alarm,
+        timer,
         last_received: Instant::now(),
         tasks: Tasks::default(),
     };
@@ -45,7 +45,7 @@ pub(crate) async fn drive<E: Driven>(
 struct Driver<E: Driven> {
     engine: Arc<E>,
     udp: Async<UdpSocket>,
-    alarm: Alarm,
+    timer: DeadlineTimer,
     datagrams: Datagrams<E>,
     last_received: Instant,
     /// Requests of this node, and the listener for those of other nodes. They end with the driver.
@@ -65,9 +65,9 @@ impl<E: Driven> Driver<E> {
                 }
             }
             let deadline = engine.poll_timeout();
-            self.alarm.set(self.datagrams.deadline().map_or(deadline, |next| next.min(deadline)));
+            self.timer.set(self.datagrams.deadline().map_or(deadline, |next| next.min(deadline)));
             let is_reading = self.datagrams.is_reading();
-            let Self { udp, alarm, tasks, .. } = self;
+            let Self { udp, timer, tasks, .. } = self;
             // The order matters: an ack that has arrived comes before its deadline.
             let event = poll_fn(|cx| {
                 if is_reading && let Poll::Ready(readable) = udp.poll_readable(cx) {
@@ -77,7 +77,7 @@ impl<E: Driven> Driver<E> {
                     woken = engine.link().woken();
                     return Poll::Ready(None);
                 }
-                if has_more { Poll::Ready(None) } else { alarm.poll(cx).map(|()| None) }
+                if has_more { Poll::Ready(None) } else { timer.poll(cx).map(|()| None) }
             });
             let event = tasks.run_while(event).await;
             // A flood of datagrams must not delay deadlines.
@@ -104,7 +104,7 @@ impl<E: Driven> Driver<E> {
     /// reports a second one. Once a deadline has passed, the driver reads all datagrams before it
     /// handles the deadline.
     fn receive(&mut self, deadline_passed: bool) {
-        let alone = self.last_received.elapsed() > BURST;
+        let alone = self.last_received.elapsed() > BURST_WINDOW;
         self.read(if alone && !deadline_passed { 1 } else { Engine::BATCH });
         self.last_received = Instant::now();
     }

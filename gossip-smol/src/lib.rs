@@ -8,10 +8,10 @@
 //! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 
-mod alarm;
 mod driver;
 mod stream;
 mod tasks;
+mod timer;
 
 use std::fmt;
 use std::future::Future;
@@ -65,9 +65,9 @@ fn with_driver<H, E: Driven>(prepared: Prepared<H, E>) -> Result<(H, Driver), Er
     let Prepared { handle, guard, udp, tcp } = prepared;
     let udp = udp.try_into().map_err(Error::System)?;
     let tcp = tcp.map(TryInto::try_into).transpose().map_err(Error::System)?;
-    let alarm = alarm::Alarm::new().map_err(Error::System)?;
+    let timer = timer::DeadlineTimer::new().map_err(Error::System)?;
     let link = Arc::clone(guard.engine().link());
-    let driver = link.watch_driver(driver::drive(udp, tcp, alarm, guard));
+    let driver = link.watch_driver(driver::drive(udp, tcp, timer, guard));
     Ok((handle, Driver(driver)))
 }
 

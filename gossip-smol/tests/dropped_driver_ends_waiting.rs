@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_smol::SeedError;
 
-const ENOUGH: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn dropped_driver_ends_waiting() {
@@ -15,15 +15,15 @@ fn dropped_driver_ends_waiting() {
     let guard = smol::spawn(driver);
     let joining = gossip.join([nobody]);
     // The driver runs: it has sent a join.
-    silent.set_read_timeout(Some(ENOUGH)).unwrap();
+    silent.set_read_timeout(Some(TIMEOUT)).unwrap();
     silent.recv_from(&mut [0; 2_000]).unwrap();
     let mut events = gossip.events();
-    assert!(events.wait_timeout(ENOUGH).is_some());
+    assert!(events.wait_timeout(TIMEOUT).is_some());
 
     drop(guard);
-    let outcomes = joining.wait_timeout(ENOUGH).unwrap();
+    let outcomes = joining.wait_timeout(TIMEOUT).unwrap();
     assert!(matches!(outcomes[0].result, Err(SeedError::Stopped)), "{outcomes:?}");
-    assert!(gossip.shutdown().wait_timeout(ENOUGH).is_some());
+    assert!(gossip.shutdown().wait_timeout(TIMEOUT).is_some());
     assert_eq!(events.iter().count(), 0);
     let again = smol::block_on(gossip_smol::bind(gossip.local_addr()).start());
     assert!(again.is_ok(), "the port is free again");

@@ -18,9 +18,9 @@ const LISTENER: Token = Token(usize::MAX - 1);
 const WAKE: Token = Token(usize::MAX - 2);
 
 /// Wakes the driver from waiting for events.
-struct Awake(mio::Waker);
+struct DriverWaker(mio::Waker);
 
-impl Wake for Awake {
+impl Wake for DriverWaker {
     fn wake(self: Arc<Self>) {
         // If that fails, the driver wakes at its next deadline.
         let _ = self.0.wake();
@@ -59,7 +59,7 @@ impl<E: Driven> Driver<E> {
             None => None,
         };
         Ok(Self {
-            waker: Waker::from(Arc::new(Awake(mio::Waker::new(poll.registry(), WAKE)?))),
+            waker: Waker::from(Arc::new(DriverWaker(mio::Waker::new(poll.registry(), WAKE)?))),
             datagrams: Datagrams::new(&engine, &udp),
             udp,
             is_readable: false,

@@ -32,9 +32,12 @@ impl Stream {
         self.outgoing = Some(Outgoing::new(frame));
     }
 
-    /// Writes as much as the socket takes. Calls `note` with the number of bytes of each step. Returns
+    /// Writes as much as the socket takes. Calls `on_progress` with the number of bytes of each step. Returns
     /// whether that was all.
-    pub(crate) fn write(&mut self, note: impl Fn(usize) -> Result<(), Closed>) -> io::Result<bool> {
+    pub(crate) fn write(
+        &mut self,
+        on_progress: impl Fn(usize) -> Result<(), Closed>,
+    ) -> io::Result<bool> {
         let Some(outgoing) = &mut self.outgoing else { return Ok(true) };
         if !outgoing.rest().is_empty() {
             self.socket.set_nodelay(true)?;
@@ -43,7 +46,7 @@ impl Stream {
             match self.socket.write(outgoing.rest()) {
                 Ok(written) => {
                     outgoing.advance(written)?;
-                    note(written)?;
+                    on_progress(written)?;
                 }
                 Err(error) => match error.kind() {
                     ErrorKind::WouldBlock => return Ok(false),
@@ -59,17 +62,17 @@ impl Stream {
         Ok(true)
     }
 
-    /// Reads all available bytes. Calls `note` with the number of bytes of each step, and the frame so
+    /// Reads all available bytes. Calls `on_progress` with the number of bytes of each step, and the frame so
     /// far. Returns the frame once it is complete.
     pub(crate) fn read(
         &mut self,
-        note: impl Fn(usize, &[u8]) -> Result<(), Closed>,
+        on_progress: impl Fn(usize, &[u8]) -> Result<(), Closed>,
     ) -> io::Result<Option<Vec<u8>>> {
         loop {
             match self.socket.read(self.incoming.space()) {
                 Ok(read) => {
                     self.incoming.advance(read)?;
-                    note(read, self.incoming.frame())?;
+                    on_progress(read, self.incoming.frame())?;
                     if let Some(frame) = self.incoming.take() {
                         return Ok(Some(frame));
                     }

@@ -131,8 +131,8 @@ impl Streams {
     fn advance(&mut self, token: usize) {
         let Some((role, stream)) = self.connections.get_mut(&token) else { return };
         let done = match role {
-            Role::Client(request, _) => ask(&self.engine, request, stream),
-            Role::Server(served) => serve(served, stream),
+            Role::Client(request, _) => advance_outbound(&self.engine, request, stream),
+            Role::Server(served) => advance_inbound(served, stream),
         };
         match done {
             Ok(false) => {}
@@ -155,14 +155,18 @@ impl Streams {
 }
 
 /// Continues a request of this node. Returns whether it is done.
-fn ask(engine: &Engine, request: &Request<SocketAddr>, stream: &mut Stream) -> io::Result<bool> {
+fn advance_outbound(
+    engine: &Engine,
+    request: &Request<SocketAddr>,
+    stream: &mut Stream,
+) -> io::Result<bool> {
     let has_left = stream.write(|_| Ok(()))?;
     let reply = if has_left { stream.read(|_, _| Ok(()))? } else { None };
     Ok(reply.map(|mut frame| engine.handle_reply(request, &mut frame)).is_some())
 }
 
 /// Continues a request of the peer. Returns whether it is done.
-fn serve(served: &Served, stream: &mut Stream) -> io::Result<bool> {
+fn advance_inbound(served: &Served, stream: &mut Stream) -> io::Result<bool> {
     if !stream.is_sending() {
         let read = stream.read(|bytes, frame| served.received(bytes, frame))?;
         let Some(frame) = read else { return Ok(false) };

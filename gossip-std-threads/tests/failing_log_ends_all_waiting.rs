@@ -7,7 +7,7 @@ use std::time::Duration;
 use conformance::Listener;
 use gossip_std_threads::Error;
 
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
@@ -31,5 +31,5 @@ fn failing_log_ends_all_waiting() {
 
     // The node warns that it cannot write its snapshot.
     fs::remove_dir_all(folder.path()).unwrap();
-    assert_eq!(node.shutdown().wait_timeout(LONG), Some(()));
+    assert_eq!(node.shutdown().wait_timeout(TIMEOUT), Some(()));
 }

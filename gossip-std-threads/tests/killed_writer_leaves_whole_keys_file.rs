@@ -12,7 +12,7 @@ use gossip_driver::{KeysFile, SavedKeys};
 use gossip_std_threads::{Config, Gossip, NodeId, Scope};
 use support::{FILE, WRITING, start_writer};
 
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const KILLS: u64 = 100;
 
@@ -35,7 +35,7 @@ fn start(id: u128, path: &Path) -> Gossip {
 }
 
 /// Writes files of changing length, until the process is killed. Each has all keys of a round.
-fn write_for_ever(path: &Path) {
+fn write_until_killed(path: &Path) {
     let node = gossip_std_threads::bind("127.0.0.1:0").config(Config::local()).start().unwrap();
     let written_at = file(path).load().unwrap().unwrap().written_at;
     println!("\n{WRITING}");
@@ -53,12 +53,12 @@ fn write_for_ever(path: &Path) {
 #[test]
 fn killed_writer_leaves_whole_keys_file() {
     if let Some(path) = env::var_os(FILE) {
-        return write_for_ever(path.as_ref());
+        return write_until_killed(path.as_ref());
     }
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("keys");
     let home = start(1, &folder.path().join("home"));
-    start(2, &path).shutdown().wait_timeout(LONG).unwrap();
+    start(2, &path).shutdown().wait_timeout(TIMEOUT).unwrap();
     for kill in 0..KILLS {
         let mut writer = start_writer("killed_writer_leaves_whole_keys_file", &path);
         home.keys().set(Scope::Shared, MISSED, kill.to_le_bytes()).unwrap();
@@ -78,7 +78,7 @@ fn killed_writer_leaves_whole_keys_file() {
             let missed = node.keys().get_shared(MISSED.as_bytes());
             missed.is_some_and(|held| held.value == kill.to_le_bytes())
         });
-        assert_eq!(missed.wait_timeout(LONG), Some(true), "the other member gives it back");
-        node.shutdown().wait_timeout(LONG).unwrap();
+        assert_eq!(missed.wait_timeout(TIMEOUT), Some(true), "the other member gives it back");
+        node.shutdown().wait_timeout(TIMEOUT).unwrap();
     }
 }

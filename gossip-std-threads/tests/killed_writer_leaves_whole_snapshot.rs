@@ -11,12 +11,12 @@ use std::{env, thread};
 use gossip_std_threads::{Config, Epoch, NodeId, Snapshot};
 use support::{FILE, WRITING, start_writer};
 
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const KILLS: u64 = 100;
 
 /// Writes snapshots of changing content and length, until the process is killed.
-fn write_for_ever(file: &Path) {
+fn write_until_killed(file: &Path) {
     let before = Snapshot::load(file).unwrap().unwrap();
     println!("\n{WRITING}");
     for number in 1_u16.. {
@@ -31,7 +31,7 @@ fn write_for_ever(file: &Path) {
 #[test]
 fn killed_writer_leaves_whole_snapshot() {
     if let Some(file) = env::var_os(FILE) {
-        return write_for_ever(file.as_ref());
+        return write_until_killed(file.as_ref());
     }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");
@@ -57,7 +57,7 @@ fn killed_writer_leaves_whole_snapshot() {
         epoch = node.local().epoch();
         assert_eq!((node.id(), epoch.get()), (id, kept.epoch.get() + 1));
         let back = home.until(move |node| node.member(&id).is_some_and(|m| m.epoch() == epoch));
-        assert_eq!(back.wait_timeout(LONG), Some(true));
-        node.shutdown().wait_timeout(LONG).unwrap();
+        assert_eq!(back.wait_timeout(TIMEOUT), Some(true));
+        node.shutdown().wait_timeout(TIMEOUT).unwrap();
     }
 }

@@ -6,7 +6,7 @@ use std::{fs, thread};
 
 use gossip_std_threads::Config;
 
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the number of threads of nodes in this process.
 fn threads() -> usize {
@@ -20,7 +20,7 @@ fn threads() -> usize {
 fn until_threads_are(count: usize) {
     let begin = Instant::now();
     while threads() != count {
-        assert!(begin.elapsed() < LONG, "there are {} threads, not {count}", threads());
+        assert!(begin.elapsed() < TIMEOUT, "there are {} threads, not {count}", threads());
         thread::yield_now();
     }
 }
@@ -32,21 +32,21 @@ fn threads_are_few_and_joined() {
     let nodes: Vec<_> = (0..NODES).map(|_| start()).collect();
     let seed = nodes[0].local_addr();
     for node in &nodes {
-        assert!(node.join([seed]).wait_timeout(LONG).unwrap()[0].result.is_ok());
+        assert!(node.join([seed]).wait_timeout(TIMEOUT).unwrap()[0].result.is_ok());
     }
     for node in &nodes {
         let all = node.until(|node| node.live_peer_count() == NODES - 1);
-        assert_eq!(all.wait_timeout(LONG), Some(true));
+        assert_eq!(all.wait_timeout(TIMEOUT), Some(true));
     }
     assert_eq!(threads(), NODES, "one each");
 
     let (leaving, stopping) = nodes.split_at(NODES / 2);
     for node in leaving {
-        node.leave().wait_timeout(LONG).unwrap();
+        node.leave().wait_timeout(TIMEOUT).unwrap();
     }
     until_threads_are(stopping.len());
     for node in stopping {
-        node.shutdown().wait_timeout(LONG).unwrap();
+        node.shutdown().wait_timeout(TIMEOUT).unwrap();
     }
     until_threads_are(0);
 }

@@ -14,7 +14,7 @@ use tokio::time::sleep_until;
 use crate::stream;
 
 /// Number of hops that a datagram and the answer to it may take while simulated time stands still.
-const HOPS: usize = 8;
+const MAX_SIMULATED_HOPS: usize = 8;
 
 /// Converts a socket for tokio.
 pub(crate) fn udp(socket: std::net::UdpSocket) -> io::Result<UdpSocket> {
@@ -85,7 +85,7 @@ impl<E: Driven> Driver<E> {
             // A flood of datagrams must not delay deadlines.
             if engine.link().instant() >= deadline {
                 if engine.link().is_simulated() {
-                    self.settle().await;
+                    self.await_in_flight().await;
                 }
                 // A busy runtime has not looked at the socket for a while. On Linux this reads past it.
                 read(&self.udp, &mut self.datagrams);
@@ -109,8 +109,8 @@ impl<E: Driven> Driver<E> {
 
     /// Lets datagrams arrive that are on their way. A paused clock goes on as soon as all tasks wait, whatever has
     /// been sent.
-    async fn settle(&mut self) {
-        for _ in 0..HOPS {
+    async fn await_in_flight(&mut self) {
+        for _ in 0..MAX_SIMULATED_HOPS {
             yield_now().await;
             self.receive();
         }

@@ -80,47 +80,47 @@ pub(crate) async fn exchange(engine: Arc<Engine>, request: Request<SocketAddr>, 
         write(&mut stream, frame, |_| Ok(())).await?;
         read(&mut stream, engine.config().requests.max_frame, |_, _| Ok(())).await
     };
-    match within(engine.time_left(request.deadline), exchanged).await {
+    match with_timeout(engine.time_left(request.deadline), exchanged).await {
         Ok(mut reply) => engine.handle_reply(&request, &mut reply),
         Err(error) => engine.handle_request_failed(&request, &error),
     }
 }
 
-async fn within<T>(
+async fn with_timeout<T>(
     limit: std::time::Duration,
     exchange: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
     timeout(limit, exchange).await.unwrap_or_else(|elapsed| Err(elapsed.into()))
 }
 
-/// Writes a frame. Calls `note` with the number of bytes of each step.
+/// Writes a frame. Calls `on_progress` with the number of bytes of each step.
 async fn write(
     stream: &mut TcpStream,
     frame: Vec<u8>,
-    note: impl Fn(usize) -> Result<(), Closed>,
+    on_progress: impl Fn(usize) -> Result<(), Closed>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut outgoing = Outgoing::new(frame);
     while !outgoing.rest().is_empty() {
         let written = stream.write(outgoing.rest()).await?;
         outgoing.advance(written)?;
-        note(written)?;
+        on_progress(written)?;
     }
     Ok(())
 }
 
-/// Reads a frame of at most `max` bytes. Calls `note` with the number of bytes of each step, and the
+/// Reads a frame of at most `max` bytes. Calls `on_progress` with the number of bytes of each step, and the
 /// frame so far.
 async fn read(
     stream: &mut TcpStream,
     max: usize,
-    note: impl Fn(usize, &[u8]) -> Result<(), Closed>,
+    on_progress: impl Fn(usize, &[u8]) -> Result<(), Closed>,
 ) -> io::Result<Vec<u8>> {
     let mut incoming = Incoming::new(max);
     loop {
         let read = stream.read(incoming.space()).await?;
         incoming.advance(read)?;
-        note(read, incoming.frame())?;
+        on_progress(read, incoming.frame())?;
         if let Some(frame) = incoming.take() {
             return Ok(frame);
         }

@@ -19,20 +19,20 @@ const SLEEPER: usize = 7;
 const VICTIM: usize = 8;
 
 /// Time between two messages of a node.
-const PACE: Duration = Duration::from_millis(500);
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time limit of a wait, far longer than a busy machine needs.
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The topic of the messages, and the key that counts those of a node.
-const NEWS: &str = "news";
+const TOPIC: &str = "news";
 
 /// Nodes that talk all the time, and all that they hear.
 struct Cluster {
     nodes: Vec<Gossip>,
     events: Vec<Events>,
-    news: Vec<Subscription>,
-    talks: Vec<JoinHandle<u64>>,
+    subscriptions: Vec<Subscription>,
+    publishers: Vec<JoinHandle<u64>>,
     is_quiet: Arc<AtomicBool>,
     runtime: Runtime,
     /// The runtime of the sleeper alone, with one thread.
@@ -53,11 +53,12 @@ impl Cluster {
         }
         until(&nodes, |node| node.live_peer_count() == NODES - 1);
         let events = nodes.iter().map(|node| node.events_with_capacity(1 << 20)).collect();
-        let news = nodes.iter().map(|node| node.topic(NEWS).subscribe()).collect();
+        let subscriptions = nodes.iter().map(|node| node.topic(TOPIC).subscribe()).collect();
         let is_quiet = Arc::new(AtomicBool::new(false));
-        let talk = |index| talk(Gossip::clone(&nodes[index]), Arc::clone(&is_quiet));
-        let talks = (0..NODES).map(|index| home(index).spawn(talk(index))).collect();
-        Self { nodes, events, news, talks, is_quiet, runtime, bed }
+        let publish_loop =
+            |index| publish_loop(Gossip::clone(&nodes[index]), Arc::clone(&is_quiet));
+        let publishers = (0..NODES).map(|index| home(index).spawn(publish_loop(index))).collect();
+        Self { nodes, events, subscriptions, publishers, is_quiet, runtime, bed }
     }
 
     fn without(&self, absent: &[usize]) -> Vec<Gossip> {
@@ -76,22 +77,27 @@ impl Cluster {
     /// nobody dead but the victim and the sleeper.
     fn check(self) {
         self.is_quiet.store(true, Ordering::Relaxed);
-        let counts = self.talks.into_iter().map(|talk| self.runtime.block_on(talk).unwrap());
+        let counts = self
+            .publishers
+            .into_iter()
+            .map(|publish_loop| self.runtime.block_on(publish_loop).unwrap());
         let ids: Vec<_> = self.nodes.iter().map(Gossip::id).collect();
         let mut published: BTreeMap<_, _> = ids.iter().copied().zip(counts).collect();
         // The last message of the victim may have died with it.
         published.remove(&ids[VICTIM]);
         println!("{} messages to each", published.values().sum::<u64>());
-        for (index, (news, events)) in self.news.into_iter().zip(self.events).enumerate() {
+        for (index, (subscription, events)) in
+            self.subscriptions.into_iter().zip(self.events).enumerate()
+        {
             if index != VICTIM {
-                read(news, &published);
+                read(subscription, &published);
                 let lost = failed(events);
                 assert!(lost.iter().all(|id| [ids[SLEEPER], ids[VICTIM]].contains(id)), "{lost:?}");
             }
         }
         let is_counted = move |node: &Node| {
             published.iter().all(|(id, count)| {
-                let key = node.keys().get(id, NEWS.as_bytes());
+                let key = node.keys().get(id, TOPIC.as_bytes());
                 key.is_some_and(|key| *key.value == count.to_be_bytes())
             })
         };
@@ -103,29 +109,29 @@ impl Cluster {
 #[track_caller]
 fn until(nodes: &[Gossip], condition: impl Fn(&Node) -> bool + Clone + Send + 'static) {
     for node in nodes {
-        let holds = node.until(condition.clone()).wait_timeout(LONG);
+        let holds = node.until(condition.clone()).wait_timeout(TIMEOUT);
         assert_eq!(holds, Some(true), "it takes too long");
     }
 }
 
 /// Publishes numbers and counts them in a key, until it is time to be quiet or the node stops. Returns the
 /// count.
-async fn talk(node: Gossip, is_quiet: Arc<AtomicBool>) -> u64 {
-    let (topic, mut pace) = (node.topic(NEWS), interval(PACE));
+async fn publish_loop(node: Gossip, is_quiet: Arc<AtomicBool>) -> u64 {
+    let (topic, mut pace) = (node.topic(TOPIC), interval(PUBLISH_INTERVAL));
     let mut count = 0u64;
     while !is_quiet.load(Ordering::Relaxed) && topic.publish(count.to_be_bytes()).await.is_ok() {
         count += 1;
-        let _ = node.keys().set(Scope::Own, NEWS, count.to_be_bytes());
+        let _ = node.keys().set(Scope::Own, TOPIC, count.to_be_bytes());
         pace.tick().await;
     }
     count
 }
 
 /// Reads messages until all of these numbers have come. Each comes once and in its turn.
-fn read(mut news: Subscription, published: &BTreeMap<NodeId, u64>) {
+fn read(mut subscription: Subscription, published: &BTreeMap<NodeId, u64>) {
     let mut heard = BTreeMap::<_, u64>::new();
     while published.iter().any(|(origin, count)| heard.get(origin) != Some(count)) {
-        match news.wait_timeout(LONG) {
+        match subscription.wait_timeout(TIMEOUT) {
             Some(TopicUpdate::Message(message)) => {
                 let count = heard.entry(message.origin).or_default();
                 assert_eq!(*message.payload, count.to_be_bytes());
@@ -163,7 +169,7 @@ fn rotation_under_traffic_loses_nothing() {
     for (index, node) in nodes.iter().enumerate().filter(|(index, _)| *index != SLEEPER) {
         node.seal().promote(after).unwrap();
         if index == VICTIM {
-            node.shutdown().wait_timeout(LONG).expect("it stops");
+            node.shutdown().wait_timeout(TIMEOUT).expect("it stops");
         }
     }
     let all_gone = |node: &Node| node.live_peer_count() == NODES - 3;

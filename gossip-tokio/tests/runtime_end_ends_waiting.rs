@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_tokio::SeedError;
 use tokio::runtime::Runtime;
 
-const ENOUGH: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn runtime_end_ends_waiting() {
@@ -16,13 +16,13 @@ fn runtime_end_ends_waiting() {
     let gossip = runtime.block_on(gossip_tokio::bind("127.0.0.1:0").start()).unwrap();
     let joining = gossip.join([nobody]);
     // This thread waits while the node runs in the background.
-    assert_eq!(gossip.until(|node| node.members().count() == 1).wait_timeout(ENOUGH), Some(true));
+    assert_eq!(gossip.until(|node| node.members().count() == 1).wait_timeout(TIMEOUT), Some(true));
     let mut events = gossip.events();
-    assert!(events.wait_timeout(ENOUGH).is_some());
+    assert!(events.wait_timeout(TIMEOUT).is_some());
 
-    runtime.shutdown_timeout(ENOUGH);
-    let outcomes = joining.wait_timeout(ENOUGH).unwrap();
+    runtime.shutdown_timeout(TIMEOUT);
+    let outcomes = joining.wait_timeout(TIMEOUT).unwrap();
     assert!(matches!(outcomes[0].result, Err(SeedError::Stopped)), "{outcomes:?}");
-    assert!(gossip.shutdown().wait_timeout(ENOUGH).is_some());
+    assert!(gossip.shutdown().wait_timeout(TIMEOUT).is_some());
     assert_eq!(events.iter().count(), 0);
 }

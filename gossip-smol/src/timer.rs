@@ -5,13 +5,13 @@ use std::task::{Context, Poll};
 use std::time::Instant;
 
 /// A timer that fires once, at the time of its last setting.
-pub(crate) struct Alarm {
+pub(crate) struct DeadlineTimer {
     timer: system::Timer,
     /// The time, unless the timer has fired.
     set_to: Option<Instant>,
 }
 
-impl Alarm {
+impl DeadlineTimer {
     /// Creates a timer that is not set.
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self { timer: system::Timer::new()?, set_to: None })
