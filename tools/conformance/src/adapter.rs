@@ -25,7 +25,7 @@ impl Adapter {
 
     /// Returns the builder of a node at this address.
     pub(crate) fn bind(self, address: impl ToString) -> Builder {
-        Builder::new(address, self.0).config(calm())
+        Builder::new(address, self.0).config(tolerant_config())
     }
 
     /// Returns the builder of a numbered node in its first life, on a free port.
@@ -35,7 +35,7 @@ impl Adapter {
 
     /// Starts nodes 1 to `size`, and waits until they know each other.
     pub(crate) fn cluster(self, size: usize) -> Vec<Gossip> {
-        cluster(size, calm(), |_| self)
+        cluster(size, tolerant_config(), |_| self)
     }
 
     /// Does as [`cluster`](Self::cluster), with this configuration.
@@ -67,7 +67,7 @@ pub(crate) fn cluster(
 
 /// Returns a quick configuration with slow verdicts: even on a busy machine no live node is
 /// declared dead.
-pub(crate) fn calm() -> Config {
+pub(crate) fn tolerant_config() -> Config {
     let mut config = Config::local();
     config.detector.probe_interval = Duration::from_millis(500);
     config.detector.suspicion_timeout = Duration::from_secs(50);
@@ -82,15 +82,15 @@ pub(crate) fn calm() -> Config {
 }
 
 /// Returns a configuration without probes, and so without suspicions.
-pub(crate) fn still() -> Config {
-    let mut config = calm();
+pub(crate) fn probeless_config() -> Config {
+    let mut config = tolerant_config();
     config.detector.probe_interval = Duration::from_secs(3_600);
     config
 }
 
 /// Returns a configuration that notices failures at once, at the risk of false ones.
-pub(crate) fn watchful() -> Config {
-    let mut config = calm();
+pub(crate) fn fast_detection_config() -> Config {
+    let mut config = tolerant_config();
     config.detector.probe_interval = Duration::from_millis(100);
     config.detector.suspicion_timeout = Duration::from_millis(200);
     config.detector.suspicion_max_mult = 2;

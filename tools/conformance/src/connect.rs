@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 
-use crate::wait::LONG;
+use crate::wait::TIMEOUT;
 
 /// An address of this host that no node uses. Only on Linux has a host more than one.
-pub(crate) const STRANGER: Ipv4Addr =
+pub(crate) const NON_MEMBER: Ipv4Addr =
     if cfg!(target_os = "linux") { Ipv4Addr::new(127, 0, 0, 2) } else { Ipv4Addr::LOCALHOST };
 
 /// Connects from this address.
@@ -24,7 +24,7 @@ pub(crate) fn connect_from(source: Ipv4Addr, to: SocketAddr) -> TcpStream {
 /// Reads until the node closes the connection. Returns the bytes read.
 #[track_caller]
 pub(crate) fn read_until_closed(stream: &mut TcpStream) -> Vec<u8> {
-    stream.set_read_timeout(Some(LONG)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut received = Vec::new();
     if let Err(error) = stream.read_to_end(&mut received) {
         // A reset cuts off as an end does.

@@ -33,7 +33,7 @@ pub use logs::Listener;
 pub type Scenario = fn(Adapter);
 
 /// Default number of scenarios to run at the same time. They mostly wait.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// Runs the scenarios that the command line selects, by default all of them.
 #[must_use]
@@ -42,7 +42,7 @@ pub fn run(adapter: Adapter) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(AT_ONCE);
+    arguments.test_threads.get_or_insert(CONCURRENCY);
     let all = [scenarios::ALL, signals::ALL].concat();
     libtest_mimic::run(&arguments, trials(&all, adapter)).exit_code()
 }

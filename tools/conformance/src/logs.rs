@@ -8,7 +8,7 @@ use gossip_core::NodeId;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
 
-use crate::wait::LONG;
+use crate::wait::TIMEOUT;
 
 #[path = "../../../gossip-driver/src/testing/listener.rs"]
 mod listener;
@@ -45,7 +45,7 @@ impl Log {
     pub(crate) fn has_once(&self, level: Level, text: &str) -> String {
         let is_missing =
             |lines: &mut Lines| !lines[&self.0].iter().any(|(_, line)| line.contains(text));
-        let waited = WRITTEN.wait_timeout_while(lines(), LONG, is_missing);
+        let waited = WRITTEN.wait_timeout_while(lines(), TIMEOUT, is_missing);
         let (all, _) = waited.unwrap_or_else(PoisonError::into_inner);
         let lines = &all[&self.0];
         let found: Vec<_> = lines.iter().filter(|(_, line)| line.contains(text)).collect();

@@ -11,7 +11,7 @@ use gossip_driver::Gossip;
 use rustix::process::{Pid, Signal, getpid, kill_process};
 use signal_hook::iterator::Signals;
 
-use crate::adapter::{id, still};
+use crate::adapter::{id, probeless_config};
 use crate::wait::{done, sees};
 use crate::{Adapter, Scenario};
 
@@ -50,15 +50,15 @@ pub(crate) fn run_other(adapter: Adapter) -> bool {
 }
 
 /// Returns a configuration with which leaving takes an hour unless a member acknowledges it.
-fn patient() -> Config {
-    let mut config = still();
+fn slow_leave_config() -> Config {
+    let mut config = probeless_config();
     config.leave_timeout = Duration::from_secs(3_600);
     config
 }
 
 /// Runs a node until a signal ends it.
 fn run_node(adapter: Adapter, seed: &str) {
-    let node = adapter.node(2).config(patient()).start().expect("a node starts");
+    let node = adapter.node(2).config(slow_leave_config()).start().expect("a node starts");
     let stopped = node.leave_on_signal().expect("the system allows handlers");
     let outcomes = done(node.join([seed]));
     assert!(outcomes[0].result.is_ok(), "{outcomes:?}");
@@ -136,7 +136,7 @@ fn node_leaves_on_ctrl_c(adapter: Adapter) {
 }
 
 fn second_signal_stops_leaving_node(adapter: Adapter) {
-    let node = adapter.node(1).config(still()).start().unwrap();
+    let node = adapter.node(1).config(probeless_config()).start().unwrap();
     let child = start(&node);
     // No member acknowledges that it leaves.
     done(node.shutdown());

@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, UdpSocket};
 
 use crate::adapter::silent;
-use crate::wait::LONG;
+use crate::wait::TIMEOUT;
 
 /// Returns the addresses to bind at which a socket hears every IPv4 address, where this scenario can run.
 pub(crate) fn wildcards() -> impl Iterator<Item = &'static str> {
@@ -30,7 +30,7 @@ pub(crate) fn replies_from_called_address(port: u16, datagram: &[u8]) {
 
 fn receive(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
     let mut buf = vec![0; 1 << 16];
-    socket.set_read_timeout(Some(LONG)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let (len, from) = socket.recv_from(&mut buf).unwrap();
     buf.truncate(len);
     (buf, from)

@@ -6,12 +6,12 @@ use gossip_core::{NodeId, Status};
 use gossip_driver::{Event, Events, Gossip, MessageEvent, Node, Pending, Update, Warning};
 
 /// Time limit of a wait, far longer than a busy machine needs.
-pub(crate) const LONG: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Waits for an operation and returns its result.
 #[track_caller]
 pub(crate) fn done<T>(pending: Pending<T>) -> T {
-    pending.wait_timeout(LONG).expect("it takes too long")
+    pending.wait_timeout(TIMEOUT).expect("it takes too long")
 }
 
 /// Waits until a condition holds.
@@ -37,7 +37,7 @@ pub(crate) fn joins(node: &Gossip, seed: &Gossip) {
 /// Waits for the next update.
 #[track_caller]
 pub(crate) fn update(events: &mut Events) -> Update {
-    events.wait_timeout(LONG).expect("there is one")
+    events.wait_timeout(TIMEOUT).expect("there is one")
 }
 
 /// Waits for the first event that `pick` accepts.
@@ -80,6 +80,6 @@ pub(crate) fn message(events: &mut Events) -> (NodeId, Vec<u8>) {
 /// Waits until the subscription ends.
 #[track_caller]
 pub(crate) fn ended(events: &mut Events) {
-    let more = std::iter::from_fn(|| events.wait_timeout(LONG));
+    let more = std::iter::from_fn(|| events.wait_timeout(TIMEOUT));
     assert!(more.count() < Gossip::EVENTS);
 }

@@ -7,7 +7,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::Adapter;
 use crate::adapter::id;
-use crate::wait::{LONG, done, joins, message};
+use crate::wait::{TIMEOUT, done, joins, message};
 
 /// A guard: until it is dropped, this process can open no more files.
 struct NoFiles(Rlimit);
@@ -46,7 +46,7 @@ pub(super) fn run(adapter: Adapter) {
     assert_eq!(message(&mut events[1]), (id(1), b"still here".to_vec()));
     drop(no_files);
 
-    stream.set_read_timeout(Some(LONG)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     assert_eq!(stream.read(&mut received).unwrap(), 0, "it is served, which is to be cut off");
     for (from, to) in [(0, 1), (1, 0)] {
         nodes[from].send(nodes[to].id(), b"by TCP", gossip_core::Delivery::Request).unwrap();

@@ -4,7 +4,7 @@
 //! to one thread and to those that it begins.
 
 #[cfg(target_os = "linux")]
-mod refusals;
+mod seccomp;
 
 use crate::Scenario;
 

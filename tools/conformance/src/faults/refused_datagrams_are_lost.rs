@@ -1,15 +1,15 @@
 use gossip_core::Delivery;
 
-use super::refusals::{Refusal, with};
+use super::seccomp::{SyscallFault, with};
 use crate::Adapter;
 use crate::adapter::id;
 use crate::wait::{done, joins, message};
 
 pub(super) fn run(adapter: Adapter) {
     let well = adapter.node(1).start().unwrap();
-    let too_long = Refusal::of_sends(libc::EMSGSIZE, 1_000, 65_535);
-    let no_room = Refusal::of_sends(libc::ENOBUFS, 900, 999);
-    with([too_long, no_room, Refusal::of_batches(libc::EIO)], || {
+    let too_long = SyscallFault::of_sends(libc::EMSGSIZE, 1_000, 65_535);
+    let no_room = SyscallFault::of_sends(libc::ENOBUFS, 900, 999);
+    with([too_long, no_room, SyscallFault::of_batches(libc::EIO)], || {
         let hampered = adapter.node(2).start().unwrap();
         joins(&hampered, &well);
         let mut events = well.events();

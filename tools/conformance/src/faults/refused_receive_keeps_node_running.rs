@@ -2,17 +2,17 @@ use std::time::Duration;
 
 use gossip_core::{Delivery, Status};
 
-use super::refusals::{Refusal, with};
+use super::seccomp::{SyscallFault, with};
 use crate::Adapter;
-use crate::adapter::{id, still};
+use crate::adapter::{id, probeless_config};
 use crate::wait::{done, sees, until};
 
 pub(super) fn run(adapter: Adapter) {
     // No node probes, so none suspects the silent one.
-    let well = adapter.node(1).config(still()).start().unwrap();
-    with(Refusal::of_receives(libc::ECONNREFUSED), || {
+    let well = adapter.node(1).config(probeless_config()).start().unwrap();
+    with(SyscallFault::of_receives(libc::ECONNREFUSED), || {
         // The node hears no answer, but others hear it.
-        let mut config = still();
+        let mut config = probeless_config();
         config.join.timeout = Duration::from_secs(1);
         let deaf = adapter.node(2).config(config).start().unwrap();
         let joining = deaf.join([well.local_addr()]);

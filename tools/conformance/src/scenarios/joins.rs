@@ -5,9 +5,9 @@ use gossip_driver::{Error, SeedError, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{id, name_of, own_address, own_id, silent, still};
+use crate::adapter::{id, name_of, own_address, own_id, silent, probeless_config};
 use crate::logs::Log;
-use crate::wait::{LONG, done, joins, sees, until, warning};
+use crate::wait::{TIMEOUT, done, joins, sees, until, warning};
 
 pub(super) fn cancelled_join_leaves_no_trace(adapter: Adapter) {
     let (_socket, nobody) = silent();
@@ -83,9 +83,9 @@ pub(super) fn late_seed_is_found(adapter: Adapter) {
 }
 
 pub(super) fn leave_waits_for_no_join(adapter: Adapter) {
-    let mut config = still();
-    config.leave_timeout = 10 * LONG;
-    config.join.timeout = 10 * LONG;
+    let mut config = probeless_config();
+    config.leave_timeout = 10 * TIMEOUT;
+    config.join.timeout = 10 * TIMEOUT;
     let nodes = adapter.cluster_with(2, config);
     let (_socket, nobody) = silent();
     let joining = nodes[1].join([nobody]);
@@ -96,9 +96,9 @@ pub(super) fn leave_waits_for_no_join(adapter: Adapter) {
 }
 
 pub(super) fn leaving_node_begins_no_join(adapter: Adapter) {
-    let mut config = still();
-    config.leave_timeout = 10 * LONG;
-    config.join.timeout = 10 * LONG;
+    let mut config = probeless_config();
+    config.leave_timeout = 10 * TIMEOUT;
+    config.join.timeout = 10 * TIMEOUT;
     let nodes = adapter.cluster_with(2, config);
     done(nodes[0].shutdown());
 
@@ -116,11 +116,11 @@ pub(super) fn leaving_node_begins_no_join(adapter: Adapter) {
 
 /// The node stops within the call, on this thread, which races with the driver that has just sent the join.
 pub(super) fn seed_hears_leave_during_join(adapter: Adapter) {
-    let mut config = still();
-    config.join.timeout = 10 * LONG;
+    let mut config = probeless_config();
+    config.join.timeout = 10 * TIMEOUT;
     for _ in 0..200 {
         let (seed, address) = silent();
-        seed.set_read_timeout(Some(LONG)).unwrap();
+        seed.set_read_timeout(Some(TIMEOUT)).unwrap();
         let node = adapter.node(1).config(config.clone()).seeds([address]).start().unwrap();
         seed.recv(&mut [0; 1_500]).expect("the join");
         done(node.leave());

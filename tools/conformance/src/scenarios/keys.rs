@@ -6,11 +6,11 @@ use gossip_core::{CommandError, Scope, Status};
 use gossip_driver::{Error, KeyChange, KeyWatch, KeysFileError};
 
 use crate::Adapter;
-use crate::adapter::{id, watchful};
-use crate::wait::{LONG, done, sees, until};
+use crate::adapter::{id, fast_detection_config};
+use crate::wait::{TIMEOUT, done, sees, until};
 
 pub(super) fn dead_owner_keeps_its_keys(adapter: Adapter) {
-    let nodes = adapter.cluster_with(3, watchful());
+    let nodes = adapter.cluster_with(3, fast_detection_config());
     nodes[1].keys().set(Scope::Own, "service", "2").unwrap();
     until(&nodes[0], |node| node.keys().get(&id(2), b"service").is_some());
     let mut watch = nodes[0].keys().watch("");
@@ -25,14 +25,14 @@ pub(super) fn dead_owner_keeps_its_keys(adapter: Adapter) {
     nodes[0].forget(id(2)).unwrap();
     let (owner, key) = (Some(id(2)), b"service".to_vec());
     let removed = KeyChange::Removed { owner, key };
-    assert_eq!(watch.wait_timeout(LONG), Some(removed));
+    assert_eq!(watch.wait_timeout(TIMEOUT), Some(removed));
     assert_eq!(nodes[0].keys().of(&id(2)), []);
 }
 
 /// Waits for the next change: a key, and its value unless it is gone.
 fn change(watch: &mut KeyWatch) -> (String, Option<Vec<u8>>) {
     let text = |key: Vec<u8>| String::from_utf8(key).unwrap();
-    match watch.wait_timeout(LONG).expect("there is one") {
+    match watch.wait_timeout(TIMEOUT).expect("there is one") {
         KeyChange::Set(set) => (text(set.key), Some(set.value)),
         KeyChange::Removed { key, .. } => (text(key), None),
         other => panic!("{other:?}"),

@@ -49,7 +49,7 @@ scenarios! {
         keys_file_survives_restart
         large_value_arrives
     }
-    lives {
+    lifecycle {
         crash_is_noticed
         last_handle_dropped_stops_node
         members_follow_address_change
@@ -71,7 +71,7 @@ scenarios! {
         payloads_arrive_both_ways
         refused_request_is_reported
     }
-    seals {
+    encryption {
         sealed_nodes_tell_wrong_keys
     }
     snapshots {

@@ -4,13 +4,13 @@ use gossip_core::{Delivery, Status};
 use gossip_driver::{Message, TopicUpdate};
 
 use crate::Adapter;
-use crate::adapter::{cluster, id, watchful};
-use crate::wait::{LONG, done, message, sees, until};
+use crate::adapter::{cluster, fast_detection_config, id};
+use crate::wait::{TIMEOUT, done, message, sees, until};
 
 /// Nodes of several adapters form one cluster.
 pub fn one_cluster_of_all_adapters(adapters: &[Adapter]) {
     // Quick enough to notice a crash soon, and slow enough for a busy machine.
-    let mut config = watchful();
+    let mut config = fast_detection_config();
     config.detector.suspicion_timeout = Duration::from_secs(2);
     // Two nodes per adapter.
     let size = 2 * adapters.len();
@@ -26,7 +26,7 @@ pub fn one_cluster_of_all_adapters(adapters: &[Adapter]) {
         nodes.iter().map(|node| node.topic("deploy").subscribe()).collect();
     done(nodes[0].topic("deploy").publish("now")).unwrap();
     for subscription in &mut subscriptions {
-        let update = subscription.wait_timeout(LONG);
+        let update = subscription.wait_timeout(TIMEOUT);
         let is_it =
             |message: &Message| message.origin == nodes[0].id() && *message.payload == *b"now";
         assert!(matches!(&update, Some(TopicUpdate::Message(it)) if is_it(it)), "{update:?}");

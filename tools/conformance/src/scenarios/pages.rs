@@ -5,8 +5,8 @@ use gossip_core::{Config, Instant, Local, MAX_META, Node};
 use gossip_driver::Gossip;
 
 use crate::Adapter;
-use crate::adapter::{epoch, id, still};
-use crate::wait::{LONG, joins, until};
+use crate::adapter::{epoch, id, probeless_config};
+use crate::wait::{TIMEOUT, joins, until};
 
 /// Number of members with full metadata that together take 16 MiB, without ids and addresses.
 const MEMBERS: u32 = 32_768;
@@ -15,7 +15,7 @@ const MEMBERS: u32 = 32_768;
 const KNOWN: u32 = 80;
 
 /// Number of members that join at the same time: as many as a socket's buffer surely holds.
-const AT_ONCE: usize = 32;
+const CONCURRENCY: usize = 32;
 
 /// Returns a member that does not run, at an address of this host where no socket listens.
 fn forged(number: u32, config: &Config) -> Node {
@@ -26,12 +26,12 @@ fn forged(number: u32, config: &Config) -> Node {
 }
 
 /// Lets `count` members join, so that `node` knows all of them.
-fn teach(node: &Gossip, count: u32, config: &Config) {
+fn join_forged_members(node: &Gossip, count: u32, config: &Config) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = node.local_addr();
     let mut buf = vec![0; config.datagram_budget];
     let numbers: Vec<_> = (0..count).collect();
-    for numbers in numbers.chunks(AT_ONCE) {
+    for numbers in numbers.chunks(CONCURRENCY) {
         let known = numbers.last().map_or(0, |&last| last as usize + 1);
         let mut tries = 0..10;
         while tries.next().is_some() && node.live_peer_count() < known {
@@ -50,19 +50,19 @@ fn teach(node: &Gossip, count: u32, config: &Config) {
 }
 
 pub(super) fn large_state_comes_in_pages(adapter: Adapter) {
-    let mut config = still();
-    config.requests.timeout = LONG;
+    let mut config = probeless_config();
+    config.requests.timeout = TIMEOUT;
     // These datagrams go to members that do not run.
     config.rumors.interval = Duration::from_secs(1);
     // The learner asks by request. On its own, the teacher would repair by datagrams.
     config.repair.interval = Duration::from_secs(3_600);
     let teacher = adapter.node(1).config(config.clone()).start().unwrap();
-    teach(&teacher, MEMBERS, &config);
+    join_forged_members(&teacher, MEMBERS, &config);
 
     // Waits until the learner meets the only member that runs.
     config.repair.interval = Duration::from_millis(10);
     let learner = adapter.node(2).config(config.clone()).start().unwrap();
-    teach(&learner, KNOWN, &config);
+    join_forged_members(&learner, KNOWN, &config);
     joins(&learner, &teacher);
     until(&learner, |node| node.live_peer_count() == MEMBERS as usize + 1);
     let bytes: usize = learner.read(|node| node.members().map(|member| member.meta().len()).sum());

@@ -9,12 +9,12 @@ use gossip_driver::{Answers, Gossip, QueryEnd};
 
 use crate::Adapter;
 use crate::adapter::id;
-use crate::wait::{LONG, done, until};
+use crate::wait::{TIMEOUT, done, until};
 
 /// Answers each question with its payload. Node 3 declines.
 fn reply(node: &Gossip) {
     let mut questions = node.questions("disk?");
-    while let Some(question) = questions.wait_timeout(LONG) {
+    while let Some(question) = questions.wait_timeout(TIMEOUT) {
         assert_eq!(question.from, id(1));
         if node.id() == id(3) {
             question.decline();
@@ -27,7 +27,7 @@ fn reply(node: &Gossip) {
 
 /// Reads all answers. Returns the length of each, and the end.
 fn read(answers: &mut Answers) -> (BTreeMap<NodeId, usize>, Option<QueryEnd>) {
-    let read = std::iter::from_fn(|| answers.wait_timeout(LONG));
+    let read = std::iter::from_fn(|| answers.wait_timeout(TIMEOUT));
     let lens = read.map(|(from, answer)| (from, answer.len())).collect();
     (lens, answers.end())
 }
@@ -52,7 +52,7 @@ pub(super) fn query_names_silent_member(adapter: Adapter) {
             scope.spawn(|| reply(node));
         }
         // Waits until all four read, and the fifth does not.
-        let query = nodes[0].query("disk?").payload([7; 900]).within(LONG);
+        let query = nodes[0].query("disk?").payload([7; 900]).within(TIMEOUT);
         let replied = |number: usize| (id(number as u128), 900);
         loop {
             let (lens, end) = read(&mut query.clone().ask().unwrap());

@@ -2,11 +2,11 @@ use gossip_core::{CommandError, Delivery};
 use gossip_driver::{Event, MessageEvent, SeedError};
 
 use crate::Adapter;
-use crate::adapter::{id, still};
+use crate::adapter::{id, probeless_config};
 use crate::wait::{done, event, message};
 
 pub(super) fn burst_of_requests_is_served(adapter: Adapter) {
-    let config = still();
+    let config = probeless_config();
     let burst = config.requests.max_in_flight;
     let nodes = adapter.cluster_with(3, config);
     let senders = &nodes[1..];

@@ -5,8 +5,8 @@ use gossip_core::{OnConflict, Status};
 use gossip_driver::{Error, Snapshot, SnapshotError};
 
 use crate::Adapter;
-use crate::adapter::{calm, id, own_address, watchful};
-use crate::wait::{LONG, done, joins, sees, until};
+use crate::adapter::{tolerant_config, id, own_address, fast_detection_config};
+use crate::wait::{TIMEOUT, done, joins, sees, until};
 
 pub(super) fn damaged_snapshot_is_moved_aside(adapter: Adapter) {
     let folder = tempfile::tempdir().unwrap();
@@ -36,12 +36,12 @@ pub(super) fn damaged_snapshot_is_moved_aside(adapter: Adapter) {
 pub(super) fn dead_members_meet_again_through_snapshot(adapter: Adapter) {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name);
-    let moving = || adapter.bind("127.0.0.1:0").snapshot(file("moves")).config(watchful());
+    let moving = || adapter.bind("127.0.0.1:0").snapshot(file("moves")).config(fast_detection_config());
     let stays_at = own_address();
-    let staying = || adapter.bind(stays_at).id(id(2)).snapshot(file("stays")).config(watchful());
+    let staying = || adapter.bind(stays_at).id(id(2)).snapshot(file("stays")).config(fast_detection_config());
     let (moves, stays) = (moving().start().unwrap(), staying().start().unwrap());
-    let leaves = adapter.node(3).config(watchful()).start().unwrap();
-    let crashes = adapter.node(4).config(watchful()).start().unwrap();
+    let leaves = adapter.node(3).config(fast_detection_config()).start().unwrap();
+    let crashes = adapter.node(4).config(fast_detection_config()).start().unwrap();
     for other in [&stays, &leaves, &crashes] {
         joins(other, &moves);
     }
@@ -69,7 +69,7 @@ pub(super) fn loser_of_conflict_keeps_snapshot(adapter: Adapter) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");
     // Two processes use one file by mistake, and so have one id.
-    let config = calm().with(|config| config.on_conflict = OnConflict::Stop);
+    let config = tolerant_config().with(|config| config.on_conflict = OnConflict::Stop);
     let start = || {
         let builder = adapter.bind("127.0.0.1:0").config(config.clone()).snapshot(&file);
         builder.start().unwrap()
@@ -124,7 +124,7 @@ pub(super) fn running_node_writes_snapshot(adapter: Adapter) {
 
     let begin = Instant::now();
     while Snapshot::load(&file).unwrap().unwrap().members != [home.local_addr()] {
-        assert!(begin.elapsed() < Snapshot::PERIOD + LONG, "it is still as at the start");
+        assert!(begin.elapsed() < Snapshot::PERIOD + TIMEOUT, "it is still as at the start");
         thread::sleep(Duration::from_millis(20));
     }
     assert!(node.snapshot_error().is_none());

@@ -6,25 +6,25 @@ use gossip_core::Delivery;
 use gossip_driver::frame;
 
 use crate::Adapter;
-use crate::adapter::{calm, id};
-use crate::connect::{STRANGER, closes_within, connect_from, read_until_closed};
-use crate::wait::{LONG, done, joins, message};
+use crate::adapter::{tolerant_config, id};
+use crate::connect::{NON_MEMBER, closes_within, connect_from, read_until_closed};
+use crate::wait::{TIMEOUT, done, joins, message};
 
 /// Length of a frame. The budget holds one of them, not two.
 const LENGTH: u32 = 10 << 20;
 
 /// Bytes at the beginning of a frame that name its cluster.
-const MARKS: usize = 9;
+const HEADER_LEN: usize = 9;
 
 pub(super) fn frames_above_budget_are_cut_off(adapter: Adapter) {
-    let mut config = calm();
+    let mut config = tolerant_config();
     config.requests.max_frame = 16 << 20;
-    config.requests.timeout = LONG;
+    config.requests.timeout = TIMEOUT;
     let node = adapter.node(1).config(config).start().unwrap();
     let mut frame = LENGTH.to_be_bytes().to_vec();
     // A frame with other marks would be cut off at its beginning.
-    frame.extend_from_slice(&node.read(|node| node.clone().empty_frame())[..MARKS]);
-    frame.resize(frame.len() + LENGTH as usize - MARKS - 1, 0);
+    frame.extend_from_slice(&node.read(|node| node.clone().empty_frame())[..HEADER_LEN]);
+    frame.resize(frame.len() + LENGTH as usize - HEADER_LEN - 1, 0);
     let mut streams = [0, 1].map(|_| {
         let mut stream = TcpStream::connect(node.local_addr()).unwrap();
         // The node may close the connection meanwhile.
@@ -50,7 +50,7 @@ fn cut_off(mut stream: TcpStream, sent: &[u8]) -> Vec<u8> {
 }
 
 pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
-    let mut config = calm();
+    let mut config = tolerant_config();
     config.requests.timeout = Duration::from_millis(200);
     let node = adapter.node(1).config(config).start().unwrap();
     let address = node.local_addr();
@@ -76,11 +76,11 @@ pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
 }
 
 /// Limit for a request of a member: far below the timeout of requests.
-const SOON: Duration = Duration::from_secs(2);
+const MEMBER_REQUEST_LIMIT: Duration = Duration::from_secs(2);
 
 pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
     // The last address is that of the members themselves.
-    for (source, count) in [(STRANGER, 64), (STRANGER, 600), (Ipv4Addr::LOCALHOST, 64)] {
+    for (source, count) in [(NON_MEMBER, 64), (NON_MEMBER, 600), (Ipv4Addr::LOCALHOST, 64)] {
         let nodes = adapter.cluster(2);
         let mut events = nodes[0].events();
         let to = nodes[0].local_addr();
@@ -89,17 +89,17 @@ pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
         nodes[1].send(id(1), b"by TCP", Delivery::Request).unwrap();
         assert_eq!(message(&mut events), (id(2), b"by TCP".to_vec()));
         let took = begin.elapsed();
-        assert!(took < SOON, "{took:?} with {count} silent connections from {source}");
+        assert!(took < MEMBER_REQUEST_LIMIT, "{took:?} with {count} silent connections from {source}");
         let stats = nodes[0].connection_stats();
         assert!(stats.displaced + stats.too_slow > 0, "{stats:?}");
     }
 }
 
 /// Time for the first bytes of a request.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn trickling_stream_is_cut_off(adapter: Adapter) {
-    let config = calm();
+    let config = tolerant_config();
     let timeout = config.requests.timeout;
     let node = adapter.node(1).config(config).start().unwrap();
     let connect = || TcpStream::connect(node.local_addr()).unwrap();
@@ -112,7 +112,7 @@ pub(super) fn trickling_stream_is_cut_off(adapter: Adapter) {
         let _ = trickling.write_all(b"x");
     }
     let took = begin.elapsed();
-    assert!(PATIENCE <= took && took < timeout / 2, "{took:?}");
+    assert!(FIRST_BYTE_TIMEOUT <= took && took < timeout / 2, "{took:?}");
     for stream in [&mut silent, &mut stalled] {
         assert!(closes_within(stream, timeout / 2));
     }

@@ -8,8 +8,8 @@ use gossip_core::{CommandError, NodeId, Order};
 use gossip_driver::{DecodeError, Event, Gossip, MemberEvent, Message, PublishError, Subscription, TopicUpdate, Update};
 
 use crate::Adapter;
-use crate::adapter::still;
-use crate::wait::{LONG, done, until, update};
+use crate::adapter::probeless_config;
+use crate::wait::{TIMEOUT, done, until, update};
 
 pub(super) fn busy_publisher_waits(adapter: Adapter) {
     let nodes = adapter.cluster(2);
@@ -28,7 +28,7 @@ pub(super) fn busy_publisher_waits(adapter: Adapter) {
     }
     done(last).unwrap();
     for expected in [image(0), image(1), image(2), b"last".to_vec()] {
-        match images.wait_timeout(LONG) {
+        match images.wait_timeout(TIMEOUT) {
             Some(TopicUpdate::Message(message)) => assert_eq!(*message.payload, *expected),
             other => panic!("{other:?}"),
         }
@@ -41,7 +41,7 @@ pub(super) fn busy_publisher_waits(adapter: Adapter) {
 }
 
 pub(super) fn slow_subscriber_learns_its_lag(adapter: Adapter) {
-    let nodes = adapter.cluster_with(2, still());
+    let nodes = adapter.cluster_with(2, probeless_config());
     let mut slow = nodes[0].events_with_capacity(3);
     for number in 0..9_u8 {
         nodes[1].set_meta(&[number]).unwrap();
@@ -66,14 +66,14 @@ pub(super) fn slow_subscriber_learns_its_lag(adapter: Adapter) {
     assert_eq!(now, members);
 
     done(nodes[0].shutdown());
-    assert_eq!(slow.wait_timeout(LONG), None);
+    assert_eq!(slow.wait_timeout(TIMEOUT), None);
     assert_eq!(quick.iter().count(), 0);
 }
 
 const MISSED: u64 = 50;
 
 fn next(subscription: &mut Subscription) -> TopicUpdate {
-    subscription.wait_timeout(LONG).expect("there is one")
+    subscription.wait_timeout(TIMEOUT).expect("there is one")
 }
 
 /// Waits for this number of messages.
@@ -118,7 +118,7 @@ const MESSAGES: usize = 200;
 fn received(subscription: &mut Subscription, count: usize) -> BTreeMap<NodeId, Vec<Arc<[u8]>>> {
     let mut payloads = BTreeMap::<_, Vec<_>>::new();
     for _ in 0..count {
-        match subscription.wait_timeout(LONG).expect("there is one") {
+        match subscription.wait_timeout(TIMEOUT).expect("there is one") {
             TopicUpdate::Message(message) => {
                 payloads.entry(message.origin).or_default().push(message.payload);
             }
@@ -177,7 +177,7 @@ type Deploy = (u32, Vec<String>);
 fn message(
     subscription: &mut Subscription<Result<Deploy, DecodeError>>,
 ) -> Message<Result<Deploy, DecodeError>> {
-    match subscription.wait_timeout(LONG) {
+    match subscription.wait_timeout(TIMEOUT) {
         Some(TopicUpdate::Message(message)) => message,
         other => panic!("{other:?}"),
     }

@@ -6,7 +6,7 @@ use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{calm, epoch, own_id, silent, watchful};
+use crate::adapter::{tolerant_config, epoch, own_id, silent, fast_detection_config};
 use crate::logs::Log;
 use crate::wait::{done, event, joins, warning};
 
@@ -14,7 +14,7 @@ pub(super) fn absent_seed_is_warned_of_once(adapter: Adapter) {
     let id = own_id();
     let log = Log::of(id);
     let (_socket, nobody) = silent();
-    let mut config = calm();
+    let mut config = tolerant_config();
     config.join.timeout = Duration::from_millis(200);
     let node = adapter.node(1).id(id).config(config).cluster("a").seeds([nobody]);
     let node = node.start().unwrap();
@@ -36,12 +36,12 @@ pub(super) fn absent_seed_is_warned_of_once(adapter: Adapter) {
 }
 
 pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
-    let nodes = adapter.cluster_with(3, watchful());
+    let nodes = adapter.cluster_with(3, fast_detection_config());
     let id = own_id();
     let log = Log::of(id);
     // The others send to an address at which this node is not.
     let (_socket, elsewhere) = silent();
-    let node = adapter.node(4).id(id).config(watchful()).advertise(elsewhere).start().unwrap();
+    let node = adapter.node(4).id(id).config(fast_detection_config()).advertise(elsewhere).start().unwrap();
     let mut events = node.events();
     joins(&node, &nodes[0]);
     let heard = [(); 3].map(|()| {
@@ -50,7 +50,7 @@ pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
             _ => None,
         })
     });
-    // The first accusation is news, and a graver one.
+    // The first accusation is a warning, and so is a graver one.
     for dead in [heard[0], heard.contains(&true)] {
         let verdict = if dead { "dead" } else { "suspect" };
         let line = log.has_once(Level::WARN, &format!("other members hold us {verdict}"));

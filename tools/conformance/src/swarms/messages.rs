@@ -5,8 +5,8 @@ use gossip_driver::swarm::{Config, Event, PublishError, Update, Verdict};
 use super::{Start, first, joined, member, text};
 use crate::wait::done;
 
-/// Messages wait for the first contact in the order of the calls, unless they are withdrawn.
-pub fn publisher_waits_for_contact(start: Start) {
+/// Messages wait for the first peer in the order of the calls, unless they are withdrawn.
+pub fn publisher_waits_for_peer(start: Start) {
     let [alone, seed] = [(); 2].map(|()| member(start).start().unwrap());
     let [one, withdrawn, two] = ["one", "withdrawn", "two"].map(|text| alone.publish(text));
     drop(withdrawn);
@@ -44,8 +44,8 @@ pub fn slow_reader_learns_its_lag(start: Start) {
     assert_eq!(slow.try_next(), Some(Update::Lagged { lost: 3 }));
 }
 
-/// A member with a judge reports only what that accepts.
-pub fn judge_decides(start: Start) {
+/// A member that validates messages reports only the accepted ones.
+pub fn validation_decides(start: Start) {
     let config = Config::default().with(|config| config.judge = true);
     let judge = member(start).config(config).start().unwrap();
     let (publisher, mut events) = (joined(member(start), &judge), judge.events());

@@ -1,11 +1,11 @@
 //! The scenarios of swarms, and what they share.
 
 mod addresses;
-mod lives;
+mod isolation;
+mod lifecycle;
 mod messages;
 mod mixed;
 mod nat;
-mod strangers;
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ use gossip_driver::swarm::{Builder, Config, Event, Events, Options, Swarm, Updat
 use gossip_driver::{Error, Warning};
 
 pub use self::addresses::*;
-pub use self::lives::*;
+pub use self::isolation::*;
+pub use self::lifecycle::*;
 pub use self::messages::*;
 pub use self::mixed::*;
 pub use self::nat::*;
-pub use self::strangers::*;
-use crate::wait::{LONG, done};
+use crate::wait::{TIMEOUT, done};
 
 /// The function of an adapter that starts a member, and drives it until its end.
 pub type Start = fn(Options) -> Result<Swarm, Error>;
 
 /// Returns a configuration that soon tries again.
-fn eager() -> Config {
+fn fast_retry_config() -> Config {
     Config::default().with(|config| {
         config.ping_interval = Duration::from_millis(100);
         config.reconnect_interval = Duration::from_millis(100);
@@ -36,7 +36,7 @@ fn member(start: Start) -> Builder<Result<Swarm, Error>> {
     Builder::new("127.0.0.1:0", start).name("chat")
 }
 
-/// Starts a member, and waits until it and its seed have a contact.
+/// Starts a member, and waits until it and its seed have a peer.
 fn joined(builder: Builder<Result<Swarm, Error>>, seed: &Swarm) -> Swarm {
     let swarm = builder.seeds([seed.local_addr()]).start().unwrap();
     for member in [&swarm, seed] {
@@ -49,7 +49,7 @@ fn joined(builder: Builder<Result<Swarm, Error>>, seed: &Swarm) -> Swarm {
 #[track_caller]
 fn first<T>(events: &mut Events, pick: impl Fn(Update) -> Option<T>) -> T {
     loop {
-        let update = events.wait_timeout(LONG).expect("there is one");
+        let update = events.wait_timeout(TIMEOUT).expect("there is one");
         let is_loss = matches!(update, Update::Lagged { .. } | Update::Event(Event::Gap { .. }));
         assert!(!is_loss, "{update}");
         if let Some(picked) = pick(update) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use gossip_driver::swarm::{Builder, Config, Swarm};
 use gossip_driver::{Error, Warning};
 
-use super::{Start, eager, joined, member, text, warning};
+use super::{Start, fast_retry_config, joined, member, text, warning};
 use crate::wait::done;
 
 /// A mapping of a NAT. What a member sends to `address` reaches the destination from another port.
@@ -82,13 +82,14 @@ fn behind(start: Start, config: Config, mappings: &[Mapping]) -> Builder<Result<
 
 /// A leaf for which no hub has room says so, and is served once one has.
 pub fn leaf_warns_of_full_hubs(start: Start) {
-    let full = || member(start).config(eager().with(|config| config.max_leaves = 0));
+    let full = || member(start).config(fast_retry_config().with(|config| config.max_leaves = 0));
     let seed = full().start().unwrap();
     let others = [(); 2].map(|()| joined(full(), &seed));
     let roomy = joined(member(start), &seed);
     let mappings = [&seed, &others[0], &others[1], &roomy].map(|it| Mapping::to(it.local_addr()));
     let addresses = mappings.each_ref().map(|mapping| mapping.address);
-    let leaf = behind(start, eager(), &mappings).seeds(&addresses[..3]).start().unwrap();
+    let leaf =
+        behind(start, fast_retry_config(), &mappings).seeds(&addresses[..3]).start().unwrap();
     let mut events = leaf.events();
     let Warning::NoRoom { hubs } = warning(&mut events) else { panic!("another warning") };
     assert!(!hubs.is_empty() && hubs.iter().all(|hub| addresses[..3].contains(hub)), "{hubs:?}");

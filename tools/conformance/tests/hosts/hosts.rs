@@ -15,14 +15,14 @@ use crate::shell;
 use crate::world::{Cut, NODES, Views, World, all_see, pairs};
 
 /// A report of a node: the status of another one in its view, or `None` at its end.
-type Told = (usize, Option<(usize, Status)>);
+type StatusReport = (usize, Option<(usize, Status)>);
 
 /// Five hosts, and the bridge between them.
 pub(crate) struct Hosts {
     /// The number of this bridge in the process's namespace.
     network: usize,
     hosts: Vec<Host>,
-    told: Receiver<Told>,
+    told: Receiver<StatusReport>,
     views: [[Option<Status>; NODES]; NODES],
     verdicts: BTreeSet<(usize, usize)>,
 }
@@ -55,14 +55,17 @@ impl Hosts {
             hosts.add(number, tell.clone());
         }
         for number in 0..NODES {
-            hosts.order(number, &format!("ip address add {}/24 dev eth0", node::address(number)));
-            hosts.order(number, "ip link set eth0 up");
-            hosts.order(number, START);
+            hosts.send_command(
+                number,
+                &format!("ip address add {}/24 dev eth0", node::address(number)),
+            );
+            hosts.send_command(number, "ip link set eth0 up");
+            hosts.send_command(number, START);
         }
         hosts
     }
 
-    fn add(&mut self, number: usize, tell: Sender<Told>) {
+    fn add(&mut self, number: usize, tell: Sender<StatusReport>) {
         let this = env::current_exe().expect("this program has a path");
         let mut command = Command::new("unshare");
         command.arg("--net").arg(this).env(HOST, number.to_string());
@@ -83,7 +86,7 @@ impl Hosts {
     }
 
     /// Sends a host a command line, or [`START`].
-    fn order(&mut self, number: usize, line: &str) {
+    fn send_command(&mut self, number: usize, line: &str) {
         writeln!(self.hosts[number].input, "{line}").expect("the host runs");
     }
 
@@ -92,7 +95,7 @@ impl Hosts {
         format!("port{}-{number}", self.network)
     }
 
-    fn note(&mut self, (observer, told): Told) {
+    fn note(&mut self, (observer, told): StatusReport) {
         let (subject, status) = told.unwrap_or_else(|| panic!("host {observer} has ended"));
         self.views[observer][subject] = Some(status);
         if status == Status::Dead {
@@ -102,7 +105,7 @@ impl Hosts {
 }
 
 /// Forwards the reports of a host's node.
-fn listen(observer: usize, output: BufReader<ChildStdout>, tell: &Sender<Told>) {
+fn listen(observer: usize, output: BufReader<ChildStdout>, tell: &Sender<StatusReport>) {
     let lines = output.lines().map_while(Result::ok);
     let told = lines.map(|line| (observer, Some(parse(&line))));
     for told in told.chain([(observer, None)]) {
@@ -138,7 +141,7 @@ impl World for Hosts {
 
     fn set_link(&mut self, node: usize, up: bool) {
         let state = if up { "up" } else { "down" };
-        self.order(node, &format!("ip link set eth0 {state}"));
+        self.send_command(node, &format!("ip link set eth0 {state}"));
     }
 
     fn sees(&self, observer: usize, subject: usize) -> Option<Status> {

@@ -42,7 +42,7 @@ fn start(number: usize) -> Gossip {
     let builder = Builder::new(format!("{}:7946", address(number)), start).id(id(number));
     let node = builder.start().expect("the node starts");
     let mut events = node.events();
-    thread::spawn(move || events.iter().for_each(|update| tell(&update)));
+    thread::spawn(move || events.iter().for_each(|update| report_members(&update)));
     if number > 0 {
         drop(node.join([format!("{}:7946", address(0))]));
     }
@@ -50,9 +50,9 @@ fn start(number: usize) -> Gossip {
 }
 
 /// Prints one line per member: its id and status.
-fn tell(update: &Update) {
+fn report_members(update: &Update) {
     match update {
-        Update::Snapshot(members) => members.iter().for_each(tell_member),
+        Update::Snapshot(members) => members.iter().for_each(report_member),
         Update::Event(
             Event::Member(MemberEvent::Up { member })
             | Event::Member(MemberEvent::Updated { member, .. })
@@ -60,12 +60,12 @@ fn tell(update: &Update) {
             | Event::Member(MemberEvent::Refuted { member })
             | Event::Member(MemberEvent::Failed { member, .. })
             | Event::Member(MemberEvent::Left { member }),
-        ) => tell_member(member),
+        ) => report_member(member),
         _ => {}
     }
 }
 
-fn tell_member(member: &Member) {
+fn report_member(member: &Member) {
     println!("{} {:?}", member.id(), member.status());
 }
 

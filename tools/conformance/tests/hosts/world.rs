@@ -9,7 +9,7 @@ use gossip_core::Status;
 pub(crate) const NODES: usize = 5;
 
 /// Time limit, far longer than any stage takes.
-const LONG: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cut: whether packets of the first node do not reach the second.
 pub(crate) type Cut = fn(usize, usize) -> bool;
@@ -44,8 +44,8 @@ pub(crate) fn heal(world: &mut dyn World) {
 /// Waits until all views are as expected.
 #[track_caller]
 pub(crate) fn until(world: &mut dyn World, expected: Views<'_>) -> Duration {
-    let took = world.run_until(LONG, expected);
-    took.unwrap_or_else(|| panic!("after {LONG:?} they see {}", table(world)))
+    let took = world.run_until(TIMEOUT, expected);
+    took.unwrap_or_else(|| panic!("after {TIMEOUT:?} they see {}", table(world)))
 }
 
 /// Waits until every node sees every other up.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::Config;
 use gossip_driver::{Builder, Error, Gossip, Member, Options};
 
-use crate::system::{PATIENCE, ip, set_hosts};
+use crate::system::{RESOLVER_TIMEOUT, ip, set_hosts};
 
 /// The function that starts a node on an adapter.
 pub(crate) type Start = fn(Options) -> Result<Gossip, Error>;
@@ -20,11 +20,11 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("name_with_live_members_is_resolved_seldom", name_with_live_members_is_resolved_seldom),
     ("name_without_answer_delays_no_other", name_without_answer_delays_no_other),
     ("start_that_was_given_up_holds_no_port", start_that_was_given_up_holds_no_port),
-    ("node_on_all_addresses_follows_its_way", node_on_all_addresses_follows_its_way),
+    ("node_on_all_addresses_follows_its_way", node_on_all_addresses_follows_its_route),
 ];
 
 /// Time limit of a wait, far longer than a busy machine needs.
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn start(start: Start, ip: &str, seeds: &[&str]) -> Gossip {
     let mut config = Config::local();
@@ -38,13 +38,13 @@ fn start(start: Start, ip: &str, seeds: &[&str]) -> Gossip {
 #[track_caller]
 fn knows(node: &Gossip, peers: usize) {
     let met = node.until(move |node| node.live_peer_count() == peers);
-    assert_eq!(met.wait_timeout(LONG), Some(true), "it knows {}", node.live_peer_count());
+    assert_eq!(met.wait_timeout(TIMEOUT), Some(true), "it knows {}", node.live_peer_count());
 }
 
 /// Stops the nodes, so that their addresses are free.
 fn stop(nodes: &[Gossip]) {
     for node in nodes {
-        assert_eq!(node.shutdown().wait_timeout(LONG), Some(()));
+        assert_eq!(node.shutdown().wait_timeout(TIMEOUT), Some(()));
     }
 }
 
@@ -54,7 +54,7 @@ fn name_with_own_address_is_resolved_again(adapter: Start) {
     let one = start(adapter, "127.0.0.1", &["one.test:7946"]);
     let other = start(adapter, "127.0.0.2", &["other.test:7946"]);
     for (node, name) in [(&one, "one.test:7946"), (&other, "other.test:7946")] {
-        let outcomes = node.join([name]).wait_timeout(LONG).expect("the name is in the file");
+        let outcomes = node.join([name]).wait_timeout(TIMEOUT).expect("the name is in the file");
         assert!(matches!(outcomes[0].result, Ok(id) if id == node.id()), "{outcomes:?}");
     }
     set_hosts("127.0.0.1 one.test\n127.0.0.2 one.test\n");
@@ -87,7 +87,7 @@ fn name_without_answer_delays_no_other(adapter: Start) {
     let one = start(adapter, "127.0.0.1", &[]);
     let other = start(adapter, "127.0.0.2", &["slow.test:7946", "peers.test:7946"]);
     let met = other.until(|node| node.live_peer_count() == 1);
-    assert_eq!(met.wait_timeout(PATIENCE / 2), Some(true));
+    assert_eq!(met.wait_timeout(RESOLVER_TIMEOUT / 2), Some(true));
     stop(&[one, other]);
 }
 
@@ -99,8 +99,8 @@ fn start_that_was_given_up_holds_no_port(adapter: Start) {
     stop(&[start(adapter, "127.0.0.1", &[])]);
 }
 
-/// The network comes up after the start, and the way to the seed changes later.
-fn node_on_all_addresses_follows_its_way(adapter: Start) {
+/// The network comes up after the start, and the route to the seed changes later.
+fn node_on_all_addresses_follows_its_route(adapter: Start) {
     set_hosts("10.9.0.1 seed.test\n");
     let node = start(adapter, "0.0.0.0", &["seed.test:7947"]);
     assert!(node.local().address().ip().is_loopback(), "there is no other address");
@@ -112,7 +112,7 @@ fn node_on_all_addresses_follows_its_way(adapter: Start) {
         let id = node.id();
         let is_there = move |member: &Member| *member.address() == address;
         let moved = seed.until(move |node| node.member(&id).is_some_and(is_there));
-        assert_eq!(moved.wait_timeout(LONG), Some(true), "{:?}", node.local());
+        assert_eq!(moved.wait_timeout(TIMEOUT), Some(true), "{:?}", node.local());
     }
     stop(&[node, seed]);
     ip("address delete 10.9.0.1/24 dev lo");

@@ -17,7 +17,7 @@ const HOSTS_SIZE: usize = 256;
 const SILENT: &str = "127.0.0.53:53";
 
 /// Time for which the resolver waits for an answer of the name server.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const RESOLVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the command that runs a program in namespaces of its own, as root there. The program's
 /// name is still to be added.
@@ -56,7 +56,7 @@ pub(crate) fn take_over() {
     // It stays bound, so that questions to it are not refused.
     std::mem::forget(server);
     let (address, _) = SILENT.split_once(':').expect("it has a port");
-    let seconds = PATIENCE.as_secs();
+    let seconds = RESOLVER_TIMEOUT.as_secs();
     let text = format!("nameserver {address}\noptions timeout:{seconds} attempts:1\n");
     fs::write(RESOLVER, text).expect("the file is ours alone");
     fs::write(HOSTS, "").expect("the file is ours alone");

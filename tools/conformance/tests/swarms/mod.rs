@@ -62,16 +62,16 @@ macro_rules! tests {
 tests! {
     block_holds_until_it_is_lifted
     hint_moves_a_member
-    judge_decides
+    validation_decides
     last_handle_dropped_stops_member
     leaf_warns_of_full_hubs
-    leaver_has_last_words
+    leaver_flushes_its_messages
     names_work_like_addresses
-    publisher_waits_for_contact
+    publisher_waits_for_peer
     publisher_waits_for_room
     seed_sends_from_called_address
     siblings_share_socket
     signed_members_rotate_their_key
     slow_reader_learns_its_lag
-    strangers_are_warned_of_once
+    mismatches_are_warned_of_once
 }

@@ -7,16 +7,16 @@ use gossip_driver::swarm::Update;
 use gossip_driver::{Identity, JoinError, Suite, Warning, generate_key};
 use tracing::Level;
 
-use super::{Start, eager, joined, member, text, warning};
+use super::{Start, fast_retry_config, joined, member, text, warning};
 use crate::logs::Log;
 use crate::wait::done;
 
 /// Both sides of a wrong name or key warn of it, and once.
-pub fn strangers_are_warned_of_once(start: Start) {
+pub fn mismatches_are_warned_of_once(start: Start) {
     let [key, wrong] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
     let seed = member(start).key_ring(key.clone()).start().unwrap();
     let (log, mut events) = (Log::of(seed.id()), seed.events());
-    let stranger = || member(start).config(eager()).seeds([seed.local_addr()]);
+    let stranger = || member(start).config(fast_retry_config()).seeds([seed.local_addr()]);
     let misnamed = stranger().name("chta").key_ring(key).start().unwrap();
     assert_eq!(warning(&mut events), Warning::OtherCluster { from: misnamed.local_addr() });
     let keyless = stranger().key_ring(wrong).start().unwrap();
@@ -50,7 +50,9 @@ pub fn block_holds_until_it_is_lifted(start: Start) {
         let holds = Arc::new(AtomicBool::new(true));
         let blocking = |blocks: bool| {
             let holds = Arc::clone(&holds);
-            member(start).config(eager()).block(move |_| blocks && holds.load(Ordering::Relaxed))
+            member(start)
+                .config(fast_retry_config())
+                .block(move |_| blocks && holds.load(Ordering::Relaxed))
         };
         let seed = blocking(seed_blocks).start().unwrap();
         let other = blocking(!seed_blocks).seeds([seed.local_addr()]).start().unwrap();

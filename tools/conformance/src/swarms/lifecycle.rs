@@ -21,8 +21,8 @@ pub fn names_work_like_addresses(start: Start) {
     assert!(matches!(member(start).seeds(["127.0.0.1:0"]).start(), Err(Error::NoPort { .. })));
 }
 
-/// A member that leaves delivers its last message, and says goodbye.
-pub fn leaver_has_last_words(start: Start) {
+/// A member that leaves delivers its last message, and notifies its peers.
+pub fn leaver_flushes_its_messages(start: Start) {
     let seed = member(start).start().unwrap();
     let leaver = joined(member(start), &seed);
     done(leaver.publish("bye")).unwrap();

@@ -7,11 +7,11 @@ use gossip_core::{CommandError, Delivery, OnConflict, Status};
 use gossip_driver::{Event, Gossip, Member, MemberEvent, Node};
 
 use crate::Adapter;
-use crate::adapter::{calm, epoch, id, own_address, still, watchful};
-use crate::wait::{LONG, done, ended, event, joins, message, sees, until};
+use crate::adapter::{tolerant_config, epoch, id, own_address, probeless_config, fast_detection_config};
+use crate::wait::{TIMEOUT, done, ended, event, joins, message, sees, until};
 
 pub(super) fn crash_is_noticed(adapter: Adapter) {
-    let nodes = adapter.cluster_with(3, watchful());
+    let nodes = adapter.cluster_with(3, fast_detection_config());
     let mut events = nodes[0].events();
     done(nodes[1].shutdown());
 
@@ -38,9 +38,9 @@ pub(super) fn crash_is_noticed(adapter: Adapter) {
 }
 
 pub(super) fn last_handle_dropped_stops_node(adapter: Adapter) {
-    let stays = adapter.node(1).config(watchful()).start().unwrap();
+    let stays = adapter.node(1).config(fast_detection_config()).start().unwrap();
     let address = own_address();
-    let node = adapter.bind(address).id(id(2)).config(watchful()).start().unwrap();
+    let node = adapter.bind(address).id(id(2)).config(fast_detection_config()).start().unwrap();
     joins(&node, &stays);
     sees(&stays, id(2), Status::Up);
 
@@ -150,7 +150,7 @@ pub(super) fn stopped_node_owns_nothing(adapter: Adapter) {
         assert_eq!(owns(&nodes[0]), [false; 4]);
     }
 
-    let config = calm().with(|config| config.on_conflict = OnConflict::Stop);
+    let config = tolerant_config().with(|config| config.on_conflict = OnConflict::Stop);
     let start = |number| adapter.node(1).epoch(epoch(number)).config(config.clone()).start();
     let (older, newer) = (start(1).unwrap(), start(2).unwrap());
     drop(newer.join([older.local_addr()]));
@@ -177,8 +177,8 @@ pub(super) fn restart_begins_new_life(adapter: Adapter) {
 }
 
 pub(super) fn watch_yields_when_value_differs(adapter: Adapter) {
-    let node = adapter.node(1).config(still()).start().unwrap();
-    let other = adapter.node(2).config(still()).start().unwrap();
+    let node = adapter.node(1).config(probeless_config()).start().unwrap();
+    let other = adapter.node(2).config(probeless_config()).start().unwrap();
     let mut peers = node.watch(|node| node.live_peer_count());
     let mut meta = node.watch(|node| node.member(&id(2)).map(|member| member.meta().to_vec()));
     assert_eq!((*peers.get(), meta.get()), (0, &None));
@@ -186,7 +186,7 @@ pub(super) fn watch_yields_when_value_differs(adapter: Adapter) {
     assert_eq!(pin!(peers.changed()).poll(&mut cx), Poll::Pending);
 
     joins(&other, &node);
-    assert!(peers.wait_timeout(LONG));
+    assert!(peers.wait_timeout(TIMEOUT));
     assert_eq!(*peers.get(), 1);
     assert!(meta.wait());
     assert_eq!(meta.get(), &Some(Vec::new()));

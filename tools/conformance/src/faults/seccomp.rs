@@ -12,13 +12,13 @@ const LENGTH: u8 = 2;
 const ADDRESS: u8 = 4;
 
 /// A system call that the kernel refuses with this error.
-pub(super) struct Refusal {
+pub(super) struct SyscallFault {
     call: i64,
     error: i32,
     conditions: Vec<SeccompCondition>,
 }
 
-impl Refusal {
+impl SyscallFault {
     /// Refuses to send single datagrams of this size.
     pub(super) fn of_sends(error: i32, min: u64, max: u64) -> Self {
         let sizes = [when(LENGTH, SeccompCmpOp::Ge, min), when(LENGTH, SeccompCmpOp::Le, max)];
@@ -31,7 +31,7 @@ impl Refusal {
         Self { call: libc::SYS_sendmmsg, error, conditions: Vec::new() }
     }
 
-    /// Refuses to receive datagrams, alone or in trains.
+    /// Refuses to receive datagrams, alone or as GRO segments.
     pub(super) fn of_receives(error: i32) -> [Self; 2] {
         [
             Self { call: libc::SYS_recvfrom, error, conditions: vec![has_address()] },
@@ -61,8 +61,11 @@ fn when(argument: u8, is: SeccompCmpOp, value: u64) -> SeccompCondition {
 
 /// Runs `scenario` on a thread for which the kernel refuses these calls, as it does for all threads
 /// that begin there. Skips the scenario where the system does not allow that.
-pub(super) fn with(refusals: impl IntoIterator<Item = Refusal>, scenario: impl FnOnce() + Send) {
-    let programs: Vec<_> = refusals.into_iter().map(Refusal::program).collect();
+pub(super) fn with(
+    refusals: impl IntoIterator<Item = SyscallFault>,
+    scenario: impl FnOnce() + Send,
+) {
+    let programs: Vec<_> = refusals.into_iter().map(SyscallFault::program).collect();
     let refused = move || {
         for program in &programs {
             if let Err(error) = apply_filter(program) {
