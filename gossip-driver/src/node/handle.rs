@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Verdict};
+use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Topic, Verdict};
 
 use crate::metrics::Metric;
 use crate::node::address::advertisable;
 use crate::node::engine::{State, members};
 use crate::{
-    ConnectionStats, Engine, Error, Events, Keys, Member, Node, Owners, Pending, Seal, SeedOutcome,
-    SetAddressError, SnapshotError, TopicHandle, Watch,
+    ConnectionStats, Engine, Error, Events, Keys, Member, Node, Owners, Pending, Query, Questions,
+    Seal, SeedOutcome, SetAddressError, SnapshotError, TopicHandle, Watch,
 };
 
 /// The handle of a running node. Threads and tasks share it by cloning.
@@ -44,10 +44,8 @@ impl Drop for StopOnDrop {
     }
 }
 
+/// **This node**: its identity, and the tags and address that other members see.
 impl Gossip {
-    /// Number of updates that a subscription of [`events`](Self::events) holds.
-    pub const EVENTS: usize = 1_024;
-
     pub(crate) fn new(engine: Arc<Engine>) -> Self {
         Self(Arc::new(StopOnDrop(engine)))
     }
@@ -62,6 +60,12 @@ impl Gossip {
         self.engine().id()
     }
 
+    /// Returns this node as the other members see it.
+    #[must_use]
+    pub fn local(&self) -> Member {
+        self.read(|node| node.local().clone())
+    }
+
     /// Returns the address to which the sockets are bound. Others reach this node at the address of
     /// [`local`](Self::local).
     #[must_use]
@@ -69,6 +73,121 @@ impl Gossip {
         self.engine().local_addr()
     }
 
+    /// Sets one of this node's [`Tags`](gossip_core::Tags), which all members will see. The other tags
+    /// stay.
+    ///
+    /// ```no_run
+    /// # fn run(gossip: gossip_driver::Gossip) -> Result<(), gossip_core::CommandError> {
+    /// gossip.set_tag("version", "2.0")?;
+    /// for member in gossip.live_members() {
+    ///     println!("{} runs {}", member.id(), member.tag("version").unwrap_or("something else"));
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::NotTags`] if the metadata holds something else;
+    /// [`TooLarge`](CommandError::TooLarge) with the limit for all tags together;
+    /// [`Stopped`](CommandError::Stopped).
+    pub fn set_tag(&self, key: &str, value: &str) -> Result<(), CommandError> {
+        self.engine().command_node(|node, now| node.set_tag(now, key, value))
+    }
+
+    /// Removes one of this node's [`Tags`](gossip_core::Tags). Nothing changes if it has no such tag.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::NotTags`] if the metadata holds something else;
+    /// [`Stopped`](CommandError::Stopped).
+    pub fn remove_tag(&self, key: &str) -> Result<(), CommandError> {
+        self.engine().command_node(|node, now| node.remove_tag(now, key))
+    }
+
+    /// Changes this node's metadata, which all members see.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::TooLarge`] with the limit, which is [`MAX_META`](gossip_core::MAX_META) bytes
+    /// or what fits in a small [`Config::datagram_budget`](gossip_core::Config::datagram_budget);
+    /// [`CommandError::Stopped`].
+    pub fn set_meta(&self, meta: &[u8]) -> Result<(), CommandError> {
+        self.engine().command_node(|node, now| node.set_meta(now, meta))
+    }
+
+    /// Changes the address at which others reach this node: its host or NAT has another one now. The
+    /// sockets stay bound to [`local_addr`](Self::local_addr). A node that found its address by itself looks for no
+    /// other one from now on.
+    ///
+    /// # Errors
+    ///
+    /// [`SetAddressError::Address`] if others cannot reach that address;
+    /// [`SetAddressError::Command`] with [`CommandError::Stopped`].
+    pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
+        let address = advertisable(address)?;
+        self.engine().shared.lock().local_address.set_explicit();
+        Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
+    }
+}
+
+/// **Joining**: finding the cluster through seeds, and waiting until it has converged (`settled` in the API).
+impl Gossip {
+    /// Joins a cluster through seeds, given as `host:port`, all at the same time. Completes with one
+    /// outcome per seed, in the order given. One seed that answers is enough. A seed that is this
+    /// node's own address answers with its own id.
+    ///
+    /// A name may resolve to several addresses; any of them will do. The resolution of names, and
+    /// the answers of seeds, each have [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
+    ///
+    /// It asks once. The node does keep contacting the addresses that did not answer, the newest 64
+    /// of all joins, but it resolves no name again. To keep trying, whatever the name stands for
+    /// later, set [`Builder::seeds`](crate::Builder::seeds) or call [`set_seeds`](Self::set_seeds).
+    pub fn join<S: ToString>(
+        &self,
+        seeds: impl IntoIterator<Item = S>,
+    ) -> Pending<Vec<SeedOutcome>> {
+        self.engine().join(seeds.into_iter().map(|seed| seed.to_string()).collect())
+    }
+
+    /// Replaces the seeds of [`Builder::seeds`](crate::Builder::seeds), and joins through the new ones
+    /// in the background. Seeds that stay among them are not contacted anew.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoPort`] with the first seed that has port 0, or none that is valid. Nothing changed.
+    pub fn set_seeds<S: ToString>(&self, seeds: impl IntoIterator<Item = S>) -> Result<(), Error> {
+        self.engine().set_seeds(seeds.into_iter().map(|seed| seed.to_string()).collect())
+    }
+
+    /// Waits until the cluster has settled as far as this node can see: the last few members that it
+    /// heard from had the same member table, and no join is in progress. Completes with `false` if the
+    /// node stopped before.
+    ///
+    /// **A node that found no seed has settled, too.** It is alone after
+    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout), if its network is cut at the start for
+    /// instance, and goes on to look for its seeds. A node that has seeds waits for a member first:
+    ///
+    /// ```no_run
+    /// # async fn run(gossip: gossip_driver::Gossip) {
+    /// gossip.until(|node| node.live_peer_count() > 0).await;
+    /// gossip.settled().await;
+    /// # }
+    /// ```
+    pub fn settled(&self) -> Pending<bool> {
+        self.engine().shared.until(State::is_settled)
+    }
+
+    /// Returns whether the cluster has settled as far as this node can see; see
+    /// [`settled`](Self::settled).
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.engine().shared.view(State::is_settled)
+    }
+}
+
+/// **Members**: the member table, as this node sees it now.
+impl Gossip {
     /// Returns all known members: this node, the live ones, and **also the dead and those that
     /// left**, for as long as the [retention](gossip_core::MembersConfig::retention). For the live
     /// ones alone see [`live_members`](Self::live_members).
@@ -84,6 +203,154 @@ impl Gossip {
         self.read(|node| node.live_members().cloned().collect())
     }
 
+    /// Returns one member, if this node knows it.
+    #[must_use]
+    pub fn member(&self, id: &NodeId) -> Option<Member> {
+        self.read(|node| node.member(id).cloned())
+    }
+
+    /// Returns the number of live members, without this node.
+    #[must_use]
+    pub fn live_peer_count(&self) -> usize {
+        self.read(Node::live_peer_count)
+    }
+
+    /// Returns why a member is suspected or dead; see [`Node::why`](gossip_core::Node::why).
+    #[must_use]
+    pub fn why(&self, id: &NodeId) -> Option<Verdict> {
+        self.read(|node| node.why(id))
+    }
+
+    /// Removes a departed member before its
+    /// [`MembersConfig::retention`](gossip_core::MembersConfig::retention) is over: here, and on all
+    /// members that the update reaches.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::UnknownMember`], [`Live`](CommandError::Live),
+    /// [`Stopped`](CommandError::Stopped).
+    pub fn forget(&self, id: NodeId) -> Result<(), CommandError> {
+        self.engine().command_node(|node, now| node.forget(now, id))
+    }
+}
+
+/// **Changes**: following events, and waiting for a condition or a value.
+impl Gossip {
+    /// Number of updates that a subscription of [`events`](Self::events) holds.
+    pub const EVENTS: usize = 1_024;
+
+    /// Subscribes to events, without those of topics and queries, which have readers of their own. The
+    /// subscriber may lag by [`EVENTS`](Self::EVENTS) updates.
+    #[must_use]
+    pub fn events(&self) -> Events {
+        self.events_with_capacity(Self::EVENTS)
+    }
+
+    /// Subscribes to events. The subscriber may lag by `capacity` updates, at least one.
+    #[must_use]
+    pub fn events_with_capacity(&self, capacity: usize) -> Events {
+        Events::new(self.engine(), capacity.max(1))
+    }
+
+    /// Waits until `condition` holds, as in `gossip.until(|node| node.live_peer_count() == 4)`. Completes
+    /// with `false` if the node stopped before.
+    ///
+    /// The waiting thread or task calls `condition` after each change, under the rules of
+    /// [`read`](Self::read): `condition` may ask nodes, but not command them.
+    pub fn until(&self, condition: impl Fn(&Node) -> bool + Send + 'static) -> Pending<bool> {
+        self.engine().shared.until(move |state| condition(&state.node))
+    }
+
+    /// Follows a value of the node. The [`Watch`] yields when the value differs:
+    ///
+    /// ```no_run
+    /// # async fn run(gossip: gossip_driver::Gossip) {
+    /// let mut names = gossip.watch(|node| {
+    ///     let live = node.members().filter(|member| member.status().is_live());
+    ///     live.map(|member| member.meta().to_vec()).collect::<Vec<_>>()
+    /// });
+    /// while names.changed().await { // on a plain thread: `names.wait()`
+    ///     println!("{:?}", names.get());
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// The waiting thread or task calls `compute` after each change, under the rules of
+    /// [`read`](Self::read): `compute` may ask nodes, but not command them.
+    #[must_use = "a watch yields only if it is waited for"]
+    pub fn watch<T: PartialEq>(
+        &self,
+        compute: impl FnMut(&Node) -> T + Send + 'static,
+    ) -> Watch<T> {
+        Watch::new(Arc::clone(self.engine()), compute)
+    }
+
+    /// Calls `f` with the node and returns the result: `gossip.read(|node| node.fingerprint())`.
+    ///
+    /// The node does not change before `f` returns, so `f` should be brief. It may ask this node and others through
+    /// their handles, but not command them.
+    ///
+    /// # Panics
+    ///
+    /// `f` commands the node that it reads, or reads its events. Or it commands another node, where a closure
+    /// waits in turn for this one.
+    pub fn read<R>(&self, f: impl FnOnce(&Node) -> R) -> R {
+        self.engine().read(f)
+    }
+}
+
+/// **Data**: replicated keys, topics, queries and direct messages.
+impl Gossip {
+    /// Returns the replicated keys: those that one member owns, and those that all members share.
+    #[must_use]
+    pub fn keys(&self) -> Keys<'_> {
+        Keys::new(self.engine())
+    }
+
+    /// Returns a topic, on which members publish messages to all: by its name, which is any text.
+    #[must_use]
+    pub fn topic(&self, name: &str) -> TopicHandle {
+        TopicHandle::new(Arc::clone(self.engine()), name)
+    }
+
+    /// Returns a query on a topic, which asks nothing yet. The topic is any text, hashed to four bytes.
+    /// Messages on a [`topic`](Self::topic) of this name have nothing to do with it.
+    pub fn query(&self, topic: &str) -> Query {
+        Query::new(self.engine(), Topic::new(topic))
+    }
+
+    /// Accepts the questions on a topic: those that members ask with [`query`](Self::query).
+    #[must_use = "members get no answer unless the questions are read"]
+    pub fn questions(&self, topic: &str) -> Questions {
+        Questions::new(self.engine(), Topic::new(topic))
+    }
+
+    /// Sends `payload` to one member. Its subscribers receive it as
+    /// [`MessageEvent::Received`](gossip_core::MessageEvent::Received).
+    ///
+    /// For a payload sent by request, an event with the returned id follows:
+    /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) or
+    /// [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed).
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::TooLarge`] with the limit, if it does not fit in a datagram or a frame;
+    /// [`CommandError::UnknownMember`], [`NotLive`](CommandError::NotLive),
+    /// [`Ourselves`](CommandError::Ourselves) for this node's own id,
+    /// [`RequestsDisabled`](CommandError::RequestsDisabled), [`Busy`](CommandError::Busy),
+    /// [`Stopped`](CommandError::Stopped).
+    pub fn send(
+        &self,
+        to: NodeId,
+        payload: &[u8],
+        delivery: Delivery,
+    ) -> Result<SendId, CommandError> {
+        self.engine().command_node(|node, now| node.send(now, to, payload, delivery))
+    }
+}
+
+/// **Placement**: choosing members by key or by RTT.
+impl Gossip {
     /// Returns the owner of a key, which all nodes with the same members agree on; see
     /// [`Node::owner_of`](gossip_core::Node::owner_of). A node that is leaving or has stopped, for any reason, owns
     /// nothing: it names another member, or `None` if it knows no other.
@@ -121,13 +388,6 @@ impl Gossip {
         Owners::new(self.engine(), key.as_ref())
     }
 
-    /// Returns the round-trip time between any two members, as probes have measured it, or else that between their
-    /// zones; see [`Node::rtt`](gossip_core::Node::rtt).
-    #[must_use]
-    pub fn rtt(&self, one: &NodeId, other: &NodeId) -> Option<Duration> {
-        self.read(|node| node.rtt(one, other))
-    }
-
     /// Returns the members that are up and fit, the nearest first, which is this node if it fits; see
     /// [`Node::nearest`](gossip_core::Node::nearest). `fits` runs like a closure of [`read`](Self::read).
     #[must_use]
@@ -135,54 +395,27 @@ impl Gossip {
         self.read(|node| node.nearest(fits).into_iter().cloned().collect())
     }
 
-    /// Returns one member, if this node knows it.
+    /// Returns the round-trip time between any two members, as probes have measured it, or else that between their
+    /// zones; see [`Node::rtt`](gossip_core::Node::rtt).
     #[must_use]
-    pub fn member(&self, id: &NodeId) -> Option<Member> {
-        self.read(|node| node.member(id).cloned())
+    pub fn rtt(&self, one: &NodeId, other: &NodeId) -> Option<Duration> {
+        self.read(|node| node.rtt(one, other))
+    }
+}
+
+/// **Operations**: encryption keys, metrics and diagnostics.
+impl Gossip {
+    /// Returns the encryption keys of this node: to rotate them, or to turn on encryption in a running cluster.
+    #[must_use]
+    pub fn seal(&self) -> Seal<'_> {
+        Seal::new(self.engine())
     }
 
-    /// Returns this node as the other members see it.
+    /// Returns all counters and gauges of this node, as [`metrics`](crate::metrics) describes them. Written as text,
+    /// they are what Prometheus reads.
     #[must_use]
-    pub fn local(&self) -> Member {
-        self.read(|node| node.local().clone())
-    }
-
-    /// Returns the number of live members, without this node.
-    #[must_use]
-    pub fn live_peer_count(&self) -> usize {
-        self.read(Node::live_peer_count)
-    }
-
-    /// Returns why a member is suspected or dead; see [`Node::why`](gossip_core::Node::why).
-    #[must_use]
-    pub fn why(&self, id: &NodeId) -> Option<Verdict> {
-        self.read(|node| node.why(id))
-    }
-
-    /// Returns whether the cluster has settled as far as this node can see; see
-    /// [`settled`](Self::settled).
-    #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.engine().shared.view(State::is_settled)
-    }
-
-    /// Calls `f` with the node and returns the result: `gossip.read(|node| node.fingerprint())`.
-    ///
-    /// The node does not change before `f` returns, so `f` should be brief. It may ask this node and others through
-    /// their handles, but not command them.
-    ///
-    /// # Panics
-    ///
-    /// `f` commands the node that it reads, or reads its events. Or it commands another node, where a closure
-    /// waits in turn for this one.
-    pub fn read<R>(&self, f: impl FnOnce(&Node) -> R) -> R {
-        self.engine().read(f)
-    }
-
-    /// Returns the time of this node, in which a [`Verdict`] tells when something happened.
-    #[must_use]
-    pub fn now(&self) -> Instant {
-        self.engine().now()
+    pub fn metrics(&self) -> Vec<Metric> {
+        self.engine().metrics()
     }
 
     /// Returns the counters of this node since its start.
@@ -197,40 +430,22 @@ impl Gossip {
         self.engine().connection_stats()
     }
 
-    /// Returns all counters and gauges of this node, as [`metrics`](crate::metrics) describes them. Written as text,
-    /// they are what Prometheus reads.
+    /// Returns the last error of the file of [`Builder::snapshot`](crate::Builder::snapshot), if
+    /// there was one: it was damaged at the start, or cannot be written. The node runs all the same.
     #[must_use]
-    pub fn metrics(&self) -> Vec<Metric> {
-        self.engine().metrics()
+    pub fn snapshot_error(&self) -> Option<Arc<SnapshotError>> {
+        self.engine().shared.view(|state| state.snapshot_writer.as_ref()?.error.clone())
     }
 
-    /// Joins a cluster through seeds, given as `host:port`, all at the same time. Completes with one
-    /// outcome per seed, in the order given. One seed that answers is enough. A seed that is this
-    /// node's own address answers with its own id.
-    ///
-    /// A name may resolve to several addresses; any of them will do. The resolution of names, and
-    /// the answers of seeds, each have [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
-    ///
-    /// It asks once. The node does keep contacting the addresses that did not answer, the newest 64
-    /// of all joins, but it resolves no name again. To keep trying, whatever the name stands for
-    /// later, set [`Builder::seeds`](crate::Builder::seeds) or call [`set_seeds`](Self::set_seeds).
-    pub fn join<S: ToString>(
-        &self,
-        seeds: impl IntoIterator<Item = S>,
-    ) -> Pending<Vec<SeedOutcome>> {
-        self.engine().join(seeds.into_iter().map(|seed| seed.to_string()).collect())
+    /// Returns the time of this node, in which a [`Verdict`] tells when something happened.
+    #[must_use]
+    pub fn now(&self) -> Instant {
+        self.engine().now()
     }
+}
 
-    /// Replaces the seeds of [`Builder::seeds`](crate::Builder::seeds), and joins through the new ones
-    /// in the background. Seeds that stay among them are not contacted anew.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NoPort`] with the first seed that has port 0, or none that is valid. Nothing changed.
-    pub fn set_seeds<S: ToString>(&self, seeds: impl IntoIterator<Item = S>) -> Result<(), Error> {
-        self.engine().set_seeds(seeds.into_iter().map(|seed| seed.to_string()).collect())
-    }
-
+/// **Stopping**: leaving the cluster, or shutting down without notice.
+impl Gossip {
     /// Leaves the cluster and stops; the other members see this node leave, not fail. Joins in
     /// progress end with [`SeedError::Stopped`](crate::SeedError::Stopped).
     ///
@@ -291,188 +506,6 @@ impl Gossip {
     #[cfg(feature = "signal")]
     pub fn set_exit_on_signal(exits: bool) {
         crate::node::engine::signals::set_exit_on_signal(exits);
-    }
-
-    /// Waits until the cluster has settled as far as this node can see: the last few members that it
-    /// heard from had the same member table, and no join is in progress. Completes with `false` if the
-    /// node stopped before.
-    ///
-    /// **A node that found no seed has settled, too.** It is alone after
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout), if its network is cut at the start for
-    /// instance, and goes on to look for its seeds. A node that has seeds waits for a member first:
-    ///
-    /// ```no_run
-    /// # async fn run(gossip: gossip_driver::Gossip) {
-    /// gossip.until(|node| node.live_peer_count() > 0).await;
-    /// gossip.settled().await;
-    /// # }
-    /// ```
-    pub fn settled(&self) -> Pending<bool> {
-        self.engine().shared.until(State::is_settled)
-    }
-
-    /// Waits until `condition` holds, as in `gossip.until(|node| node.live_peer_count() == 4)`. Completes
-    /// with `false` if the node stopped before.
-    ///
-    /// The waiting thread or task calls `condition` after each change, under the rules of
-    /// [`read`](Self::read): `condition` may ask nodes, but not command them.
-    pub fn until(&self, condition: impl Fn(&Node) -> bool + Send + 'static) -> Pending<bool> {
-        self.engine().shared.until(move |state| condition(&state.node))
-    }
-
-    /// Follows a value of the node. The [`Watch`] yields when the value differs:
-    ///
-    /// ```no_run
-    /// # async fn run(gossip: gossip_driver::Gossip) {
-    /// let mut names = gossip.watch(|node| {
-    ///     let live = node.members().filter(|member| member.status().is_live());
-    ///     live.map(|member| member.meta().to_vec()).collect::<Vec<_>>()
-    /// });
-    /// while names.changed().await { // on a plain thread: `names.wait()`
-    ///     println!("{:?}", names.get());
-    /// }
-    /// # }
-    /// ```
-    ///
-    /// The waiting thread or task calls `compute` after each change, under the rules of
-    /// [`read`](Self::read): `compute` may ask nodes, but not command them.
-    #[must_use = "a watch yields only if it is waited for"]
-    pub fn watch<T: PartialEq>(
-        &self,
-        compute: impl FnMut(&Node) -> T + Send + 'static,
-    ) -> Watch<T> {
-        Watch::new(Arc::clone(self.engine()), compute)
-    }
-
-    /// Returns the replicated keys: those that one member owns, and those that all members share.
-    #[must_use]
-    pub fn keys(&self) -> Keys<'_> {
-        Keys::new(self.engine())
-    }
-
-    /// Returns a topic, on which members publish messages to all: by its name, which is any text.
-    #[must_use]
-    pub fn topic(&self, name: &str) -> TopicHandle {
-        TopicHandle::new(Arc::clone(self.engine()), name)
-    }
-
-    /// Returns the keys that seal the traffic of this node: for their rotation, and for the way from an
-    /// open cluster to a sealed one.
-    #[must_use]
-    pub fn seal(&self) -> Seal<'_> {
-        Seal::new(self.engine())
-    }
-
-    /// Subscribes to events, without those of topics and queries, which have readers of their own. The
-    /// subscriber may lag by [`EVENTS`](Self::EVENTS) updates.
-    #[must_use]
-    pub fn events(&self) -> Events {
-        self.events_with_capacity(Self::EVENTS)
-    }
-
-    /// Subscribes to events. The subscriber may lag by `capacity` updates, at least one.
-    #[must_use]
-    pub fn events_with_capacity(&self, capacity: usize) -> Events {
-        Events::new(self.engine(), capacity.max(1))
-    }
-
-    /// Changes this node's metadata, which all members see.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError::TooLarge`] with the limit, which is [`MAX_META`](gossip_core::MAX_META) bytes
-    /// or what fits in a small [`Config::datagram_budget`](gossip_core::Config::datagram_budget);
-    /// [`CommandError::Stopped`].
-    pub fn set_meta(&self, meta: &[u8]) -> Result<(), CommandError> {
-        self.engine().command_node(|node, now| node.set_meta(now, meta))
-    }
-
-    /// Sets one of this node's [`Tags`](gossip_core::Tags), which all members will see. The other tags
-    /// stay.
-    ///
-    /// ```no_run
-    /// # fn run(gossip: gossip_driver::Gossip) -> Result<(), gossip_core::CommandError> {
-    /// gossip.set_tag("version", "2.0")?;
-    /// for member in gossip.live_members() {
-    ///     println!("{} runs {}", member.id(), member.tag("version").unwrap_or("something else"));
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError::NotTags`] if the metadata holds something else;
-    /// [`TooLarge`](CommandError::TooLarge) with the limit for all tags together;
-    /// [`Stopped`](CommandError::Stopped).
-    pub fn set_tag(&self, key: &str, value: &str) -> Result<(), CommandError> {
-        self.engine().command_node(|node, now| node.set_tag(now, key, value))
-    }
-
-    /// Removes one of this node's [`Tags`](gossip_core::Tags). Nothing changes if it has no such tag.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError::NotTags`] if the metadata holds something else;
-    /// [`Stopped`](CommandError::Stopped).
-    pub fn remove_tag(&self, key: &str) -> Result<(), CommandError> {
-        self.engine().command_node(|node, now| node.remove_tag(now, key))
-    }
-
-    /// Changes the address at which others reach this node: its host or NAT has another one now. The
-    /// sockets stay bound to [`local_addr`](Self::local_addr). A node that found its address by itself looks for no
-    /// other one from now on.
-    ///
-    /// # Errors
-    ///
-    /// [`SetAddressError::Address`] if others cannot reach that address;
-    /// [`SetAddressError::Command`] with [`CommandError::Stopped`].
-    pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
-        let address = advertisable(address)?;
-        self.engine().shared.lock().local_address.set_explicit();
-        Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
-    }
-
-    /// Returns the last error of the file of [`Builder::snapshot`](crate::Builder::snapshot), if
-    /// there was one: it was damaged at the start, or cannot be written. The node runs all the same.
-    #[must_use]
-    pub fn snapshot_error(&self) -> Option<Arc<SnapshotError>> {
-        self.engine().shared.view(|state| state.snapshot_writer.as_ref()?.error.clone())
-    }
-
-    /// Sends `payload` to one member. Its subscribers receive it as
-    /// [`MessageEvent::Received`](gossip_core::MessageEvent::Received).
-    ///
-    /// For a payload sent by request, an event with the returned id follows:
-    /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) or
-    /// [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed).
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError::TooLarge`] with the limit, if it does not fit in a datagram or a frame;
-    /// [`CommandError::UnknownMember`], [`NotLive`](CommandError::NotLive),
-    /// [`Ourselves`](CommandError::Ourselves) for this node's own id,
-    /// [`RequestsDisabled`](CommandError::RequestsDisabled), [`Busy`](CommandError::Busy),
-    /// [`Stopped`](CommandError::Stopped).
-    pub fn send(
-        &self,
-        to: NodeId,
-        payload: &[u8],
-        delivery: Delivery,
-    ) -> Result<SendId, CommandError> {
-        self.engine().command_node(|node, now| node.send(now, to, payload, delivery))
-    }
-
-    /// Removes a departed member before its
-    /// [`MembersConfig::retention`](gossip_core::MembersConfig::retention) is over: here, and on all
-    /// members that the update reaches.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError::UnknownMember`], [`Live`](CommandError::Live),
-    /// [`Stopped`](CommandError::Stopped).
-    pub fn forget(&self, id: NodeId) -> Result<(), CommandError> {
-        self.engine().command_node(|node, now| node.forget(now, id))
     }
 }
 

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId, Targets, Topic};
 
+use crate::Member;
 use crate::node::engine::Engine;
-use crate::{Gossip, Member};
 
 pub use self::answers::Answers;
 pub use self::questions::{Question, Questions};
 pub use self::queues::QueryEnd;
 
-/// A query to be asked: [`Gossip::query`] returns it, and [`ask`](Self::ask) asks it.
+/// A query to be asked: [`Gossip::query`](crate::Gossip::query) returns it, and [`ask`](Self::ask) asks it.
 ///
 /// It asks all live members at first, this node included, for 5 seconds. Those that read
 /// [`Questions`] of this topic answer or decline. All others decline by themselves.
@@ -53,23 +53,19 @@ pub struct Query {
     timeout: Duration,
 }
 
-impl Gossip {
-    /// Returns a query on a topic, which asks nothing yet. The topic is any text, hashed to four bytes.
-    /// Messages on a [`topic`](Self::topic) of this name have nothing to do with it.
-    pub fn query(&self, topic: &str) -> Query {
-        Query {
-            engine: Arc::clone(self.engine()),
-            topic: Topic::new(topic),
-            payload: Vec::new(),
-            targets: Targets::All,
-            timeout: Query::TIMEOUT,
-        }
-    }
-}
-
 impl Query {
     /// Time after which a query ends if [`within`](Self::within) sets no other: 5 seconds.
     pub const TIMEOUT: Duration = Duration::from_secs(5);
+
+    pub(crate) fn new(engine: &Arc<Engine>, topic: Topic) -> Self {
+        Self {
+            engine: Arc::clone(engine),
+            topic,
+            payload: Vec::new(),
+            targets: Targets::All,
+            timeout: Self::TIMEOUT,
+        }
+    }
 
     /// Sets the payload of the question, empty at first. It must fit into a datagram.
     pub fn payload(mut self, payload: impl AsRef<[u8]>) -> Self {
@@ -96,9 +92,9 @@ impl Query {
     }
 
     /// Asks the members that are live at this call and that `pick` accepts, by their tags or metadata for
-    /// instance. It follows the rules of [`Gossip::read`]: `pick` may ask nodes, but not command them.
+    /// instance. It follows the rules of [`Gossip::read`](crate::Gossip::read): `pick` may ask nodes, but not command them.
     ///
-    /// To pick members by their keys, combine [`members`](Self::members) with [`Gossip::read`]:
+    /// To pick members by their keys, combine [`members`](Self::members) with [`Gossip::read`](crate::Gossip::read):
     ///
     /// ```no_run
     /// # use gossip_driver::api::{CommandError, Gossip};

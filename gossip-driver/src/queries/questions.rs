@@ -6,12 +6,11 @@ use std::sync::Arc;
 use gossip_core::{CommandError, NodeId, QuestionId, Topic};
 
 use super::queues::{MAX_QUESTIONS, QueuedQuestion};
-use crate::Gossip;
 use crate::node::engine::{Engine, State};
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
 
-/// The questions on a topic: the result of [`Gossip::questions`].
+/// The questions on a topic: the result of [`Gossip::questions`](crate::Gossip::questions).
 ///
 /// It yields the questions that members ask from then on, this node included. Several readers of one topic
 /// share its questions: each goes to one of them. A topic holds up to [`CAPACITY`](Self::CAPACITY)
@@ -47,17 +46,12 @@ reader_methods! { Questions, Question, "question", "the node has stopped" }
 impl Questions {
     /// Number of questions that wait on a topic: 1,024.
     pub const CAPACITY: usize = MAX_QUESTIONS;
-}
 
-impl Gossip {
-    /// Accepts the questions on a topic: those that members ask with [`query`](Self::query).
-    #[must_use = "members get no answer unless the questions are read"]
-    pub fn questions(&self, topic: &str) -> Questions {
-        let topic = Topic::new(topic);
-        let State { node, queries, .. } = &mut *self.engine().shared.lock();
+    pub(crate) fn new(engine: &Arc<Engine>, topic: Topic) -> Self {
+        let State { node, queries, .. } = &mut *engine.shared.lock();
         queries.add_reader(topic);
         node.accept_queries(topic);
-        Questions(Reader::new(self.engine(), QuestionQueue(topic)))
+        Self(Reader::new(engine, QuestionQueue(topic)))
     }
 }
 
