@@ -1,8 +1,8 @@
 //! The common part of the gossip adapters for tokio, smol and plain threads.
 //!
 //! An adapter owns sockets, a timer and tasks. All else that needs std lives here, in a module for each subject.
-//! Applications use an adapter, such as `gossip-tokio`, which re-exports the [`prelude`]. The module
-//! [`adapter`] has what an adapter needs.
+//! Applications use an adapter, such as `gossip-tokio`, which re-exports these modules. [`Builder`] has a node's
+//! options and [`Gossip`] its methods; [`swarm`] has both for a swarm. The module [`adapter`] has what an adapter needs.
 //!
 //! In the source, `node` and `swarm` each hold a builder, a handle and an engine, and `shared` has the lock
 //! under both. Each subject has a folder with its queues, and with its part of the node's engine in a file `engine.rs`.
@@ -31,6 +31,7 @@
 //!   Off by default.
 //! - `seal-aes`: keys for AES-256-GCM-SIV, besides those for XChaCha20-Poly1305. Off by default.
 //! - `signed`: `Builder::identity`, for clusters whose members sign what they claim. Off by default.
+//! - `srv`: seeds that name DNS SRV records, such as `_gossip._udp.example.org`. Off by default.
 //! - `typed`: [`TopicHandle::typed`](TopicHandle#method.typed), topics of values in the format of
 //!   postcard. Off by default.
 
@@ -46,6 +47,7 @@ pub mod files;
 pub mod keys;
 pub mod metrics;
 mod node;
+#[doc(hidden)]
 pub mod prelude;
 pub mod queries;
 mod requests;
@@ -60,8 +62,11 @@ pub mod topics;
 mod trace;
 mod wait;
 
+pub use gossip_core::Delivery;
 pub use node::builder::Builder;
 pub use node::handle::Gossip;
+pub use node::watch::Watch;
+pub use wait::Pending;
 
 /// Members, and the node that knows them.
 pub mod members {
@@ -78,13 +83,16 @@ pub mod members {
 
 /// The settings of the protocol: [`Config`] holds the others.
 pub mod config {
+    #[doc(hidden)]
+    pub use gossip_core::ConfigError;
     pub use gossip_core::{
-        BroadcastConfig, Config, ConfigError, DetectorConfig, DetectorKind, JoinConfig, KeysConfig,
+        BroadcastConfig, Config, DetectorConfig, DetectorKind, JoinConfig, KeysConfig,
         MembersConfig, OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
     };
 }
 
 /// All names that applications use, without their modules: an adapter has them in its root.
+#[doc(hidden)]
 pub mod api {
     pub use gossip_core::Delivery;
 
@@ -106,5 +114,5 @@ pub mod api {
     pub use crate::wait::Pending;
 }
 
-#[doc(no_inline)]
+#[doc(hidden)]
 pub use {adapter::*, api::*};

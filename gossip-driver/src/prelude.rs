@@ -1,9 +1,10 @@
 //! The front page of each adapter: what most programs use, and a module with the rest of each subject.
 
-pub use gossip_core::{CommandError, Config, Delivery, NodeId, Status, Tags};
+pub use gossip_core::{CommandError, Config, Delivery, NodeId, Scope, Status, Tags};
 
 pub use crate::error::{Error, Report};
 pub use crate::events::{Event, Events, Update};
+#[doc(hidden)]
 pub use crate::fence::Fence;
 pub use crate::keys::Keys;
 pub use crate::members::{Member, Node};

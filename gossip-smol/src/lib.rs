@@ -7,6 +7,7 @@
 //! - [`Gossip`] is the handle of a running node, with all methods.
 //! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
+//! - The page of [`gossip_driver`] lists the log levels and the features, which this crate has under the same names.
 
 mod driver;
 mod stream;
@@ -22,7 +23,12 @@ use std::task::{Context, Poll};
 use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
-pub use gossip_driver::prelude::*;
+// By name, because rustdoc shows even the hidden names of a glob from another crate.
+pub use gossip_driver::prelude::{
+    CommandError, Config, Delivery, Error, Event, Events, Gossip, Keys, Member, Node, NodeId,
+    Pending, Query, Report, Scope, Seal, Status, Swarm, Tags, TopicHandle, Update, Watch, config,
+    error, events, fence, files, keys, members, metrics, queries, seal, seeds, swarm, topics,
+};
 
 /// Builder of a node for any executor. The page of [`gossip_driver::Builder`] has all options;
 /// [`start`](gossip_driver::Builder::start) returns [`Starting`].

@@ -6,6 +6,7 @@
 //! - [`Gossip`] is the handle of a running node, with all methods.
 //! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
+//! - The page of [`gossip_driver`] lists the log levels and the features, which this crate has under the same names.
 
 mod driver;
 mod stream;
@@ -18,7 +19,12 @@ use std::time::Duration;
 use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
-pub use gossip_driver::prelude::*;
+// By name, because rustdoc shows even the hidden names of a glob from another crate.
+pub use gossip_driver::prelude::{
+    CommandError, Config, Delivery, Error, Event, Events, Gossip, Keys, Member, Node, NodeId,
+    Pending, Query, Report, Scope, Seal, Status, Swarm, Tags, TopicHandle, Update, Watch, config,
+    error, events, fence, files, keys, members, metrics, queries, seal, seeds, swarm, topics,
+};
 use tokio::runtime::Handle;
 
 /// Builder of a node on tokio. The page of [`gossip_driver::Builder`] has all options;

@@ -20,7 +20,9 @@ use gossip_core::{Address, Config, Instant};
 use crate::Node;
 use crate::seeds::resolve::parse_literal;
 
-pub use gossip_core::{JoinError, JoinId};
+#[doc(hidden)]
+pub use gossip_core::JoinError;
+pub use gossip_core::JoinId;
 
 pub use self::joins::SeedOutcome;
 
