@@ -31,7 +31,7 @@ pub(crate) async fn drive<E: Driven>(
     let mut driver = Driver {
         engine: Arc::clone(engine),
         datagrams: Datagrams::new(engine, &udp),
-        udp,
+        udp: Arc::new(udp),
         timer,
         last_received: Instant::now(),
         tasks: Tasks::default(),
@@ -44,7 +44,7 @@ pub(crate) async fn drive<E: Driven>(
 
 struct Driver<E: Driven> {
     engine: Arc<E>,
-    udp: Async<UdpSocket>,
+    udp: Arc<Async<UdpSocket>>,
     timer: DeadlineTimer,
     datagrams: Datagrams<E>,
     last_received: Instant,
@@ -56,6 +56,9 @@ impl<E: Driven> Driver<E> {
     async fn run(&mut self) {
         let engine = Arc::clone(&self.engine);
         let mut woken = engine.link().woken();
+        // `poll_readable` would spin when the reactor runs on another thread: it ignores an event of the reactor's
+        // current tick, and takes a new tick each time it registers again.
+        let mut readable = Arc::clone(&self.udp).readable_owned();
         loop {
             let mut has_more = self.flush();
             if engine.is_ending() {
@@ -70,8 +73,9 @@ impl<E: Driven> Driver<E> {
             let Self { udp, timer, tasks, .. } = self;
             // The order matters: an ack that has arrived comes before its deadline.
             let event = poll_fn(|cx| {
-                if is_reading && let Poll::Ready(readable) = udp.poll_readable(cx) {
-                    return Poll::Ready(Some(readable));
+                if is_reading && let Poll::Ready(result) = Pin::new(&mut readable).poll(cx) {
+                    readable = Arc::clone(udp).readable_owned();
+                    return Poll::Ready(Some(result));
                 }
                 if Pin::new(&mut woken).poll(cx).is_ready() {
                     woken = engine.link().woken();
@@ -116,7 +120,7 @@ impl<E: Driven> Driver<E> {
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
-        let has_more = self.datagrams.send(&self.udp);
+        let has_more = self.datagrams.send(&*self.udp);
         let Some(node) = self.engine.as_node() else { return has_more };
         let mut frame = Vec::new();
         while let Some(request) = node.poll_request(&mut frame) {

@@ -40,21 +40,28 @@ impl DeadlineTimer {
 mod system {
     use std::io;
     use std::os::fd::OwnedFd;
+    use std::pin::Pin;
+    use std::sync::Arc;
     use std::task::{Context, Poll};
     use std::time::{Duration, Instant};
 
-    use async_io::Async;
+    use async_io::{Async, ReadableOwned};
     use rustix::time::{
         Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
         timerfd_settime,
     };
 
-    pub(super) struct Timer(Async<OwnedFd>);
+    pub(super) struct Timer {
+        file: Arc<Async<OwnedFd>>,
+        /// Not `poll_readable`, which can spin: see the driver's loop.
+        readable: ReadableOwned<OwnedFd>,
+    }
 
     impl Timer {
         pub(super) fn new() -> io::Result<Self> {
             let file = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
-            Async::new(file).map(Self)
+            let file = Arc::new(Async::new(file)?);
+            Ok(Self { readable: Arc::clone(&file).readable_owned(), file })
         }
 
         /// Reading the file clears its readiness.
@@ -65,13 +72,14 @@ mod system {
                 it_interval: Timespec { tv_sec: 0, tv_nsec: 0 },
                 it_value: wait.try_into().expect("the driver waits for at most a day"),
             };
-            timerfd_settime(self.0.get_ref(), TimerfdTimerFlags::empty(), &once)
+            timerfd_settime(self.file.get_ref(), TimerfdTimerFlags::empty(), &once)
                 .expect("it is a timer, and this a time");
         }
 
-        pub(super) fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
+        pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
             // If the reactor cannot watch the file, the driver tries again.
-            self.0.poll_readable(cx).map(|_| ())
+            let fired = Pin::new(&mut self.readable).poll(cx);
+            fired.map(|_| self.readable = Arc::clone(&self.file).readable_owned())
         }
     }
 }
