@@ -71,7 +71,7 @@ impl Shop {
     /// Drops what others change, until the node stops.
     async fn follow(self: Arc<Self>, mut changes: Subscription, mut events: Events) {
         loop {
-            let is_doubtful = tokio::select! {
+            let may_be_stale = tokio::select! {
                 Some(update) = changes.next() => match update {
                     TopicUpdate::Message(message) => {
                         self.forget(&String::from_utf8_lossy(&message.payload));
@@ -82,7 +82,7 @@ impl Shop {
                 Some(update) = events.next() => may_have_missed(&update),
                 else => return,
             };
-            if is_doubtful {
+            if may_be_stale {
                 self.fence.flush(|| self.cache.lock().unwrap().clear());
             }
         }

@@ -10,7 +10,7 @@ const LOOK = 150;
 const REPEAT = 2_000;
 
 /** Milliseconds after which a member that does not know the news counts as one that missed it. */
-const PATIENCE = 10_000;
+const SPREAD_TIMEOUT = 10_000;
 
 /** Length of a name up to which it stays on one line of the headline. */
 const SHORT = 16;
@@ -47,7 +47,7 @@ export class Summary {
         this.#info = await ask("/v1/info");
         if (!this.#info.settled) continue;
         this.#spread = await ask(`/v1/members/${this.#subject}/spread`);
-        isKnown = this.#spread.known === this.#spread.asked || performance.now() - heard > PATIENCE;
+        isKnown = this.#spread.known === this.#spread.asked || performance.now() - heard > SPREAD_TIMEOUT;
       } while (!isKnown || heard !== this.#changed);
     } catch {
       this.#spread = null; // the link says that the agent is gone
