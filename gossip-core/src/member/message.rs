@@ -1,8 +1,7 @@
 //! Records on the wire, and requests for them.
 
+use alloc::vec::Vec;
 use core::time::Duration;
-
-use smallvec::SmallVec;
 
 use super::{Accusation, Claim, Level, Member, Phase, Slot, Table};
 use crate::id::Epoch;
@@ -151,7 +150,7 @@ fn write_with_steps<A: Address>(
     age: u32,
 ) -> bool {
     let Member { id, claim, accusation } = member;
-    let mut steps: SmallVec<[Epoch; 16]> = claim.incarnation.epoch.steps().collect();
+    let mut steps: Vec<Epoch> = claim.incarnation.epoch.steps().collect();
     loop {
         let saved = writer.save();
         for &epoch in &steps {

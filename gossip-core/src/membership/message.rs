@@ -1,7 +1,5 @@
 //! The messages of membership: which part reads, handles and writes each.
 
-use smallvec::SmallVec;
-
 use super::protocol::Protocols;
 use super::rumor::Rumors;
 use super::{Membership, claim, detector, direct, join, repair, rumor};
@@ -132,7 +130,7 @@ impl<A: Address> Membership<A> {
                 .for_each(|protocol| protocol.finish_reply(self, source, reply));
         }
         if !reply.owners.is_empty() {
-            let items = SmallVec::from_slice(&core::mem::take(&mut reply.owners));
+            let items = core::mem::take(&mut reply.owners);
             let want = RumorDraft::Want { set: Set::Members, items, padded: false };
             self.cx().respond(source, reply, want.into());
         }
@@ -201,7 +199,7 @@ impl<A: Address> Membership<A> {
         .flatten()
         {
             if !rumors.is_idle() && to.is_some_and(|to| table.is_verified(&to)) {
-                rumors.write_adverts(view, writer);
+                rumors.write_adverts(view, writer, &mut self.state.transport.scratch);
             }
         }
     }

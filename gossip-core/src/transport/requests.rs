@@ -235,7 +235,7 @@ impl Requests {
     }
 
     /// Drops all requests. Returns the ids of their payloads.
-    pub(crate) fn clear(&mut self) -> SmallVec<[SendId; 4]> {
+    pub(crate) fn clear(&mut self) -> Vec<SendId> {
         self.waiting.clear();
         let end = Instant::from_micros(u64::MAX);
         let dropped = core::iter::from_fn(|| self.in_flight.pop(end));

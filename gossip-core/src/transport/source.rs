@@ -2,10 +2,8 @@
 
 use alloc::vec::Vec;
 
-use smallvec::SmallVec;
-
 use super::draft::Draft;
-use crate::id::ShortId;
+use crate::id::{ShortId, ShortIds};
 use crate::journal::draft::ANSWER_BYTES;
 use crate::member::message::Record;
 use crate::member::{Phase, Slot, Table};
@@ -104,7 +102,7 @@ pub(crate) struct Reply {
     /// The messages of a reply frame.
     pub(crate) drafts: Vec<Draft>,
     /// The owners of keys that this node does not know, to be requested.
-    pub(crate) owners: SmallVec<[ShortId; MAX_OWNERS]>,
+    pub(crate) owners: ShortIds,
     /// Whether an attached protocol has handled a message, and may have more to answer at the end.
     pub(crate) involves_protocols: bool,
     /// Whether the source should receive this node's own record.

@@ -3,9 +3,8 @@
 //! A claim alone never stops this node. The node surpasses it, and pings a rival at the address that
 //! it claims, to report the conflict if it answers.
 
+use alloc::vec::Vec;
 use core::time::Duration;
-
-use smallvec::SmallVec;
 
 use super::{OwnClaim, own_id, own_incarnation};
 use crate::membership::context::State;
@@ -48,7 +47,7 @@ pub(super) struct Rivalry<A> {
     /// Whether a rival has answered in one of these duels.
     proven: bool,
     reported: Option<Instant>,
-    former: SmallVec<[A; FORMER_ADDRESSES]>,
+    former: Vec<A>,
 }
 
 /// Another process that claims this node's id and may be live.
@@ -70,7 +69,7 @@ impl<A> Rivalry<A> {
             duels: (0, Instant::ORIGIN),
             proven: false,
             reported: None,
-            former: SmallVec::new(),
+            former: Vec::new(),
         }
     }
 

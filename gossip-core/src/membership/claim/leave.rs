@@ -1,6 +1,6 @@
 //! Leaving: a node tells some members that it is leaving, then that it has left.
 
-use smallvec::SmallVec;
+use alloc::vec::Vec;
 
 use super::{OwnClaim, own_id};
 use crate::member::{Phase, Slot};
@@ -26,7 +26,7 @@ const LEFT: u8 = 2;
 #[derive(Clone, Debug)]
 pub(super) struct Farewell {
     /// Members that acknowledged this stage.
-    witnesses: SmallVec<[NodeId; WITNESSES]>,
+    witnesses: Vec<NodeId>,
     /// When this node began to leave.
     begun: Instant,
     /// When this stage ends at the latest, unless it waits.
@@ -88,7 +88,7 @@ impl<A: Address> OwnClaim<A> {
         let others_leave = state.table.live().any(|slot| slot.member.claim.phase != Phase::Up);
         let waits = phase == Phase::Left && others_leave;
         let earliest = if waits { end.min(now + state.config.rumors.interval) } else { now };
-        let witnesses = SmallVec::new();
+        let witnesses = Vec::new();
         self.farewell =
             Some(Farewell { witnesses, begun, end, waiting_end, next: now, earliest, is_waiting });
         self.tell_farewell(state);
@@ -146,7 +146,7 @@ impl<A: Address> OwnClaim<A> {
             !is_told && (stays(slot) || !has_staying)
         };
         let peers = live().filter(fits).map(|slot| slot.member.id).take(2 * WITNESSES);
-        let peers: SmallVec<[NodeId; 2 * WITNESSES]> = peers.collect();
+        let peers: Vec<NodeId> = peers.collect();
         let (own, salt) = (own_id(state), salt(state));
         for to in peers {
             let nonce = state.table.cookie(&to, salt);

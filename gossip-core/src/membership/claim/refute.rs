@@ -1,8 +1,7 @@
 //! Refutation of accusations, and the absence of a node that keeps dying.
 
+use alloc::vec::Vec;
 use core::time::Duration;
-
-use smallvec::SmallVec;
 
 use super::{OwnClaim, Situation, own_incarnation};
 use crate::id::ShortId;
@@ -15,6 +14,9 @@ use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 /// Time for which a node remembers its deaths.
 const DEATHS_REMEMBERED: Duration = Duration::from_secs(600);
 
+/// Number of deaths that count.
+const MAX_DEATHS: usize = 8;
+
 /// Absence after the second death and those that follow: this, times two to the number of deaths.
 const ABSENCE: Duration = Duration::from_secs(5);
 const MAX_ABSENCE: Duration = Duration::from_secs(300);
@@ -26,7 +28,7 @@ const UNPINGED_INTERVALS: u32 = 8;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Absence {
     /// Times at which this node heard of its last deaths, latest first.
-    deaths: SmallVec<[Instant; 8]>,
+    deaths: Vec<Instant>,
     /// When this node refutes a death, and the incarnation that it refutes.
     returning: Option<(Instant, Incarnation)>,
     /// When this node heard the first accusation since the last ping at its address.
@@ -135,7 +137,7 @@ impl<A: Address> OwnClaim<A> {
         }
         let deaths = &mut self.absence.deaths;
         deaths.retain(|at| state.now.saturating_duration_since(*at) < DEATHS_REMEMBERED);
-        deaths.truncate(deaths.inline_size() - 1);
+        deaths.truncate(MAX_DEATHS - 1);
         deaths.insert(0, state.now);
         if deaths.len() < 2 {
             return false;

@@ -155,7 +155,7 @@ impl FailureDetector {
     fn doubt<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let live =
             |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.member.status().is_live());
-        let contacts: SmallVec<[NodeId; 4]> = self.quorum.contacts().filter(live).collect();
+        let contacts: SmallVec<[NodeId; 8]> = self.quorum.contacts().filter(live).collect();
         for to in contacts {
             cx.greet(to, None);
         }

@@ -1,6 +1,6 @@
 //! The proof that an old life is over: another member answers at its address.
 
-use smallvec::SmallVec;
+use alloc::vec::Vec;
 
 use super::FailureDetector;
 use super::suspicion::{Suspicion, raise};
@@ -21,7 +21,7 @@ impl FailureDetector {
             |slot: &&Slot<A>| slot.member.id != new.member.id && slot.member.status().is_live();
         let there = cx.table.at_address(&new.member.claim.address);
         let replaced = there.filter(is_replaced).take(MAX_REPLACED);
-        let replaced: SmallVec<[_; MAX_REPLACED]> =
+        let replaced: Vec<_> =
             replaced.map(|slot| (slot.member.id, slot.member.incarnation())).collect();
         for (id, incarnation) in replaced {
             cx.stats.detector.members_replaced += 1;

@@ -11,6 +11,7 @@
 //! - The node repairs a difference that it sees twice in a row. It repeats that until the tables
 //!   agree, because any datagram may be lost.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use smallvec::SmallVec;
@@ -73,7 +74,7 @@ pub(crate) struct Reconciler {
     repaired_at: u64,
     /// The members with which this node exchanged records whole, its fingerprint at that time, and the
     /// time at which they no longer count.
-    exchanged: SmallVec<[NodeId; MAX_EXCHANGES]>,
+    exchanged: Vec<NodeId>,
     exchanged_at: u64,
     exchanged_until: Instant,
 }
@@ -96,7 +97,7 @@ impl Reconciler {
             differed: 0,
             repairs: 0,
             repaired_at: 0,
-            exchanged: SmallVec::new(),
+            exchanged: Vec::new(),
             exchanged_at: 0,
             exchanged_until: Instant::ORIGIN,
         }

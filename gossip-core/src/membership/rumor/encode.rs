@@ -34,7 +34,7 @@ impl Rumors {
                 next.is_some()
             }
             RumorDraft::Adverts(_) => {
-                self.write_adverts(view, writer);
+                self.write_adverts(view, writer, &mut cx.transport.scratch);
                 false
             }
             RumorDraft::Records(_, items) => self.write_records(cx, view, items, writer),

@@ -364,12 +364,19 @@ impl Rumors {
     }
 
     /// Appends the adverts of the old rumours.
-    pub(crate) fn write_adverts(&self, view: View<'_>, writer: &mut Writer<'_>) {
+    pub(crate) fn write_adverts(
+        &self,
+        view: View<'_>,
+        writer: &mut Writer<'_>,
+        scratch: &mut Vec<u8>,
+    ) {
         let old = self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
         // If a slot was reused, its present record is advertised just as truly.
-        let adverts = old.filter_map(|rumor| view.advert(rumor.slot));
-        let names: SmallVec<[_; MAX_HOT]> = adverts.map(Advert::to_bytes).collect();
-        write_names(writer, self.set, names.as_flattened());
+        scratch.clear();
+        for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {
+            scratch.extend_from_slice(&advert.to_bytes());
+        }
+        write_names(writer, self.set, scratch);
     }
 
     /// Handles adverts and returns the records to request from the sender now. If this node has
@@ -382,11 +389,13 @@ impl Rumors {
         adverts: impl Iterator<Item = Advert>,
     ) -> ShortIds {
         let mut wanted = SmallVec::new();
-        let mut requested = SmallVec::<[usize; MAX_REQUESTS]>::new();
+        // Of the requests in progress, the first one with the fewest members to retry.
+        let mut neediest = None;
         for advert in adverts.filter(|advert| lacks(view, *advert)) {
             let known = |request: &Request| request.advert.short == advert.short;
             if let Some(index) = self.requests.iter().position(known) {
-                requested.push(index);
+                let others = |index: &usize| self.requests[*index].others.len();
+                neediest = neediest.into_iter().chain([index]).min_by_key(others);
             } else if self.requests.len() < self.max_requests() {
                 wanted.push(advert.short);
                 self.note_request(cx, advert, SmallVec::new());
@@ -394,13 +403,10 @@ impl Rumors {
                 cx.stats.rumors.wants_dropped += 1;
             }
         }
-        if let Some(from) = from.filter(|_| wanted.is_empty()) {
-            let others = |index: &usize| self.requests[*index].others.len();
-            if let Some(index) = requested.into_iter().min_by_key(others)
-                && self.requests[index].others.len() < MAX_OTHERS
-                && !self.requests[index].others.contains(&from)
-            {
-                self.requests[index].others.push(from);
+        if let Some((from, index)) = from.zip(neediest).filter(|_| wanted.is_empty()) {
+            let others = &mut self.requests[index].others;
+            if others.len() < MAX_OTHERS && !others.contains(&from) {
+                others.push(from);
             }
         }
         wanted

@@ -80,7 +80,7 @@ fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, hops: u8) -> Vec<(Nod
 fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
-    rumors.write_adverts(&world.table, &mut writer);
+    rumors.write_adverts(&world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
     let count = |(kind, body): (u8, &[u8])| match message::Message::read(kind, body) {
         Ok(message::Message::Adverts(Set::Members, items)) => items.iter().count(),
