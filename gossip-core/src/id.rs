@@ -292,7 +292,7 @@ impl Incarnation {
     }
 
     /// Returns what all incarnations of one life have in common.
-    pub(crate) fn life(self) -> (Epoch, u32) {
+    pub(crate) fn generation(self) -> (Epoch, u32) {
         (self.epoch, self.nonce)
     }
 }

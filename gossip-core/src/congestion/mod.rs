@@ -45,7 +45,7 @@ pub(crate) use sender::Sender;
 
 use crate::Instant;
 use crate::id::ShortId;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// A time span for the arithmetic on each packet, for which a [`Duration`] is too slow.
 type Micros = u64;
@@ -99,7 +99,7 @@ impl<T> Packet<T> {
             is_own: false,
             has_duty: false,
             bytes: (len + HEADERS) as u32,
-            rank: base.map_or(0, |base| Key::new(id.origin.0.into(), base).hash(&[]) as u32),
+            rank: base.map_or(0, |base| HashKey::new(id.origin.0.into(), base).hash(&[]) as u32),
         }
     }
 

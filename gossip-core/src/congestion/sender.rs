@@ -16,7 +16,7 @@ use super::path::Path;
 use super::uplink::{STALE, Uplink};
 use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, between, micros};
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::queue;
 use crate::{Instant, time};
 
@@ -42,7 +42,7 @@ pub(crate) struct Sender<P, T> {
     pub(super) capacity: usize,
     /// By peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
-    pub(super) open: HashMap<(P, PacketId), Open, Key>,
+    pub(super) open: HashMap<(P, PacketId), Open, HashKey>,
     /// The peers in line: small packets first, then the one that has waited longest.
     pub(super) line: BinaryHeap<Reverse<(bool, Instant, P)>>,
     timers: Deadlines<P>,
@@ -64,7 +64,7 @@ pub(crate) struct Sender<P, T> {
 
 impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Creates a sender whose memory is in proportion to `window_bytes`.
-    pub(crate) fn new(datagram_budget: usize, window_bytes: usize, secret: Key) -> Self {
+    pub(crate) fn new(datagram_budget: usize, window_bytes: usize, secret: HashKey) -> Self {
         Self {
             uplink: Uplink::new(datagram_budget as u64),
             capacity: (window_bytes / BYTES_PER_PACKET).clamp(MIN_CAPACITY, MAX_CAPACITY),

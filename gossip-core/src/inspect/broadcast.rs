@@ -4,10 +4,10 @@ use alloc::format;
 
 use super::fields::{Fields, SIGNATURE};
 use crate::id::ShortId;
-use crate::journal::author::Byline;
+use crate::journal::author::AuthorRef;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::journal::message::{
-    Ask, Asks, Copy, Fragment, Have, Message, OriginName, Part, Range, Receipt, Span,
+    Ask, Asks, CopyAck, Fragment, Have, Message, MessageCopy, OriginName, Part, Range, Span,
     StabilityAnswer, StabilityCheck,
 };
 
@@ -18,8 +18,8 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
     match message {
         Message::Copy(it) => copy(fields, it, origin),
         Message::Received(items, load) => {
-            let receipts = items.iter().map(Receipt::from_bytes);
-            fields.items(receipts, |fields, Receipt { origin, sequence }| {
+            let copy_acks = items.iter().map(CopyAck::from_bytes);
+            fields.items(copy_acks, |fields, CopyAck { origin, sequence }| {
                 fields.short("origin", origin);
                 fields.fixed("lower half of the sequence number", 4, sequence);
             });
@@ -104,7 +104,7 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin
 }
 
 /// Takes the nonce and the credentials of an author.
-pub(super) fn credentials(fields: &mut Fields<'_>, author: Byline<'_>) {
+pub(super) fn credentials(fields: &mut Fields<'_>, author: AuthorRef<'_>) {
     fields.hash("life", author.nonce);
     let len = author.credentials.len();
     fields.fixed("bytes of credentials", 1, len);
@@ -116,8 +116,8 @@ pub(super) fn credentials(fields: &mut Fields<'_>, author: Byline<'_>) {
     }
 }
 
-pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) {
-    let Copy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
+pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeOrigin) {
+    let MessageCopy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
     fields.flags(&["first in, first out", "fragment", "pushed", "range", "in zone", "of zones"]);
     origin(fields, copy.origin);
     fields.varint("sequence number", sequence);
@@ -149,9 +149,9 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: Copy<'_>, origin: TakeOrigin) 
     }
 }
 
-fn origin(fields: &mut Fields<'_>, OriginName { short, life }: OriginName) {
+fn origin(fields: &mut Fields<'_>, OriginName { short, generation_tag }: OriginName) {
     fields.short("origin", short);
-    fields.hash("life", life);
+    fields.hash("life", generation_tag);
 }
 
 fn range(fields: &mut Fields<'_>, Range { first, last }: Range) {

@@ -23,8 +23,8 @@ use crate::seal::message as seal;
 use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
 use crate::topics::query::message as query;
-use crate::wire::Unread;
-use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
+use crate::wire::ReadError;
+use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
 use crate::wire::kind::WIDE_RECORD;
 use crate::{MessageStats, Reject};
 
@@ -34,8 +34,8 @@ pub(super) fn read(bytes: &[u8], into: &mut Vec<Message>) -> Result<(), Reject> 
         let mut fields = Fields::new(body);
         match SwarmMessage::read(kind, body) {
             Ok(message) => swarm::describe(&mut fields, message),
-            Err(Unread::Unknown) => describe(&mut fields, kind, message),
-            Err(Unread::Malformed) => return Err(Reject::Malformed { kind }),
+            Err(ReadError::Unknown) => describe(&mut fields, kind, message),
+            Err(ReadError::Malformed) => return Err(Reject::Malformed { kind }),
         }
         into.push(Message { kind, name: name(kind), length: body.len(), fields: fields.finish() });
     }
@@ -242,10 +242,12 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
             fields.fixed("digest of the history", 8, digest);
             fields.flag("answer", is_answer);
             fields.flag("place", place.is_some());
-            if let Some(Place { of: Sequence { is_shared, writer, life }, version }) = place {
+            if let Some(Place { of: Sequence { is_shared, writer, generation_tag }, version }) =
+                place
+            {
                 fields.flag("of shared keys", is_shared);
                 fields.short("writer", writer);
-                fields.hash("life", life);
+                fields.hash("life", generation_tag);
                 fields.varint("version", version);
             }
             fields.bytes("extracts", extracts);
@@ -264,7 +266,7 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
     }
 }
 
-fn reading(fields: &mut Fields<'_>, reading: Reading) {
+fn reading(fields: &mut Fields<'_>, reading: ClockReading) {
     if let Some(stamp) = reading.0 {
         fields.fixed("hybrid clock", 8, stamp);
     }
@@ -293,9 +295,9 @@ fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>) {
             fields.fixed("counter of the stamp", 2, stamp & 0xffff);
             fields.fixed("ms since 1970", 6, stamp >> 16);
         }
-        KeyWriter::Owner { short, life } => {
+        KeyWriter::Owner { short, generation_tag } => {
             fields.short("owner", short);
-            fields.hash("life", life);
+            fields.hash("life", generation_tag);
             fields.varint("counter", stamp);
         }
     }

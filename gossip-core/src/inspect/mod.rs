@@ -16,8 +16,8 @@ pub use messages::name;
 use serde::Serialize;
 
 use crate::seal::Seal;
-use crate::util::hash::{Key, Stamp};
-use crate::wire::{CHECK, Carrier, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
+use crate::util::hash::{ClusterMark, HashKey};
+use crate::wire::{CHECK, Channel, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
 use crate::{Instant, KeyRing, Reject};
 
 /// A message of a datagram or frame.
@@ -48,7 +48,7 @@ pub struct Content {
 #[derive(Debug)]
 pub struct Inspector {
     /// The marks of the cluster and of the swarm with its name, open and signed.
-    stamps: Option<[Stamp; 4]>,
+    stamps: Option<[ClusterMark; 4]>,
     seal: Seal,
 }
 
@@ -58,11 +58,11 @@ impl Inspector {
     pub fn new(cluster: Option<&str>, ring: KeyRing) -> Self {
         let stamps = cluster.map(|name| {
             let [swarm, signed_swarm] =
-                [false, true].map(|is_signed| Key::of_swarm(name, is_signed));
-            [Key::of_cluster(name), Key::of_signed_cluster(name), swarm, signed_swarm]
-                .map(Key::stamp)
+                [false, true].map(|is_signed| HashKey::of_swarm(name, is_signed));
+            [HashKey::of_cluster(name), HashKey::of_signed_cluster(name), swarm, signed_swarm]
+                .map(HashKey::mark)
         });
-        Self { stamps, seal: Seal::new(ring, &[0; 32], b"", Key::new(0, 0), 1) }
+        Self { stamps, seal: Seal::new(ring, &[0; 32], b"", HashKey::new(0, 0), 1) }
     }
 
     /// Returns whether bytes look like a datagram of the cluster, or of any if its name is unknown.
@@ -70,54 +70,54 @@ impl Inspector {
     pub fn fits(&self, bytes: &[u8]) -> bool {
         let is_known =
             bytes.len() >= ENVELOPE + CHECK && [VERSION << 4, SEALED].contains(&bytes[0]);
-        is_known && self.stamp(bytes).is_none_or(|stamp| bytes[1..5] == stamp.tag)
+        is_known && self.mark(bytes).is_none_or(|mark| bytes[1..5] == mark.tag)
     }
 
     /// Reads a datagram.
     #[must_use]
     pub fn datagram(&self, bytes: &[u8]) -> Content {
-        self.read(bytes, &[Carrier::Datagram])
+        self.read(bytes, &[Channel::Datagram])
     }
 
     /// Reads the frame of a request, or the reply to the frame before it.
     #[must_use]
     pub fn frame(&self, bytes: &[u8], before: &[u8]) -> Content {
         let request = before.last_chunk().copied().unwrap_or_default();
-        self.read(bytes, &[Carrier::Request, Carrier::Reply(request)])
+        self.read(bytes, &[Channel::Request, Channel::Reply(request)])
     }
 
-    fn read(&self, bytes: &[u8], carriers: &[Carrier]) -> Content {
+    fn read(&self, bytes: &[u8], channels: &[Channel]) -> Content {
         let mut content = Content::default();
         let refused = self.refused(bytes);
-        let read = content.read(bytes, refused.is_none(), self, carriers);
+        let read = content.read(bytes, refused.is_none(), self, channels);
         content.fault = refused.or(read.err());
         content
     }
 
     /// Returns the marks by which to judge bytes: those with their tag, if any have it.
-    fn stamp(&self, bytes: &[u8]) -> Option<Stamp> {
-        self.stamps?.into_iter().max_by_key(|stamp| bytes.get(1..5) == Some(&stamp.tag))
+    fn mark(&self, bytes: &[u8]) -> Option<ClusterMark> {
+        self.stamps?.into_iter().max_by_key(|mark| bytes.get(1..5) == Some(&mark.tag))
     }
 
     /// Returns why a node of the cluster refuses the marks of these bytes, if it does.
     fn refused(&self, bytes: &[u8]) -> Option<Reject> {
-        let stamp = self.stamp(bytes)?;
+        let mark = self.mark(bytes)?;
         if bytes.first() == Some(&SEALED) {
-            return (bytes.get(1..5) != Some(&stamp.tag)).then_some(Reject::Cluster);
+            return (bytes.get(1..5) != Some(&mark.tag)).then_some(Reject::Cluster);
         }
-        open(bytes, stamp).err()
+        open(bytes, mark).err()
     }
 
     /// Opens the seal of bytes that took one of these ways.
-    fn unseal(&self, bytes: &[u8], carriers: &[Carrier]) -> Result<Vec<u8>, Reject> {
+    fn unseal(&self, bytes: &[u8], channels: &[Channel]) -> Result<Vec<u8>, Reject> {
         let cluster = bytes[1..].first_chunk().copied().ok_or(Reject::TooShort)?;
-        let attempt = |carrier: &Carrier| {
+        let attempt = |channel: &Channel| {
             // A seal opens bytes once.
             let (mut seal, mut bytes) = (self.seal.clone(), bytes.to_vec());
-            let opened = seal.open(Instant::ORIGIN, &mut bytes, cluster, *carrier, 0)?;
+            let opened = seal.open(Instant::ORIGIN, &mut bytes, cluster, *channel, 0)?;
             Ok(opened.messages.to_vec())
         };
-        carriers.iter().map(attempt).reduce(Result::or).unwrap_or(Err(Reject::TooShort))
+        channels.iter().map(attempt).reduce(Result::or).unwrap_or(Err(Reject::TooShort))
     }
 }
 
@@ -127,7 +127,7 @@ impl Content {
         bytes: &[u8],
         is_right: bool,
         inspector: &Inspector,
-        carriers: &[Carrier],
+        channels: &[Channel],
     ) -> Result<(), Reject> {
         let (envelope, rest) = bytes.split_at_checked(ENVELOPE).ok_or(Reject::TooShort)?;
         let (version, flags) = (envelope[0] >> 4, envelope[0] & 15);
@@ -136,7 +136,7 @@ impl Content {
             SEALED => {
                 let len = rest.len().checked_sub(SEAL_MARKS + SEAL_TAG).ok_or(Reject::TooShort)?;
                 self.around.extend(fields::seal(rest, len));
-                messages::read(&inspector.unseal(bytes, carriers)?, &mut self.messages)
+                messages::read(&inspector.unseal(bytes, channels)?, &mut self.messages)
             }
             _ if version != VERSION => Err(Reject::Version(version)),
             _ if flags != 0 => Err(Reject::Flags(flags)),

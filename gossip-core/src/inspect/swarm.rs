@@ -9,7 +9,7 @@ use super::fields::Fields;
 use crate::journal::legacy::Summary;
 use crate::journal::message::OriginName;
 use crate::swarm::wire;
-use crate::swarm::wire::{Ack, Help, Message, NatInfo, Parcel, Peer, Ping, Receipt, Tail};
+use crate::swarm::wire::{Ack, CopyAck, Help, Message, NatInfo, Parcel, Peer, Ping, Tail};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {
@@ -20,7 +20,7 @@ pub(super) fn name(kind: u8) -> Option<&'static str> {
         wire::PUNCH_REQUEST => "swarm punch request",
         wire::PUNCH => "swarm punch",
         wire::COPY => "swarm copy",
-        wire::RECEIPT => "swarm receipt",
+        wire::COPY_ACK => "swarm receipt",
         wire::HAVE => "swarm have",
         wire::ASK => "swarm ask",
         wire::HELP => "swarm help",
@@ -50,7 +50,7 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             member(fields, "target", to);
         }
         Message::Copy(it) => parcel(fields, it),
-        Message::Receipt(Receipt { echo, level, origin: name, sequence, tail }) => {
+        Message::CopyAck(CopyAck { echo, level, origin: name, sequence, tail }) => {
             token(fields, "echo", echo.0);
             fields.fixed("level", 1, level);
             origin(fields, name);
@@ -107,11 +107,11 @@ fn nat_info(
 }
 
 fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {
-    let Parcel { token: own, level, byline, copy: it, signature: _ } = parcel;
+    let Parcel { token: own, level, to_ref, copy: it, signature: _ } = parcel;
     token(fields, "token", own.0);
     fields.fixed("level", 1, level);
-    fields.id("id of the origin", &byline.id);
-    credentials(fields, byline);
+    fields.id("id of the origin", &to_ref.id);
+    credentials(fields, to_ref);
     copy(fields, it, origin);
 }
 
@@ -120,8 +120,12 @@ fn token(fields: &mut Fields<'_>, name: &'static str, token: u64) {
 }
 
 /// Takes a name, which is shown as its position.
-fn member(fields: &mut Fields<'_>, role: &'static str, OriginName { short, life }: OriginName) {
-    fields.fixed(role, 8, format_args!("{:08x}{life:08x}", short.0));
+fn member(
+    fields: &mut Fields<'_>,
+    role: &'static str,
+    OriginName { short, generation_tag }: OriginName,
+) {
+    fields.fixed(role, 8, format_args!("{:08x}{generation_tag:08x}", short.0));
 }
 
 fn origin(fields: &mut Fields<'_>, name: OriginName) {

@@ -26,7 +26,7 @@ pub(crate) struct Author<C = Box<[u8]>> {
 pub(crate) type Generation = (u64, u32);
 
 /// An author on the wire.
-pub(crate) type Byline<'a> = Author<&'a [u8]>;
+pub(crate) type AuthorRef<'a> = Author<&'a [u8]>;
 
 impl Author {
     pub(crate) fn new(id: NodeId, (epoch, nonce): Generation, proofs: Option<&Proofs>) -> Self {
@@ -37,7 +37,7 @@ impl Author {
         Self { id, epoch, nonce, credentials: bytes.collect() }
     }
 
-    pub(crate) fn byline(&self) -> Byline<'_> {
+    pub(crate) fn to_ref(&self) -> AuthorRef<'_> {
         let Self { id, epoch, nonce, ref credentials } = *self;
         Author { id, epoch, nonce, credentials }
     }
@@ -47,7 +47,7 @@ impl Author {
     }
 }
 
-impl Byline<'_> {
+impl AuthorRef<'_> {
     /// The lengths that credentials can have.
     pub(crate) const CREDENTIALS: [usize; 3] = [0, 32, 32 + 64];
 

@@ -15,7 +15,7 @@ use super::origin::Origin;
 use super::verdict::Verdict;
 use super::{Host, Journal, Sender};
 use crate::Instant;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::{Items, Writer};
 
 /// A sum on which all have agreed for a window travels with one in so many pings and acks.
@@ -148,7 +148,8 @@ impl<P: Copy + Eq> Journal<P> {
         self.fill(salt, buckets);
         let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
         // Each answer completes a run of buckets, from another place on.
-        let place = |origin: &Origin| origin.name.life.wrapping_sub(u32::from(salt) << 24);
+        let place =
+            |origin: &Origin| origin.name.generation_tag.wrapping_sub(u32::from(salt) << 24);
         let mut differing: Vec<_> = self.shared().filter(differs).collect();
         let credentials = differing.first()?.author.credentials.len();
         let size = HEAD_BYTES + credentials + if credentials > 0 { PROOF_BYTES } else { 0 };
@@ -172,7 +173,7 @@ impl<P: Copy + Eq> Journal<P> {
             let old = if is_former { Dated::default() } else { origin.old(now, max_age) };
             let (last, old) = (origin.head.aged(now), old.aged(now));
             let (author, is_dropped) =
-                (origin.author.byline(), old.sequence <= origin.left.sequence);
+                (origin.author.to_ref(), old.sequence <= origin.left.sequence);
             let head = Head { author, last, old, is_dropped, proof: &origin.head_proof() };
             writer.put(self.format.heads, &Message::Head(head))
         })
@@ -216,11 +217,11 @@ impl<P: Copy + Eq> Journal<P> {
             self.give_up_dropped(host, name);
         }
         // The next comparison brings a second witness, and a young message may still be on its way.
-        let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.settling();
+        let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
         let wait = match (is_believed, is_overdue) {
             (false, _) => 3 * self.longest_wait(host),
             (true, true) => Duration::ZERO,
-            (true, false) => host.settling(),
+            (true, false) => host.reorder_delay(),
         };
         let has_more = last.sequence > top.max(old.sequence);
         if let Some(want) = self.wants.get_mut(&name).filter(|_| !has_more) {
@@ -241,10 +242,10 @@ impl<P: Copy + Eq> Journal<P> {
 
 /// Returns the hash of a head. The sum has the salt zero.
 pub(crate) fn hash(name: Name, sequence: u64, salt: u8) -> u64 {
-    Key::new(name.position(), sequence).hash(&[salt])
+    HashKey::new(name.position(), sequence).hash(&[salt])
 }
 
 /// Returns the bucket of an origin. Its place among the others is the same for each number of buckets.
 fn bucket_of(name: Name, count: usize) -> usize {
-    ((u64::from(name.life) * count as u64) >> 32) as usize
+    ((u64::from(name.generation_tag) * count as u64) >> 32) as usize
 }

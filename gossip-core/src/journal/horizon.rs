@@ -54,7 +54,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Enters the origin of a copy.
-    pub(crate) fn meet(&mut self, host: &mut impl Host, name: Name, author: Author) {
+    pub(crate) fn insert_origin(&mut self, host: &mut impl Host, name: Name, author: Author) {
         self.make_room(host, true);
         self.window.insert(Origin::new(host.now(), name, author));
     }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 
 use super::message::heads::Aged;
-use super::message::{Copy, Fragment, Have, OriginName, Part, Surplus};
+use super::message::{Fragment, Have, MessageCopy, OriginName, Part, Surplus};
 use super::payload::Shared;
 use super::seen::Mark;
 use super::topic::{Order, Topic};
@@ -62,7 +62,7 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    pub(crate) fn of(copy: &Copy<'_>, now: Instant) -> Self {
+    pub(crate) fn of(copy: &MessageCopy<'_>, now: Instant) -> Self {
         Self {
             sequence: copy.sequence,
             predecessor: before(copy.sequence, copy.predecessor),
@@ -81,8 +81,8 @@ impl Kept {
     }
 
     /// Returns the copy that is sent for it.
-    pub(crate) fn copy(&self, origin: OriginName, now: Instant, part: Part) -> Copy<'_> {
-        Copy {
+    pub(crate) fn copy(&self, origin: OriginName, now: Instant, part: Part) -> MessageCopy<'_> {
+        MessageCopy {
             origin,
             sequence: self.sequence,
             predecessor: if self.predecessor == 0 { 0 } else { self.sequence - self.predecessor },
@@ -119,7 +119,7 @@ impl Kept {
     pub(crate) fn proof(&self, origin: OriginName) -> Vec<u8> {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
-        let copy = Copy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
+        let copy = MessageCopy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
         postcard::to_extend(&(copy, Rest(signature), self.surplus), Vec::new()).unwrap_or_default()
     }
 

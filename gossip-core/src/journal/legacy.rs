@@ -59,7 +59,8 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Returns the name of an origin's newest message that is not on its way any more, and has not expired.
     fn newest(&self, host: &impl Host, origin: &Origin) -> Option<Have> {
-        let old = origin.kept.partition_point(|kept| kept.received + host.settling() <= host.now());
+        let old =
+            origin.kept.partition_point(|kept| kept.received + host.reorder_delay() <= host.now());
         let kept = origin.kept.range(0..old).rev().take(MAX_HELD).find(|kept| !kept.is_held())?;
         let have = kept.have(origin.name, host.now());
         (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
@@ -75,7 +76,7 @@ impl<P: Copy + Eq> Journal<P> {
             }
             named.len() >= most
         };
-        let settled = self.window.arrived_before(host.now().saturating_sub(host.settling()));
+        let settled = self.window.arrived_before(host.now().saturating_sub(host.reorder_delay()));
         let mut recent = self.window.own().into_iter().chain(settled).take(MAX_RECENT);
         recent.any(|origin| name(origin, MAX_NAMED / 2));
         let (before, behind) = self.window.origins().split_at(place);
@@ -103,11 +104,11 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn on_filter(
         &mut self,
         host: &impl Host,
-        has_heads: &mut Option<bool>,
+        supports_heads: &mut Option<bool>,
         Summary { max_age, salt, bits }: Summary<'_>,
         max: usize,
     ) -> SmallVec<[Have; MAX_NAMED]> {
-        if *has_heads.get_or_insert(false) {
+        if *supports_heads.get_or_insert(false) {
             // It has yet to see a sum of this member.
             self.expect_differences(host.now());
             return SmallVec::new();
@@ -127,7 +128,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Waives what an origin had dropped before the first copy that arrived, if `no_head_comes` to tell its age.
-    pub(crate) fn waive_dropped(
+    pub(crate) fn skip_dropped(
         &mut self,
         host: &mut impl Host,
         name: Name,

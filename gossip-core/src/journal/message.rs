@@ -13,7 +13,7 @@ use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::signed::Signature;
 use crate::wire::kind::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
-use crate::wire::{Bytes, Items, Reader, Unread, Writer, take};
+use crate::wire::{Bytes, Items, ReadError, Reader, Writer, take};
 
 const FIFO: u8 = 1;
 const FRAGMENT: u8 = 2;
@@ -32,8 +32,8 @@ pub(crate) const MAX_SEQUENCE: u64 = 1 << 62;
 /// A message of broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message<'a> {
-    Copy(Copy<'a>),
-    Received(Items<'a, { Receipt::SIZE }>, Load),
+    Copy(MessageCopy<'a>),
+    Received(Items<'a, { CopyAck::SIZE }>, Load),
     Have(Items<'a, { Have::SIZE }>),
     Ask(Asks<'a>),
     StabilityCheck(StabilityCheck<'a>),
@@ -42,12 +42,12 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
-            COPY => Copy::read(body).map(Self::Copy).ok_or(Unread::Malformed),
+            COPY => MessageCopy::read(body).map(Self::Copy).ok_or(ReadError::Malformed),
             RECEIVED => {
                 let mut reader = Reader(body);
-                let items = reader.value().ok_or(Unread::Malformed)?;
+                let items = reader.value().ok_or(ReadError::Malformed)?;
                 Ok(Self::Received(items, Load(reader.byte().unwrap_or(0))))
             }
             HAVE => take(body).map(Self::Have),
@@ -55,7 +55,7 @@ impl<'a> Message<'a> {
             STABILITY_CHECK => take(body).map(Self::StabilityCheck),
             STABILITY_ANSWER => take(body).map(Self::StabilityAnswer),
             HEADS => heads::Message::read(body).map(Self::Heads),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }
@@ -66,14 +66,14 @@ pub(crate) struct OriginName {
     pub(crate) short: ShortId,
     /// The target tag of the life.
     #[serde(with = "postcard::fixint::le")]
-    pub(crate) life: u32,
+    pub(crate) generation_tag: u32,
 }
 
 impl OriginName {
     /// Returns all of its bits. In a swarm they are the place of a member among all others.
     #[inline]
     pub(crate) fn position(self) -> u64 {
-        u64::from(self.short.0) << 32 | u64::from(self.life)
+        u64::from(self.short.0) << 32 | u64::from(self.generation_tag)
     }
 }
 
@@ -205,7 +205,7 @@ impl Serialize for Surplus {
 
 /// A copy of a message, or of a fragment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Copy<'a> {
+pub(crate) struct MessageCopy<'a> {
     pub(crate) origin: OriginName,
     pub(crate) sequence: u64,
     /// The number of messages of the origin back to the one before on this topic, or zero if there is
@@ -224,7 +224,7 @@ pub(crate) struct Copy<'a> {
     pub(crate) surplus: Surplus,
 }
 
-impl<'a> Copy<'a> {
+impl<'a> MessageCopy<'a> {
     /// Bytes of the longest copy, besides the payload.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 1 + 3 * 9 + 5 + 1 + 4 + (9 + 3 + 3) + 8 + 3 + 2 * 9;
 
@@ -237,7 +237,8 @@ impl<'a> Copy<'a> {
     pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
         let flags = reader.byte()?;
         let has = |flag: u8| flags & flag != 0;
-        let origin = OriginName { short: ShortId(reader.fixed32()?), life: reader.fixed32()? };
+        let origin =
+            OriginName { short: ShortId(reader.fixed32()?), generation_tag: reader.fixed32()? };
         let sequence = reader.varint().filter(|sequence| (1..=MAX_SEQUENCE).contains(sequence))?;
         let mut distance = || reader.varint().filter(|distance| *distance < sequence);
         let (predecessor, recent) = (distance()?, distance()?);
@@ -288,8 +289,8 @@ impl<'a> Copy<'a> {
         let Self { sequence, predecessor, recent, topic, .. } = *self;
         let fragment = self.fragment.map(|part| (part.distance, part.index, part.count));
         let is_ordered = self.order == Order::Fifo;
-        let life = self.origin.life.to_le_bytes();
-        (life, sequence, predecessor, recent, is_ordered, topic, fragment)
+        let generation_tag = self.origin.generation_tag.to_le_bytes();
+        (generation_tag, sequence, predecessor, recent, is_ordered, topic, fragment)
     }
 
     fn flags(&self) -> u8 {
@@ -302,10 +303,10 @@ impl<'a> Copy<'a> {
     }
 }
 
-impl Serialize for Copy<'_> {
+impl Serialize for MessageCopy<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut tuple = serializer.serialize_tuple(6)?;
-        let origin = (self.origin.short, self.origin.life.to_le_bytes());
+        let origin = (self.origin.short, self.origin.generation_tag.to_le_bytes());
         tuple.serialize_element(&(self.flags(), origin))?;
         tuple.serialize_element(&(self.sequence, self.predecessor, self.recent))?;
         tuple.serialize_element(&(self.age, self.hops, self.topic))?;
@@ -322,16 +323,16 @@ impl Serialize for Copy<'_> {
 
 /// The acknowledgement of a copy that was pushed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Receipt {
+pub(crate) struct CopyAck {
     pub(crate) origin: ShortId,
     /// The lower half of the sequence number.
     pub(crate) sequence: u32,
 }
 
 /// Receipts for one member.
-pub(crate) type Receipts = SmallVec<[Receipt; 2]>;
+pub(crate) type CopyAcks = SmallVec<[CopyAck; 2]>;
 
-impl Receipt {
+impl CopyAck {
     pub(crate) const SIZE: usize = 8;
 
     pub(crate) fn id(self) -> PacketId {
@@ -367,7 +368,7 @@ impl Have {
     pub(crate) const SIZE: usize = 22;
 
     /// Returns whether an origin can have such numbers.
-    pub(crate) fn is_sound(self) -> bool {
+    pub(crate) fn is_valid(self) -> bool {
         (self.count.into()..=MAX_SEQUENCE).contains(&self.high)
     }
 
@@ -434,9 +435,9 @@ pub(crate) struct Asks<'a> {
 }
 
 impl<'a> Asks<'a> {
-    pub(crate) fn read(body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
         let mut reader = Reader(body);
-        Ok(Self { items: reader.value().ok_or(Unread::Malformed)?, max_age: reader.varint32() })
+        Ok(Self { items: reader.value().ok_or(ReadError::Malformed)?, max_age: reader.varint32() })
     }
 
     pub(crate) fn iter(self) -> impl Iterator<Item = Ask> {
@@ -472,12 +473,12 @@ pub(crate) struct StabilityAnswer<'a> {
 
 fn read_origin(reader: &mut Reader<'_>) -> OriginName {
     let mut word = || reader.fixed32().unwrap_or(0);
-    OriginName { short: ShortId(word()), life: word() }
+    OriginName { short: ShortId(word()), generation_tag: word() }
 }
 
 fn write_origin(bytes: &mut [u8], origin: OriginName) {
     bytes[..4].copy_from_slice(&origin.short.0.to_le_bytes());
-    bytes[4..8].copy_from_slice(&origin.life.to_le_bytes());
+    bytes[4..8].copy_from_slice(&origin.generation_tag.to_le_bytes());
 }
 
 /// Appends a message of items of `N` bytes each: as many of the first ones as fit. Returns their number.

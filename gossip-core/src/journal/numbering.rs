@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::kept::Kept;
-use super::message::{Copy, Fragment, Part, Surplus};
+use super::message::{Fragment, MessageCopy, Part, Surplus};
 use super::origin::Origin;
 use super::seen::Mark;
 use super::topic::{Order, Topic};
@@ -12,7 +12,7 @@ use crate::Instant;
 
 /// What all fragments of a message have in common.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Heading {
+pub(crate) struct MessageHeader {
     pub(crate) topic: Topic,
     pub(crate) order: Order,
     /// The last sequence number of the message before on this topic, or zero.
@@ -22,7 +22,7 @@ pub(crate) struct Heading {
 /// A message of one datagram, or a fragment, before it has a number.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Piece<'a> {
-    pub(crate) heading: Heading,
+    pub(crate) header: MessageHeader,
     pub(crate) fragment: Option<Fragment>,
     pub(crate) payload: &'a [u8],
 }
@@ -50,8 +50,9 @@ impl Numbering {
         (since, now): (Instant, Instant),
         ours: &mut Origin,
         piece: Piece<'a>,
-    ) -> Copy<'a> {
-        let Piece { heading: Heading { topic, order, predecessor }, fragment, payload } = piece;
+    ) -> MessageCopy<'a> {
+        let Piece { header: MessageHeader { topic, order, predecessor }, fragment, payload } =
+            piece;
         ours.active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
@@ -61,7 +62,7 @@ impl Numbering {
         ours.seen.insert(now, mark);
         let old = ours.kept.partition_point(|kept| kept.received < since);
         let first = ours.kept.get(old).map_or(mark, Kept::mark);
-        Copy {
+        MessageCopy {
             origin: ours.name,
             sequence,
             predecessor: if predecessor == 0 { 0 } else { sequence - predecessor },
@@ -81,7 +82,7 @@ impl Numbering {
 /// A payload that leaves in fragments.
 #[derive(Clone, Debug)]
 pub(crate) struct Large {
-    pub(crate) heading: Heading,
+    pub(crate) header: MessageHeader,
     pub(crate) payload: Box<[u8]>,
     /// The sequence number of the first fragment.
     pub(crate) base: u64,
@@ -95,24 +96,24 @@ pub(crate) struct Large {
 impl Large {
     /// Cuts a payload into fragments of `size` bytes, of which the first takes the next number.
     pub(crate) fn new(
-        heading: Heading,
+        header: MessageHeader,
         payload: &[u8],
         size: usize,
         numbering: &Numbering,
     ) -> Self {
         let count = payload.len().div_ceil(size) as u32;
         let (payload, base) = (payload.into(), numbering.last + 1);
-        Self { heading, payload, base, sent: 0, count, sent_at: Instant::ORIGIN }
+        Self { header, payload, base, sent: 0, count, sent_at: Instant::ORIGIN }
     }
 
     /// Takes the fragment for the next number.
     pub(crate) fn next(&mut self, now: Instant, size: usize, numbering: &Numbering) -> Piece<'_> {
-        let Self { heading, sent: index, count, .. } = *self;
+        let Self { header, sent: index, count, .. } = *self;
         (self.sent, self.sent_at) = (index + 1, now);
         let fragment = Fragment { distance: numbering.last + 1 - self.base, index, count };
         let from = index as usize * size;
         let payload = &self.payload[from..self.payload.len().min(from + size)];
-        Piece { heading, fragment: Some(fragment), payload }
+        Piece { header, fragment: Some(fragment), payload }
     }
 
     /// Returns when the next fragment has to leave whatever the load. Members drop a payload that has stopped growing

@@ -80,7 +80,7 @@ impl<P: Copy> Want<P> {
     }
 
     /// Returns whether the search waits for a second word on an age.
-    pub(crate) fn is_in_doubt(&self) -> bool {
+    pub(crate) fn is_age_unconfirmed(&self) -> bool {
         self.witness.is_some()
     }
 }
@@ -129,7 +129,7 @@ impl<P: Copy + Eq> Journal<P> {
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
         let is_new = newest.is_some_and(|(_, noticed)| noticed == host.now());
         let is_known = self.wants.get(&name).is_some_and(|want| want.hearsay == 0);
-        let wait = if is_known && !is_new { self.longest_wait(host) } else { host.settling() };
+        let wait = if is_known && !is_new { self.longest_wait(host) } else { host.reorder_delay() };
         let Some(want) = self.seek(host, name, from, wait) else { return };
         want.hearsay = 0;
         if sequence <= want.asked.last {
@@ -147,7 +147,7 @@ impl<P: Copy + Eq> Journal<P> {
         from: Option<P>,
         wait: Duration,
     ) -> Option<Draft> {
-        let want = self.seek(host, name, from, wait.max(host.settling()))?;
+        let want = self.seek(host, name, from, wait.max(host.reorder_delay()))?;
         // A peer whose verdict is in doubt would only repeat it.
         let is_doubted = want.witness.is_some_and(|(witness, _)| Some(witness) == from);
         let is_due =

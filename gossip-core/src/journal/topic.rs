@@ -4,7 +4,7 @@ use core::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// A topic: the name of a stream of messages to all members, as a hash of four bytes.
 ///
@@ -20,7 +20,7 @@ impl Topic {
     /// Returns the topic with this name.
     #[must_use]
     pub fn new(name: &str) -> Self {
-        Self((Key::new(0, 2).hash(name.as_bytes()) as u32).max(1))
+        Self((HashKey::new(0, 2).hash(name.as_bytes()) as u32).max(1))
     }
 }
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use super::kept::{Dated, published_at};
-use super::message::{Copy as MessageCopy, OriginName as Name};
+use super::message::{MessageCopy, OriginName as Name};
 use super::{Host, Journal};
 
 /// The member from which a copy or a head came.

@@ -8,7 +8,7 @@ use super::message::{HistoryPage, KeyRecord, Piece, Value, WallClock};
 use super::store::history::Extent;
 use crate::member::Table;
 use crate::transport::draft::KeysDraft;
-use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
+use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
 use crate::wire::kind::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT};
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
 use crate::{Address, Instant};
@@ -83,7 +83,7 @@ fn page<'a, A>(
 
 /// Returns whether the versions are those of an owner that lives, and corrects others itself.
 fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
-    let owner = if of.is_shared { None } else { table.of_life(of.writer, of.life) };
+    let owner = if of.is_shared { None } else { table.of_generation(of.writer, of.generation_tag) };
     owner.is_some_and(|owner| owner.status().is_live())
 }
 
@@ -95,7 +95,7 @@ pub(super) fn write_clock<A>(
 ) -> bool {
     let clock = &cx.store.clock;
     let stamp = Some(clock.reading(cx.now));
-    let stamp = Reading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
+    let stamp = ClockReading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
     clock.wall(cx.now).is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks, stamp }))
 }
 

@@ -17,7 +17,7 @@ use crate::replica::Set;
 use crate::signed::Signature;
 use crate::transport::draft::{KeysDraft, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
-use crate::wire::keys::{PieceWant, Place, Reading, Sequence};
+use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
@@ -37,7 +37,7 @@ impl ReplicatedKeys {
                     KeyRecord::take(&mut rest).and_then(|_| rest.array())
                 };
                 if !base.is_signed()
-                    || !source.has_lied && self.is_proven_key(base, &record, signature)
+                    || !source.has_forged && self.is_proven_key(base, &record, signature)
                 {
                     self.on_key(base, &record, source, reply);
                 }
@@ -56,7 +56,11 @@ impl ReplicatedKeys {
     }
 
     /// Moves the hybrid clock to the reading of a peer. A newcomer repeats the writes that it made without knowing it.
-    pub(crate) fn on_reading<A: Address>(&mut self, base: &mut Membership<A>, reading: Reading) {
+    pub(crate) fn on_reading<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        reading: ClockReading,
+    ) {
         let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(base, stamp)) else { return };
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         self.store.clock.see(now, stamp);
@@ -79,16 +83,18 @@ impl ReplicatedKeys {
     ) {
         let holder = match record.writer {
             KeyWriter::Last { short, .. } => Holder::Last(short),
-            KeyWriter::Owner { short, life } => match self.owner(base, short, life) {
-                Some(id) => Holder::Owner(id),
-                None => {
-                    base.state.stats.keys.ownerless += 1;
-                    if short != base.state.table.local().short {
-                        reply.want_owner(short);
+            KeyWriter::Owner { short, generation_tag } => {
+                match self.owner(base, short, generation_tag) {
+                    Some(id) => Holder::Owner(id),
+                    None => {
+                        base.state.stats.keys.ownerless += 1;
+                        if short != base.state.table.local().short {
+                            reply.want_owner(short);
+                        }
+                        return;
                     }
-                    return;
                 }
-            },
+            }
         };
         self.merge_key(base, holder, record, source, reply);
         self.on_swept_record(base, source.member, holder, record);
@@ -141,7 +147,8 @@ impl ReplicatedKeys {
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         let is_ahead = self.store.clock.is_ahead(now, stamp, drift);
         if is_ahead && self.old_peers.0 <= now {
-            let has_old = base.state.table.live().any(|slot| !slot.member.claim.knows_histories());
+            let has_old =
+                base.state.table.live().any(|slot| !slot.member.claim.supports_histories());
             self.old_peers = (now + Duration::from_secs(1), has_old);
         }
         is_ahead && self.old_peers.1
@@ -250,9 +257,9 @@ impl ReplicatedKeys {
         &self,
         base: &Membership<A>,
         short: crate::id::ShortId,
-        life: u32,
+        generation_tag: u32,
     ) -> Option<NodeId> {
-        let owner = base.state.table.of_life(short, life);
+        let owner = base.state.table.of_generation(short, generation_tag);
         let owner = owner.filter(|member| member.status() != Status::Left);
         owner.map(|member| member.id)
     }
@@ -312,8 +319,8 @@ impl ReplicatedKeys {
         let table = &base.state.table;
         let shown = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
         let owner = shown.filter(|member| member.status() != Status::Left);
-        let life = owner.map(|member| table.target_tag(&id, member.incarnation()));
-        if self.store.void(id, life) {
+        let generation_tag = owner.map(|member| table.target_tag(&id, member.incarnation()));
+        if self.store.void(id, generation_tag) {
             self.on_keys_changed(base);
             base.emit(Event::Key(KeyEvent::Voided { owner: id }));
         }
@@ -323,8 +330,8 @@ impl ReplicatedKeys {
     /// versions. The member removes those that it has no more.
     pub(crate) fn trust_owner<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
         let Some(slot) = base.state.table.get(id) else { return };
-        let life = base.state.table.target_tag(id, slot.member.incarnation());
-        let owner = KeyWriter::Owner { short: slot.short, life };
+        let generation_tag = base.state.table.target_tag(id, slot.member.incarnation());
+        let owner = KeyWriter::Owner { short: slot.short, generation_tag };
         self.store.history.forget(owner.sequence());
     }
 

@@ -8,7 +8,7 @@ use super::context::StoreContext;
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::State;
-use crate::wire::keys::Reading;
+use crate::wire::keys::ClockReading;
 use crate::{Address, NodeId};
 
 impl ReplicatedKeys {
@@ -16,7 +16,7 @@ impl ReplicatedKeys {
         &mut self,
         base: &mut Membership<A>,
         seed: NodeId,
-        stamp: Reading,
+        stamp: ClockReading,
     ) {
         if base.state.table.is_outside(&seed, Group::Keys) {
             self.rejoin_at.get_or_insert(base.state.now);

@@ -7,9 +7,9 @@ use super::store::sequence::KeyWriter;
 use crate::MAX_KEY;
 use crate::id::ShortId;
 use crate::replica::Want;
-use crate::wire::keys::{PieceWant, Place, Reading};
+use crate::wire::keys::{ClockReading, PieceWant, Place};
 use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
-use crate::wire::{Bytes, Reader, Rest, Unread, take};
+use crate::wire::{Bytes, ReadError, Reader, Rest, take};
 
 const SHARED: u8 = 1;
 const DELETED: u8 = 2;
@@ -30,15 +30,15 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
-            KEY => KeyRecord::read(body).map(Self::Key).ok_or(Unread::Malformed),
+            KEY => KeyRecord::read(body).map(Self::Key).ok_or(ReadError::Malformed),
             KEY_WANT => take(body).map(Self::Want),
             HISTORY => take(body).map(Self::History),
-            CLOCK => WallClock::read(body).map(Self::Clock).ok_or(Unread::Malformed),
+            CLOCK => WallClock::read(body).map(Self::Clock).ok_or(ReadError::Malformed),
             PIECE_WANT => take(body).map(Self::PieceWant),
-            PIECE => Piece::read(body).map(Self::Piece).ok_or(Unread::Malformed),
-            _ => Err(Unread::Unknown),
+            PIECE => Piece::read(body).map(Self::Piece).ok_or(ReadError::Malformed),
+            _ => Err(ReadError::Unknown),
         }
     }
 }
@@ -104,14 +104,14 @@ pub(crate) struct WallClock {
     /// Whether the sender asks for the clock of the receiver.
     pub(crate) asks: bool,
     /// The reading of its hybrid clock, if that is ahead.
-    pub(crate) stamp: Reading,
+    pub(crate) stamp: ClockReading,
 }
 
 impl WallClock {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
         let (millis, asks) = (reader.varint()?, reader.flag()?);
-        Some(Self { millis, asks, stamp: Reading::take(&mut reader) })
+        Some(Self { millis, asks, stamp: ClockReading::take(&mut reader) })
     }
 }
 
@@ -184,7 +184,7 @@ impl<'a> KeyRecord<'a> {
         let (writer, stamp) = if has(SHARED) {
             (KeyWriter::Last { short, counts: has(COUNTED) }, u64::from_le_bytes(reader.array()?))
         } else {
-            (KeyWriter::Owner { short, life: reader.fixed32()? }, reader.varint()?)
+            (KeyWriter::Owner { short, generation_tag: reader.fixed32()? }, reader.varint()?)
         };
         let ttl = if has(TTL) { Some(reader.varint32()?) } else { None };
         let len = usize::try_from(reader.varint()?).ok()?;
@@ -208,7 +208,13 @@ impl<'a> KeyRecord<'a> {
 
     /// Returns the fields that the owner signs with the value.
     pub(crate) fn signed(&self) -> impl Serialize {
-        (self.writer.life().to_le_bytes(), self.stamp, self.deleted, self.ttl, Bytes(self.key))
+        (
+            self.writer.generation().to_le_bytes(),
+            self.stamp,
+            self.deleted,
+            self.ttl,
+            Bytes(self.key),
+        )
     }
 
     fn flags(&self) -> u8 {
@@ -227,8 +233,8 @@ impl Serialize for KeyRecord<'_> {
         let mut tuple = serializer.serialize_tuple(8)?;
         tuple.serialize_element(&(self.round, self.age, self.flags(), self.writer.short()))?;
         match self.writer {
-            KeyWriter::Owner { life, .. } => {
-                tuple.serialize_element(&life.to_le_bytes())?;
+            KeyWriter::Owner { generation_tag, .. } => {
+                tuple.serialize_element(&generation_tag.to_le_bytes())?;
                 tuple.serialize_element(&self.stamp)?;
             }
             KeyWriter::Last { .. } => tuple.serialize_element(&self.stamp.to_le_bytes())?,

@@ -47,7 +47,7 @@ use crate::transport::draft::Draft;
 use crate::transport::requests::RequestKind;
 use crate::transport::source::{Reply, Source};
 use crate::wire::kind::{REPAIR_KINDS, RUMOR_KINDS, group};
-use crate::wire::{Unread, Writer};
+use crate::wire::{ReadError, Writer};
 use crate::{Address, Instant, NodeId, Status, time};
 
 /// The replicated keys of one node.
@@ -72,8 +72,12 @@ impl ReplicatedKeys {
     pub(crate) fn new<A: Address>(state: &State<A>, entropy: &[u8; 32], name: ShortId) -> Self {
         let State { now, ref config, ref table, .. } = *state;
         let own = table.local();
-        let writer =
-            OwnWriter { id: own.member.id, short: own.short, life: table.local_tag(), name };
+        let writer = OwnWriter {
+            id: own.member.id,
+            short: own.short,
+            generation_tag: table.local_tag(),
+            name,
+        };
         Self {
             store: Store::new(config, writer, table.cluster, table.secret),
             replication: Replication::new(entropy, Set::Keys),
@@ -113,7 +117,7 @@ impl ReplicatedKeys {
 }
 
 impl<A: Address> Protocol<A> for ReplicatedKeys {
-    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread> {
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError> {
         match group(kind) {
             RUMOR_KINDS => RumorMessage::read(kind, body).map(drop),
             REPAIR_KINDS => RepairMessage::read(kind, body).map(drop),

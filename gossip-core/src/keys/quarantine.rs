@@ -80,7 +80,7 @@ impl ReplicatedKeys {
         {
             let member = member.id;
             if restored.is_released {
-                base.cx().compare(member);
+                base.cx().compare_digests(member);
             }
             return;
         }

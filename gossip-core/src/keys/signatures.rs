@@ -18,8 +18,8 @@ impl ReplicatedKeys {
         record: &KeyRecord<'_>,
         signature: impl FnOnce() -> Option<Signature>,
     ) -> bool {
-        let KeyWriter::Owner { short, life } = record.writer else { return true };
-        let Some(owner) = self.owner(base, short, life) else { return true };
+        let KeyWriter::Owner { short, generation_tag } = record.writer else { return true };
+        let Some(owner) = self.owner(base, short, generation_tag) else { return true };
         let Value::Whole(value) = record.value else { return owner != base.local_id() };
         if self.store.knows(Holder::Owner(owner), record) {
             return true;

@@ -17,7 +17,8 @@ impl World {
     pub(crate) fn new(config: Config, peers: u32) -> Self {
         let base = testing::World::new(config, peers);
         let (table, own) = (&base.table, base.table.local());
-        let writer = OwnWriter { id: own.member.id, short: own.short, life: 1, name: ShortId(1) };
+        let writer =
+            OwnWriter { id: own.member.id, short: own.short, generation_tag: 1, name: ShortId(1) };
         Self { store: Store::new(&base.config, writer, table.cluster, table.secret), base }
     }
 

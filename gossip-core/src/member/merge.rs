@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::message::Record;
 use super::record::Merged;
 use super::{Accusation, Changes, Claim, Level, Member, Meta, Phase, Status, Table};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Address, Incarnation, Instant, NodeId};
 
 /// Maximum number of members with the same short id. By chance not even three members share one.
@@ -168,7 +168,7 @@ impl<A: Address> Table<A> {
         self.forget_remembered();
         let short = self.cluster.short(&id);
         let full = self.records.is_full();
-        if full || self.records.count_same(short) >= MAX_SAME_SHORT {
+        if full || self.records.count_by_short(short) >= MAX_SAME_SHORT {
             if full {
                 self.records.overflow();
             }
@@ -260,7 +260,7 @@ impl<A: Address> Table<A> {
 /// Returns the hash of the parts of a record that become equal on all nodes: the claim, and whether
 /// an accusation ended it or an application forgot it. Other nodes may not know an accusation that
 /// has no effect here. The hash is never zero, because zero means that the member has no share.
-fn share<A: Address>(cluster: Key, member: &Member<A>) -> u64 {
+fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
     let status = member.status();
     let dead =
         status == Status::Dead || (status == Status::Left && member.claim.phase != Phase::Left);
@@ -281,7 +281,7 @@ fn is_news<A: Address>(before: Option<(Incarnation, Level)>, member: &Member<A>)
 
 /// Returns the version in an advert: 16 bits that change with the record, except with the accusers.
 /// An accusation without effect does not count, since it does not spread.
-pub(super) fn version<A>(cluster: Key, member: &Member<A>) -> u16 {
+pub(super) fn version<A>(cluster: HashKey, member: &Member<A>) -> u16 {
     let has_left = member.claim.phase == Phase::Left;
     let has_effect = |accusation: &&Accusation| {
         accusation.incarnation == member.claim.incarnation

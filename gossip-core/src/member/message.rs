@@ -7,7 +7,7 @@ use super::{Accusation, Claim, Level, Member, Phase, Slot, Table};
 use crate::id::Epoch;
 use crate::replica::Want;
 use crate::wire::kind::{RECORD, WANT, WIDE_RECORD};
-use crate::wire::{Reader, Rest, Unread, Writer, take};
+use crate::wire::{ReadError, Reader, Rest, Writer, take};
 use crate::{Address, Incarnation, Instant, MAX_ADDRESS, MAX_META, NodeId};
 
 /// A message about records.
@@ -18,13 +18,13 @@ pub(crate) enum Message<'a, A> {
 }
 
 impl<'a, A: Address> Message<'a, A> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
-            RECORD => Record::read(body).map(Self::Record).ok_or(Unread::Malformed),
+            RECORD => Record::read(body).map(Self::Record).ok_or(ReadError::Malformed),
             // Its address may have a form of a later version, which harms nothing else in the datagram.
-            WIDE_RECORD => Record::read_wide(body).map(Self::Record).ok_or(Unread::Unknown),
+            WIDE_RECORD => Record::read_wide(body).map(Self::Record).ok_or(ReadError::Unknown),
             WANT => take(body).map(Self::Want),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Member, NodeId};
 
 /// Usual number of members that are put in order first. Each further batch is twice as large.
@@ -14,11 +14,11 @@ const EARLY: u64 = u64::MAX / 8;
 
 /// The scores of all members for one key.
 #[derive(Clone, Copy)]
-pub(crate) struct Scores(Key);
+pub(crate) struct Scores(HashKey);
 
 impl Scores {
     pub(crate) fn of(key: &[u8]) -> Self {
-        Self(Key::of_bytes(key))
+        Self(HashKey::of_bytes(key))
     }
 
     /// Returns the score of a member. The greatest comes first.

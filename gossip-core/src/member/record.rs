@@ -67,7 +67,7 @@ impl<A: Ord> Claim<A, Meta> {
     /// change is set if the other claim only takes back that the member leaves.
     fn changes<N: AsRef<[u8]>>(&self, to: &Claim<A, N>) -> Option<Changes> {
         let changes = Changes {
-            restarted: self.incarnation.life() != to.incarnation.life(),
+            restarted: self.incarnation.generation() != to.incarnation.generation(),
             address: self.address != to.address,
             meta: self.meta.as_slice() != to.meta.as_ref(),
             leaving: self.phase != to.phase && to.phase == Phase::Leaving,
@@ -88,13 +88,13 @@ impl<A, M> Claim<A, M> {
     }
 
     /// Returns whether the member answers stability checks, as all do from the minor version 1 on.
-    pub(crate) fn hears_stability_checks(&self) -> bool {
+    pub(crate) fn answers_stability_checks(&self) -> bool {
         self.versions[1] >= 1
     }
 
     /// Returns whether the member remembers which versions of keys it has seen, as all do from the minor
     /// version 1 on. Earlier ones also refuse the stamps of clocks that are ahead.
-    pub(crate) fn knows_histories(&self) -> bool {
+    pub(crate) fn supports_histories(&self) -> bool {
         self.versions[1] >= 1
     }
 
@@ -105,7 +105,7 @@ impl<A, M> Claim<A, M> {
     }
 
     /// Returns whether the member compares the heads of publishers, as all do from the minor version 2 on.
-    pub(crate) fn has_heads(&self) -> bool {
+    pub(crate) fn supports_heads(&self) -> bool {
         self.versions[1] >= 2
     }
 
@@ -117,13 +117,13 @@ impl<A, M> Claim<A, M> {
 
     /// Returns whether the member passes messages on by zones, and hides the key of their round trips, as all do from
     /// the minor version 1 on.
-    pub(crate) fn knows_zones(&self) -> bool {
+    pub(crate) fn supports_zones(&self) -> bool {
         self.versions[1] >= 1
     }
 
     /// Returns whether the member knows which key others hold that announce none, as all do from the minor version 1
     /// on. Earlier ones would list them as lacking every key.
-    pub(crate) fn understands_silence(&self) -> bool {
+    pub(crate) fn supports_implicit_keyring(&self) -> bool {
         self.versions[1] >= 1
     }
 }
@@ -277,7 +277,7 @@ impl<A> Member<A> {
         let claim = &self.claim;
         let accusation = self.accusation.as_deref();
         let dead_in_this_life = accusation.is_some_and(|a| {
-            a.level >= Level::Dead && a.incarnation.life() == claim.incarnation.life()
+            a.level >= Level::Dead && a.incarnation.generation() == claim.incarnation.generation()
         });
         let accused = accusation.filter(|a| a.incarnation == claim.incarnation).map(|a| a.level);
         match (claim.phase, accused) {

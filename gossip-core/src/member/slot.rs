@@ -107,7 +107,7 @@ impl<A> Slot<A> {
     pub(super) fn on_claim(&mut self, now: Instant, before: Status, known: Incarnation) {
         let claim = &self.member.claim;
         let accused = matches!(before, Status::Suspect | Status::Dead);
-        if claim.incarnation.life() != known.life() {
+        if claim.incarnation.generation() != known.generation() {
             self.refutations = 0;
         } else if accused && claim.incarnation > known && claim.phase != Phase::Left {
             self.refutations = MAX_REFUTATIONS.min(self.refutations(now) + 1);

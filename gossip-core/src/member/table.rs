@@ -13,7 +13,7 @@ use crate::id::ShortId;
 use crate::replica::{Records, grow, only};
 use crate::signed::BoxedProofs;
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 
 /// The slot of this node.
@@ -42,8 +42,8 @@ pub(crate) struct Table<A> {
     remembered: VecDeque<NodeId>,
     /// When each of those expires, and later when the table forgets it.
     pub(super) expiry: Deadlines<NodeId>,
-    pub(crate) cluster: Key,
-    pub(crate) secret: Key,
+    pub(crate) cluster: HashKey,
+    pub(crate) secret: HashKey,
     /// Target tag of pings for this node.
     local_tag: u32,
     pub(super) retention: Duration,
@@ -54,7 +54,7 @@ pub(crate) struct Table<A> {
 }
 
 impl<A: Address> Table<A> {
-    pub(crate) fn new(own: Member<A>, config: &Config, cluster: Key, secret: Key) -> Self {
+    pub(crate) fn new(own: Member<A>, config: &Config, cluster: HashKey, secret: HashKey) -> Self {
         let mut table = Self {
             records: Records::new(config.members.max as usize),
             focus: LOCAL,
@@ -220,10 +220,10 @@ impl<A: Address> Table<A> {
     }
 
     /// Returns the member with this short id that now lives this life, if the application sees it.
-    pub(crate) fn of_life(&self, short: ShortId, life: u32) -> Option<&Member<A>> {
+    pub(crate) fn of_generation(&self, short: ShortId, generation_tag: u32) -> Option<&Member<A>> {
         let shown = self.records.all_by_short(short).filter(|slot| !slot.is_hidden());
         let mut members = shown.map(|slot| &slot.member);
-        members.find(|member| self.target_tag(&member.id, member.incarnation()) == life)
+        members.find(|member| self.target_tag(&member.id, member.incarnation()) == generation_tag)
     }
 
     /// Returns the member with this short id, if it is the only one.

@@ -9,7 +9,7 @@ use super::*;
 use crate::id::ShortId;
 use crate::membership::testing::in_order;
 use crate::replica::{Advert, Entry, View};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::{Config, Epoch, Incarnation, Instant, NodeId};
 
@@ -23,7 +23,7 @@ fn claim(epoch: u64, number: u32, phase: Phase, address: u32) -> Claim<u32, Meta
 fn table(config: &Config) -> Table<u32> {
     let own =
         Member { id: NodeId::from_u128(1_000), claim: claim(1, 0, Phase::Up, 0), accusation: None };
-    Table::new(own, config, Key::of_cluster("test"), Key::new(1, 2))
+    Table::new(own, config, HashKey::of_cluster("test"), HashKey::new(1, 2))
 }
 
 /// A record to merge: id, claim and accusation.
@@ -251,14 +251,15 @@ fn memory_of_forgotten_members_gives_way_to_others() {
 fn news_of(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let config = Config::lan();
     let [mut accused, mut merged] = [table(&config), table(&config)];
-    let life = |number| claim(1, number, Phase::Up, 1);
+    let generation_tag = |number| claim(1, number, Phase::Up, 1);
     for table in [&mut accused, &mut merged] {
-        learn(table, &(7, life(0), None));
+        learn(table, &(7, generation_tag(0), None));
     }
     let news = accusations.iter().map(|&(number, level, accuser)| {
-        let accusation = Accusation::new(life(number).incarnation, level, ShortId(accuser));
+        let accusation =
+            Accusation::new(generation_tag(number).incarnation, level, ShortId(accuser));
         let outcome = accused.accuse(NOW, &NodeId::from_u128(7), &accusation);
-        assert_eq!(learn(&mut merged, &(7, life(0), Some(accusation))), outcome);
+        assert_eq!(learn(&mut merged, &(7, generation_tag(0), Some(accusation))), outcome);
         match outcome {
             Merge::Changed(change) => Some(change.news),
             _ => None,

@@ -54,7 +54,7 @@ impl<A: Address> Table<A> {
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
             let place = match member.status().is_live() {
-                true if member.claim.knows_zones() => Place::In(self.label(member)),
+                true if member.claim.supports_zones() => Place::In(self.label(member)),
                 true => Place::Unlisted,
                 false => Place::Absent,
             };

@@ -45,7 +45,7 @@ impl<A: Address> Membership<A> {
     /// now.
     pub(crate) fn begin_generation(&mut self) -> bool {
         let situation = self.situation();
-        self.claim.begin_life(&mut self.state, situation)
+        self.claim.begin_generation(&mut self.state, situation)
     }
 
     /// Returns this node's metadata: what it will claim, if a change waits.

@@ -98,7 +98,7 @@ impl<A> Context<'_, A> {
     }
 
     /// Pings a member, with the record of `attach`, without a probe that waits for the answer.
-    pub(crate) fn greet(&mut self, to: NodeId, attach: Option<NodeId>)
+    pub(crate) fn ping_once(&mut self, to: NodeId, attach: Option<NodeId>)
     where
         A: Address,
     {
@@ -108,11 +108,11 @@ impl<A> Context<'_, A> {
 
     /// Pings a member, so that both see the other's digest. The ping carries this node's own record, since
     /// the member may not know it yet.
-    pub(crate) fn compare(&mut self, with: NodeId)
+    pub(crate) fn compare_digests(&mut self, with: NodeId)
     where
         A: Address,
     {
-        self.greet(with, Some(self.table.local().member.id));
+        self.ping_once(with, Some(self.table.local().member.id));
     }
 
     /// Reports an event to the application. Returns whether the queue had room.

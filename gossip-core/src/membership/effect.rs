@@ -7,7 +7,7 @@ use crate::member::{Accusation, Annotation};
 use crate::replica::Set;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{InFlight, RequestKind};
-use crate::wire::keys::Reading;
+use crate::wire::keys::ClockReading;
 use crate::{DetectorEvent, NodeId};
 
 /// Something that a machine wants done.
@@ -26,7 +26,7 @@ pub(crate) enum Effect<A> {
     /// Exchange all records that differ with a member, by request if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.
-    CatchUp { seed: NodeId, stamp: Reading },
+    CatchUp { seed: NodeId, stamp: ClockReading },
     /// Merge an accusation of this node.
     Accuse { id: NodeId, accusation: Accusation },
     /// Spread the record of a member once more, since others may have missed it.

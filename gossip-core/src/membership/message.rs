@@ -11,7 +11,7 @@ use crate::wire::kind::{
     CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, MEMBER_KINDS, REPAIR_KINDS, RUMOR_KINDS,
     group,
 };
-use crate::wire::{Unread, Writer};
+use crate::wire::{ReadError, Writer};
 use crate::{Address, NodeId, Status, member};
 
 /// A message of membership.
@@ -27,7 +27,7 @@ enum Message<'a, A> {
 
 impl<'a, A: Address> Message<'a, A> {
     /// Reads one body. Bytes behind the known fields belong to a later version.
-    fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match group(kind) {
             DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
             MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
@@ -38,14 +38,14 @@ impl<'a, A: Address> Message<'a, A> {
             JOIN_KINDS => join::message::Message::read(kind, body).map(Self::Join),
             DIRECT_KINDS => direct::message::Message::read(kind, body).map(Self::Direct),
             CLAIM_KINDS => claim::message::Message::read(kind, body).map(Self::Claim),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }
 
 impl<A: Address> Membership<A> {
     /// Checks that a message of membership can be read.
-    pub(crate) fn check(kind: u8, body: &[u8]) -> Result<(), Unread> {
+    pub(crate) fn check(kind: u8, body: &[u8]) -> Result<(), ReadError> {
         Message::<A>::read(kind, body).map(drop)
     }
 
@@ -98,7 +98,7 @@ impl<A: Address> Membership<A> {
 
     /// Tells a sender that showed up with less than this node knows of it. The record comes before
     /// all other answers, since little may fit.
-    pub(crate) fn tell_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
+    pub(crate) fn correct_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
         let Some((id, incarnation, phase)) = reply.shown.take() else { return };
         let Some(slot) = self.state.table.get(&id) else { return };
         let known = (slot.member.incarnation(), slot.member.claim.phase);

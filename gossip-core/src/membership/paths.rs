@@ -52,10 +52,10 @@ impl Paths {
     /// Doubles the patience after first datagrams without an answer, from the second silence in a row on: the first
     /// may be a loss. If the round trip has risen, an answer then comes in time and teaches it: answers to repeated
     /// datagrams say nothing about it (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
-    pub(crate) fn back_off(&mut self, now: Instant, patience: Duration) {
+    pub(crate) fn back_off(&mut self, now: Instant, timeout: Duration) {
         if self.silent_until <= now && self.silences < MAX_SILENCES {
             self.silences += 1;
-            self.silent_until = now + patience;
+            self.silent_until = now + timeout;
         }
     }
 
@@ -66,22 +66,22 @@ impl Paths {
     }
 
     /// Returns whether most unverified members are silent: many members may not exist.
-    pub(crate) fn doubts_unverified(&self) -> bool {
+    pub(crate) fn unverified_are_silent(&self) -> bool {
         self.unverified < 1 << 15
     }
 
     /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
     /// come together, so they show no variation, however much the next burst differs.
-    pub(crate) fn patience(&self) -> Option<Duration> {
-        self.patience_by(self.rtt)
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        self.timeout_by(self.rtt)
     }
 
     /// Returns the same for a copy that stays in its zone.
-    pub(crate) fn near_patience(&self) -> Option<Duration> {
-        self.patience_by(self.near)
+    pub(crate) fn near_timeout(&self) -> Option<Duration> {
+        self.timeout_by(self.near)
     }
 
-    fn patience_by(&self, rtt: Rtt) -> Option<Duration> {
+    fn timeout_by(&self, rtt: Rtt) -> Option<Duration> {
         let least = 2 * rtt.smooth()?;
         rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
     }
@@ -100,25 +100,25 @@ mod tests {
     fn patience_doubles_from_the_second_silence_on() {
         let mut paths = Paths::UNKNOWN;
         paths.on_answer(Duration::from_millis(10));
-        let usual = paths.patience().unwrap();
+        let usual = paths.timeout().unwrap();
         let mut now = Instant::ORIGIN;
-        let mut patience = || {
-            let patience = paths.patience().unwrap();
+        let mut timeout = || {
+            let timeout = paths.timeout().unwrap();
             // Two datagrams that were lost together.
-            (0..2).for_each(|_| paths.back_off(now, patience));
-            now = now + patience;
-            paths.patience().unwrap()
+            (0..2).for_each(|_| paths.back_off(now, timeout));
+            now = now + timeout;
+            paths.timeout().unwrap()
         };
-        assert_eq!([patience(), patience(), patience()], [usual, 2 * usual, 4 * usual]);
+        assert_eq!([timeout(), timeout(), timeout()], [usual, 2 * usual, 4 * usual]);
         paths.on_answer(Duration::from_millis(10));
-        assert!(paths.patience().unwrap() <= usual);
+        assert!(paths.timeout().unwrap() <= usual);
     }
 
     #[test]
     fn equal_round_trips_leave_room_for_a_longer_one() {
         let mut paths = Paths::UNKNOWN;
         (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
-        assert_eq!(paths.patience(), Some(Duration::from_millis(20)));
+        assert_eq!(paths.timeout(), Some(Duration::from_millis(20)));
     }
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
         let until = |paths: &mut Paths, answered, doubted| {
             (1..).find(|_| {
                 paths.on_unverified(answered);
-                paths.doubts_unverified() == doubted
+                paths.unverified_are_silent() == doubted
             })
         };
         assert_eq!(until(&mut paths, false, true), Some(11));

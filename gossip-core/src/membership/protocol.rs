@@ -12,14 +12,14 @@ use crate::replica::View;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source};
-use crate::wire::keys::Reading;
-use crate::wire::{Unread, Writer};
+use crate::wire::keys::ClockReading;
+use crate::wire::{ReadError, Writer};
 use crate::{Instant, NodeId};
 
 /// A protocol on top of membership. It calls its `base` directly, and `base` calls it back through this trait.
 pub(crate) trait Protocol<A> {
     /// Checks that a message of this protocol can be read.
-    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread>;
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError>;
 
     /// Handles a message of this protocol.
     fn on_message(
@@ -110,7 +110,7 @@ pub(crate) enum Notice<'a> {
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
     /// A seed has admitted this node, and told the reading of its hybrid clock.
-    Joined { seed: NodeId, stamp: Reading },
+    Joined { seed: NodeId, stamp: ClockReading },
     /// This node has begun a new generation.
     NewGeneration,
     /// This node has just paused, so other members get as much more time.

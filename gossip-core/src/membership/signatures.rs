@@ -20,7 +20,8 @@ impl<A: Address> Membership<A> {
         if !self.is_signed() {
             return Some(record);
         }
-        if source.has_lied || source.was_refused(&record) && !self.state.table.has_room_for(&record)
+        if source.has_forged
+            || source.was_refused(&record) && !self.state.table.has_room_for(&record)
         {
             return None;
         }

@@ -11,7 +11,7 @@ use crate::id::ShortId;
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
 use crate::replica::{Entry, Records, View};
 use crate::util::event_queue::EventQueue;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Tags};
 
 pub(crate) struct World(State<u32>);
@@ -72,7 +72,7 @@ impl World {
     }
 
     fn of(own: Member<u32>, config: Config) -> Self {
-        let (cluster, secret) = (Key::of_cluster("test"), Key::new(1, 2));
+        let (cluster, secret) = (HashKey::of_cluster("test"), HashKey::new(1, 2));
         let table = Table::new(own, &config, cluster, secret);
         let mut state = State::new(Instant::ORIGIN, config, table);
         state.events = EventQueue::new(1 << 20, 1 << 30);

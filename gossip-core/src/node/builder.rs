@@ -14,7 +14,7 @@ use crate::seal::Seal;
 use crate::signed::Proofs;
 use crate::time::WallTime;
 use crate::topics::Topics;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::{
     Address, Config, ConfigError, Incarnation, Instant, KeyRing, Local, MAX_ADDRESS, Member, Node,
@@ -192,10 +192,10 @@ fn table<A: Address>(
         return Err(ConfigError::NotAssignable);
     }
     let cluster = match &identity {
-        Some(_) => Key::of_signed_cluster(&local.cluster),
-        None => Key::of_cluster(&local.cluster),
+        Some(_) => HashKey::of_signed_cluster(&local.cluster),
+        None => HashKey::of_cluster(&local.cluster),
     };
-    let secret = Key::new(rng.next_u64(), rng.next_u64());
+    let secret = HashKey::new(rng.next_u64(), rng.next_u64());
     let proofs = identity.map(|identity| Proofs::new(identity, cluster, secret));
     if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
         return Err(ConfigError::NotAdmitted);

@@ -5,7 +5,7 @@ use crate::member::message::Record;
 use crate::membership::{claim, detector, direct, join, repair, rumor};
 use crate::replica::Set;
 use crate::topics::query;
-use crate::wire::Unread;
+use crate::wire::ReadError;
 use crate::wire::kind::{
     BROADCAST_KINDS, CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, KEY_KINDS,
     MEMBER_KINDS, PADDING, QUERY_KINDS, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS, group,
@@ -33,7 +33,7 @@ pub(crate) enum Message<'a, A> {
 
 impl<'a, A: Address> Message<'a, A> {
     /// Reads one body. Bytes behind the known fields belong to a later version.
-    fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match group(kind) {
             DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
             MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
@@ -50,7 +50,7 @@ impl<'a, A: Address> Message<'a, A> {
             QUERY_KINDS => query::message::Message::read(kind, body).map(Self::Query),
             SEAL_KINDS => seal::message::Message::read(kind, body).map(Self::Seal),
             _ if kind == PADDING => Ok(Self::Padding),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }
@@ -71,8 +71,8 @@ pub(crate) fn messages<A: Address>(
 ) -> impl Iterator<Item = (u8, &[u8], Message<'_, A>)> {
     super::route::news(bytes, known).map_while(|(kind, body)| match Message::read(kind, body) {
         Ok(message) => Some((kind, body, message)),
-        Err(Unread::Unknown) => Some((kind, body, Message::Unknown)),
-        Err(Unread::Malformed) => None,
+        Err(ReadError::Unknown) => Some((kind, body, Message::Unknown)),
+        Err(ReadError::Malformed) => None,
     })
 }
 

@@ -11,7 +11,7 @@ use crate::membership::repair::message::Message as RepairMessage;
 use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source, Via};
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
-use crate::wire::{Carrier, ENVELOPE, SEALED, Unread, Unsealed};
+use crate::wire::{Channel, ENVELOPE, ReadError, SEALED, Unsealed};
 use crate::{Address, Instant, Node, Reject, RequestId, SealKeyId, SealMode, Stats};
 
 /// Length of the longest datagram that any network carries.
@@ -42,7 +42,7 @@ impl<A: Address> Node<A> {
         self.advance(now);
         let (from, len) = (from.clone().canonical(), datagram.len());
         let opened =
-            self.open(datagram, MAX_DATAGRAM, Carrier::Datagram).inspect_err(|reject| {
+            self.open(datagram, MAX_DATAGRAM, Channel::Datagram).inspect_err(|reject| {
                 if matches!(reject, Reject::Cluster | Reject::UnknownKey(_) | Reject::Version(_)) {
                     self.base.on_foreign(&from);
                 }
@@ -54,7 +54,7 @@ impl<A: Address> Node<A> {
         let mut source = Source::new(&state.table, &from, &opened.content, Via::Datagram);
         let mut reply = Reply::new(&source, len, Vec::new());
         if !source.is_verified
-            && source.is_ours
+            && source.is_for_us
             && state.transport.outbox.unverified.on_heard(state.table.address_hash(&from))
         {
             reply.bytes = None;
@@ -92,7 +92,7 @@ impl<A: Address> Node<A> {
         self.advance(now);
         reply.clear();
         let (max_frame, len) = (self.config().requests.max_frame, frame.len());
-        let opened = self.open(frame, max_frame, Carrier::Request)?;
+        let opened = self.open(frame, max_frame, Channel::Request)?;
         let state = &mut self.base.state;
         state.stats.traffic.requests_received += 1;
         state.stats.traffic.frame_bytes_received += len as u64;
@@ -100,8 +100,8 @@ impl<A: Address> Node<A> {
         let mut source = Source::new(&state.table, &from, &opened.content, Via::Request);
         let mut answer = Reply::new(&source, 0, core::mem::take(&mut self.reply_drafts));
         self.receive(&opened, &mut source, &mut answer);
-        let (mut drafts, carrier) = (answer.drafts, Carrier::Reply(opened.content.tag));
-        self.write_frame(reply, (&from, source.member), Some(source.form), carrier, &mut drafts);
+        let (mut drafts, channel) = (answer.drafts, Channel::Reply(opened.content.tag));
+        self.write_frame(reply, (&from, source.member), Some(source.form), channel, &mut drafts);
         drafts.clear();
         self.reply_drafts = drafts;
         self.run_effects();
@@ -124,11 +124,11 @@ impl<A: Address> Node<A> {
     ) -> Result<(), Reject> {
         self.advance(now);
         let (max_frame, len) = (self.config().requests.max_frame, frame.len());
-        let Some(carrier) = self.base.state.transport.requests.carrier_of_reply(id) else {
+        let Some(channel) = self.base.state.transport.requests.channel_of_reply(id) else {
             self.base.state.stats.rejected.unexpected += 1;
             return Err(Reject::Unexpected);
         };
-        let opened = self.open(frame, max_frame, carrier)?;
+        let opened = self.open(frame, max_frame, channel)?;
         let state = &mut self.base.state;
         let request = state.transport.requests.close(id).ok_or(Reject::Unexpected)?;
         state.stats.traffic.frame_bytes_received += len as u64;
@@ -172,7 +172,7 @@ impl<A: Address> Node<A> {
     /// The reason. A beginning of less than 13 bytes is not refused.
     pub fn check_frame(&self, start: &[u8]) -> Result<(), Reject> {
         let Some((envelope, marks)) = start.split_first_chunk::<ENVELOPE>() else { return Ok(()) };
-        if envelope[1..5] != self.base.state.transport.stamp.tag {
+        if envelope[1..5] != self.base.state.transport.mark.tag {
             return Err(Reject::Cluster);
         }
         if envelope[0] != SEALED {
@@ -195,7 +195,7 @@ impl<A: Address> Node<A> {
         &mut self,
         bytes: &'b mut [u8],
         max_len: usize,
-        carrier: Carrier,
+        channel: Channel,
     ) -> Result<Opened<'b>, Reject> {
         let state = &mut self.base.state;
         let content = if state.is_stopped {
@@ -203,7 +203,7 @@ impl<A: Address> Node<A> {
         } else if bytes.len() > max_len {
             Err(Reject::TooLong)
         } else {
-            self.attached.envelopes().open(state, bytes, carrier)
+            self.attached.envelopes().open(state, bytes, channel)
         };
         let table = &state.table;
         let opened = content.and_then(|content| {
@@ -216,7 +216,7 @@ impl<A: Address> Node<A> {
             };
             let read = |kind, body: &[u8]| match route::reader(kind) {
                 None => Membership::<A>::check(kind, body),
-                Some(id) => self.attached.get(id).ok_or(Unread::Unknown)?.check(kind, body),
+                Some(id) => self.attached.get(id).ok_or(ReadError::Unknown)?.check(kind, body),
             };
             Ok(Opened { known: route::check(content.messages, known, read)?, content })
         });
@@ -237,11 +237,11 @@ impl<A: Address> Node<A> {
         }
         for (kind, body) in route::news(opened.content.messages, opened.known) {
             if ![RECORD, WIDE_RECORD].contains(&kind) {
-                self.base.tell_sender(source, reply);
+                self.base.correct_sender(source, reply);
             }
             self.dispatch(kind, body, source, reply);
         }
-        self.base.tell_sender(source, reply);
+        self.base.correct_sender(source, reply);
         self.base.finish_reply(&mut self.attached.all(), source, reply);
     }
 
@@ -282,7 +282,7 @@ impl<A: Address> Node<A> {
         if *is_stopped {
             return;
         }
-        if !source.is_ours && route::is_for_one_life(kind) {
+        if !source.is_for_us && route::is_for_one_generation(kind) {
             stats.seal.misdirected += 1;
             return;
         }
@@ -299,6 +299,6 @@ impl<A: Address> Node<A> {
             }
             Some(None) => {}
         }
-        source.has_lied |= self.base.state.stats.proofs.forged > forged;
+        source.has_forged |= self.base.state.stats.proofs.forged > forged;
     }
 }

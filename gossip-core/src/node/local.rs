@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::signed::Identity;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Address, Epoch, Instant, KeyRing, MAX_ADDRESS, NodeId, Tags};
 
 /// Description of a node at its start.
@@ -72,7 +72,7 @@ impl<A> Local<A> {
     }
 
     /// Returns bytes that distinguish this process from all others with its entropy.
-    pub(super) fn process_name(&self, cluster: Key, start: Instant) -> Vec<u8>
+    pub(super) fn process_name(&self, cluster: HashKey, start: Instant) -> Vec<u8>
     where
         A: Address,
     {

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::route;
 use crate::transport::draft::Draft;
-use crate::wire::{Carrier, Form, SealTag, Sent, Writer};
+use crate::wire::{Channel, Protection, SealTag, Sent, Writer};
 use crate::{Address, Event, Instant, Node, NodeId, Request, Stats, Transmit};
 
 /// Outputs, which the driver drains after inputs and commands.
@@ -44,7 +44,7 @@ impl<A: Address> Node<A> {
         let (request, to, mut draft) = state.transport.requests.take_next(&state.table)?;
         let drafts = core::slice::from_mut(&mut draft);
         let (tag, has_rest) =
-            self.write_frame(buf, (&request.to, Some(to)), None, Carrier::Request, drafts);
+            self.write_frame(buf, (&request.to, Some(to)), None, Channel::Request, drafts);
         let state = &mut self.base.state;
         state.stats.traffic.requests_sent += 1;
         state.transport.requests.on_sent(request.id, tag, has_rest.then_some(draft));
@@ -75,9 +75,9 @@ impl<A: Address> Node<A> {
         let (mut frame, state) = (Vec::new(), &mut self.base.state);
         let (own, envelopes) = (state.table.local(), self.attached.envelopes());
         let envelope =
-            envelopes.begin(state, (&own.member.claim.address, None), None, Carrier::Request);
+            envelopes.begin(state, (&own.member.claim.address, None), None, Channel::Request);
         Writer::frame(&mut frame, state.config.requests.max_frame, envelope, own.short).finish();
-        envelopes.finish(state, &mut frame, Carrier::Request);
+        envelopes.finish(state, &mut frame, Channel::Request);
         frame
     }
 
@@ -92,7 +92,7 @@ impl<A: Address> Node<A> {
                 state,
                 (&out.to, out.member),
                 out.answered,
-                Carrier::Datagram,
+                Channel::Datagram,
             );
             let mut writer = Writer::datagram(buf, state.config.datagram_budget, envelope, own);
             writer.limit(out.max_len);
@@ -104,7 +104,7 @@ impl<A: Address> Node<A> {
                 continue;
             }
             let (len, sent) = writer.finish();
-            self.attached.envelopes().finish(state, &mut buf[..len], Carrier::Datagram);
+            self.attached.envelopes().finish(state, &mut buf[..len], Channel::Datagram);
             count(&mut state.stats, &sent);
             state.stats.traffic.datagrams_sent += 1;
             state.stats.traffic.datagram_bytes_sent += len as u64;
@@ -130,12 +130,12 @@ impl<A: Address> Node<A> {
         &mut self,
         buf: &mut Vec<u8>,
         to: (&A, Option<NodeId>),
-        answered: Option<Form>,
-        carrier: Carrier,
+        answered: Option<Protection>,
+        channel: Channel,
         drafts: &mut [Draft],
     ) -> (SealTag, bool) {
         let state = &self.base.state;
-        let envelope = self.attached.envelopes().begin(state, to, answered, carrier);
+        let envelope = self.attached.envelopes().begin(state, to, answered, channel);
         let mut writer = Writer::frame(
             buf,
             state.config.requests.max_frame,
@@ -150,7 +150,7 @@ impl<A: Address> Node<A> {
         let state = &mut self.base.state;
         state.stats.traffic.frame_bytes_sent += len as u64;
         count(&mut state.stats, &sent);
-        (self.attached.envelopes().finish(state, buf, carrier), has_rest)
+        (self.attached.envelopes().finish(state, buf, channel), has_rest)
     }
 
     /// Has its protocol write as much of a draft as fits. Returns whether the draft holds a rest.

@@ -9,7 +9,7 @@ use crate::wire::kind::{
     PING_REQUEST, QUERY_KINDS, QUESTION, RECORD, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS,
     STABILITY_CHECK, group,
 };
-use crate::wire::{Unread, frames};
+use crate::wire::{ReadError, frames};
 use crate::{Address, Reject};
 
 /// Returns the protocol that reads a kind, or `None` for the membership.
@@ -37,7 +37,7 @@ pub(super) fn writer(draft: &Draft) -> Option<ProtocolId> {
 
 /// Returns whether a message counts only for the generation of the node for which its datagram was encrypted. One that
 /// was recorded must not arrive twice, nor bring back a key that was removed.
-pub(super) fn is_for_one_life(kind: u8) -> bool {
+pub(super) fn is_for_one_generation(kind: u8) -> bool {
     matches!(group(kind), DIRECT_KINDS | KEY_KINDS | BROADCAST_KINDS | QUERY_KINDS | SEAL_KINDS)
 }
 
@@ -54,7 +54,7 @@ pub(super) fn is_question(kind: u8) -> bool {
 pub(super) fn check<A: Address>(
     bytes: &[u8],
     known: impl Fn(&Record<A, &[u8]>) -> bool,
-    read: impl Fn(u8, &[u8]) -> Result<(), Unread>,
+    read: impl Fn(u8, &[u8]) -> Result<(), ReadError>,
 ) -> Result<u128, Reject> {
     let mut bits = 0;
     for (index, frame) in (0..).zip(frames(bytes)) {
@@ -63,7 +63,7 @@ pub(super) fn check<A: Address>(
         if kind == RECORD {
             let record = Record::read(body).ok_or(Reject::Malformed { kind })?;
             bits |= u128::from(known(&record)).checked_shl(index).unwrap_or(0);
-        } else if matches!(read(kind, body), Err(Unread::Malformed)) {
+        } else if matches!(read(kind, body), Err(ReadError::Malformed)) {
             return Err(Reject::Malformed { kind });
         }
     }

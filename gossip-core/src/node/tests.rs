@@ -16,9 +16,9 @@ use crate::membership::rumor::Rumors;
 use crate::membership::testing::{claim, id};
 use crate::replica::Set;
 use crate::transport::draft::{Content, RepairDraft, RumorDraft};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::kind::{DIGESTS, JOIN, PING, RECORD, SYNC};
-use crate::wire::{CHECK, Carrier, ENVELOPE, Envelope, Form, Items, Writer};
+use crate::wire::{CHECK, Channel, ENVELOPE, Envelope, Items, Protection, Writer};
 use crate::{
     Config, Delivery, Epoch, Event, Incarnation, JoinError, JoinEvent, LocalEvent, MessageEvent,
     NodeId, Reject, Status,
@@ -54,16 +54,16 @@ impl Node<u32> {
     fn envelope(
         &mut self,
         to: Option<NodeId>,
-        answered: Option<Form>,
-        carrier: Carrier,
+        answered: Option<Protection>,
+        channel: Channel,
     ) -> Envelope {
         let state = &self.base.state;
         let slot = to.and_then(|id| state.table.get(&id)).unwrap_or(state.table.local());
-        self.attached.envelopes().begin(state, (&slot.member.claim.address, to), answered, carrier)
+        self.attached.envelopes().begin(state, (&slot.member.claim.address, to), answered, channel)
     }
 
-    fn close(&mut self, bytes: &mut [u8], carrier: Carrier) {
-        self.attached.envelopes().finish(&mut self.base.state, bytes, carrier);
+    fn close(&mut self, bytes: &mut [u8], channel: Channel) {
+        self.attached.envelopes().finish(&mut self.base.state, bytes, channel);
     }
 
     fn run(&mut self, effect: Effect<u32>) {
@@ -90,8 +90,8 @@ fn at(millis: u64) -> Instant {
 /// Returns a datagram with an envelope that names node `sender`.
 fn forge(node: &Node<u32>, sender: u32, write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {
     let mut buf = [0; 65_000];
-    let short = Key::of_cluster("test").short(&id(sender));
-    let mut writer = Writer::datagram(&mut buf, 65_000, node.base.state.transport.stamp, short);
+    let short = HashKey::of_cluster("test").short(&id(sender));
+    let mut writer = Writer::datagram(&mut buf, 65_000, node.base.state.transport.mark, short);
     write(&mut writer);
     let (len, _) = writer.finish();
     buf[..len].to_vec()
@@ -230,8 +230,8 @@ fn datagram_causes_bounded_work() {
 fn differences_of_one_datagram_are_answered_together() {
     let mut node = taught(300, datagrams_only());
     let shorts: Vec<ShortId> =
-        (1..=9).map(|index| Key::of_cluster("test").short(&id(index))).collect();
-    let unknown = Key::of_cluster("test").short(&id(1_000));
+        (1..=9).map(|index| HashKey::of_cluster("test").short(&id(index))).collect();
+    let unknown = HashKey::of_cluster("test").short(&id(1_000));
     let accusation = Accusation::new(node.local().incarnation(), Level::Suspect, ShortId(1));
     let mut datagram = forge(&node, 5, |writer| {
         put_record(writer, 0, Some(&accusation));
@@ -507,7 +507,7 @@ fn death_of(node: &Node<u32>) -> Vec<u8> {
 fn accused_by(incarnation: Incarnation, level: Level, members: [u32; 2]) -> Accusation {
     let mut accusation = Accusation::nobodys(incarnation, level);
     for member in members {
-        let by = Key::of_cluster("test").short(&id(member));
+        let by = HashKey::of_cluster("test").short(&id(member));
         accusation.merge(&Accusation::new(incarnation, level, by));
     }
     accusation

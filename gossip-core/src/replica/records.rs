@@ -121,7 +121,7 @@ impl<E: Entry> Records<E> {
     }
 
     /// Returns the number of records with this short id, expired ones included.
-    pub(crate) fn count_same(&self, short: ShortId) -> usize {
+    pub(crate) fn count_by_short(&self, short: ShortId) -> usize {
         self.trie.find(short).count()
     }
 

@@ -3,7 +3,7 @@
 use super::{Announcement, HEAD, Receiver, Seal};
 use crate::member::{Slot, Table};
 use crate::membership::context::State;
-use crate::wire::{Carrier, Envelope, Form, SEAL_TAG, SEALED, SealTag, Unsealed};
+use crate::wire::{Channel, Envelope, Protection, SEAL_TAG, SEALED, SealTag, Unsealed};
 use crate::{Address, Member, NodeId, Reject, wire};
 
 /// What opens and closes the datagrams and frames of a node.
@@ -13,7 +13,7 @@ pub(crate) trait Envelopes<A> {
         &mut self,
         state: &mut State<A>,
         bytes: &'b mut [u8],
-        carrier: Carrier,
+        channel: Channel,
     ) -> Result<Unsealed<'b>, Reject>;
 
     /// Chooses the envelope of the next datagram or frame, for a member at an address. An answer goes to the source of
@@ -22,12 +22,12 @@ pub(crate) trait Envelopes<A> {
         &mut self,
         state: &State<A>,
         to: (&A, Option<NodeId>),
-        answered: Option<Form>,
-        carrier: Carrier,
+        answered: Option<Protection>,
+        channel: Channel,
     ) -> Envelope;
 
     /// Encrypts a finished datagram or frame, if its envelope says so. Returns its tag.
-    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], carrier: Carrier) -> SealTag;
+    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], channel: Channel) -> SealTag;
 }
 
 /// The envelopes of a node without an encryption key.
@@ -39,14 +39,14 @@ impl<A> Envelopes<A> for Plain {
         &mut self,
         state: &mut State<A>,
         bytes: &'b mut [u8],
-        _: Carrier,
+        _: Channel,
     ) -> Result<Unsealed<'b>, Reject> {
-        let stamp = state.transport.stamp;
+        let mark = state.transport.mark;
         match bytes {
             [SEALED, ..] if bytes.len() < HEAD + SEAL_TAG => Err(Reject::TooShort),
-            [SEALED, ..] => Err(Seal::refusal_without_keys(bytes, stamp.tag)),
+            [SEALED, ..] => Err(Seal::refusal_without_keys(bytes, mark.tag)),
             _ => {
-                wire::open(bytes, stamp).map(|(sender, messages)| Unsealed::plain(sender, messages))
+                wire::open(bytes, mark).map(|(sender, messages)| Unsealed::plain(sender, messages))
             }
         }
     }
@@ -55,13 +55,13 @@ impl<A> Envelopes<A> for Plain {
         &mut self,
         state: &State<A>,
         _: (&A, Option<NodeId>),
-        _: Option<Form>,
-        _: Carrier,
+        _: Option<Protection>,
+        _: Channel,
     ) -> Envelope {
-        Envelope::Check(state.transport.stamp)
+        Envelope::Check(state.transport.mark)
     }
 
-    fn finish(&mut self, _: &mut State<A>, _: &mut [u8], _: Carrier) -> SealTag {
+    fn finish(&mut self, _: &mut State<A>, _: &mut [u8], _: Channel) -> SealTag {
         SealTag::default()
     }
 }
@@ -71,15 +71,15 @@ impl<A: Address> Envelopes<A> for Seal {
         &mut self,
         state: &mut State<A>,
         bytes: &'b mut [u8],
-        carrier: Carrier,
+        channel: Channel,
     ) -> Result<Unsealed<'b>, Reject> {
         if bytes.first() == Some(&SEALED) {
-            let (cluster, life) = (state.transport.stamp.tag, state.table.local_tag());
-            let opened = self.open(state.now, bytes, cluster, carrier, life)?;
+            let (cluster, generation_tag) = (state.transport.mark.tag, state.table.local_tag());
+            let opened = self.open(state.now, bytes, cluster, channel, generation_tag)?;
             state.stats.seal.opened += 1;
             return Ok(opened);
         }
-        let plain = Plain.open(state, bytes, carrier)?;
+        let plain = Plain.open(state, bytes, channel)?;
         if self.refuses_plain(plain.sender) { Err(Reject::Unsealed) } else { Ok(plain) }
     }
 
@@ -87,34 +87,34 @@ impl<A: Address> Envelopes<A> for Seal {
         &mut self,
         state: &State<A>,
         (address, to): (&A, Option<NodeId>),
-        answered: Option<Form>,
-        carrier: Carrier,
+        answered: Option<Protection>,
+        channel: Channel,
     ) -> Envelope {
-        let (table, stamp) = (&state.table, state.transport.stamp);
+        let (table, mark) = (&state.table, state.transport.mark);
         let slot = to.and_then(|id| table.get(&id));
-        let life = |slot: &Slot<A>| {
+        let generation_tag = |slot: &Slot<A>| {
             (slot.short, table.target_tag(&slot.member.id, slot.member.incarnation()))
         };
         let receiver = Receiver {
-            member: slot.map(life),
+            member: slot.map(generation_tag),
             place: slot.map_or(0, |slot| place(table, &slot.member, address)),
             announced: to.filter(|_| self.has_choice()).and_then(|id| Announcement::of(table, &id)),
             answered,
             is_manual: slot
                 .is_some_and(|slot| !slot.member.has_keys() || !table.local().member.has_keys()),
         };
-        match self.marks(receiver, carrier) {
-            Some(marks) => Envelope::Seal { cluster: stamp.tag, marks },
-            None => Envelope::Check(stamp),
+        match self.marks(receiver, channel) {
+            Some(marks) => Envelope::Seal { cluster: mark.tag, marks },
+            None => Envelope::Check(mark),
         }
     }
 
-    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], carrier: Carrier) -> SealTag {
+    fn finish(&mut self, state: &mut State<A>, bytes: &mut [u8], channel: Channel) -> SealTag {
         if bytes.first() != Some(&SEALED) {
             return SealTag::default();
         }
         state.stats.seal.sealed += 1;
-        self.close(bytes, carrier)
+        self.close(bytes, channel)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::membership::effect::Effect;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::transport::source::{Reply, Source};
 use crate::wire::kind::KEY_SHARE;
-use crate::wire::{CHECK, Form, SEAL, Unread, Writer};
+use crate::wire::{CHECK, Protection, ReadError, SEAL, Writer};
 use crate::{Address, Event, Instant, Member, NodeId};
 
 /// A key of this node's ring, and its use.
@@ -125,7 +125,7 @@ impl Seal {
         if self.is_off() || self.rotation.announces {
             return;
         }
-        let is_old = |slot: &Slot<A>| !slot.member.claim.understands_silence();
+        let is_old = |slot: &Slot<A>| !slot.member.claim.supports_implicit_keyring();
         if Announcement::of(&base.state.table, member).is_some_and(Announcement::has_choice)
             || base.state.table.get(member).is_some_and(is_old)
         {
@@ -193,7 +193,7 @@ impl Seal {
         source: &Source<'_, A>,
     ) {
         let Message::KeyShare(share) = message;
-        let is_sealed = matches!(source.form, Form::Sealed(_));
+        let is_sealed = matches!(source.form, Protection::Sealed(_));
         let Some(key) = share.key().filter(|_| is_sealed && source.member.is_some()) else {
             return;
         };
@@ -248,7 +248,7 @@ fn live_peers<A: Address>(base: &Membership<A>) -> impl Iterator<Item = &Member<
 }
 
 impl<A: Address> Protocol<A> for Seal {
-    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread> {
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError> {
         Message::read(kind, body).map(drop)
     }
 

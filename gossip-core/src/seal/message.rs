@@ -5,7 +5,7 @@ use zeroize::Zeroize;
 
 use super::key::{SealKey, Suite};
 use crate::wire::kind::KEY_SHARE;
-use crate::wire::{Unread, take};
+use crate::wire::{ReadError, take};
 
 /// A message about keys of the seal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,10 +14,10 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             KEY_SHARE => take(body).map(Self::KeyShare),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

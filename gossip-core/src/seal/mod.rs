@@ -30,9 +30,11 @@ use session::Session;
 use window::Windows;
 
 use crate::id::{SealKeyId, ShortId};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
-use crate::wire::{Carrier, ENVELOPE, Form, SEAL_MARKS, SEAL_TAG, SealMarks, SealTag, Unsealed};
+use crate::wire::{
+    Channel, ENVELOPE, Protection, SEAL_MARKS, SEAL_TAG, SealMarks, SealTag, Unsealed,
+};
 use crate::{Instant, Reject};
 
 /// Bytes of a nonce.
@@ -69,7 +71,7 @@ pub(crate) struct Receiver<'a> {
     /// The keys that the member has announced.
     pub(crate) announced: Option<Announcement<'a>>,
     /// The form of the bytes that are answered.
-    pub(crate) answered: Option<Form>,
+    pub(crate) answered: Option<Protection>,
     /// Whether this node or the receiver lacks replicated keys, so that no announcement can pass between them.
     pub(crate) is_manual: bool,
 }
@@ -106,7 +108,7 @@ pub(crate) struct Seal {
     pub(crate) datagrams: Windows<DATAGRAMS>,
     requests: Windows<REQUESTS>,
     /// The key with which each member last sealed, noted as long as there is a choice.
-    heard: HashMap<ShortId, SealKeyId, Key>,
+    heard: HashMap<ShortId, SealKeyId, HashKey>,
     max_members: usize,
     rng: Rng,
 }
@@ -118,7 +120,7 @@ impl Seal {
         ring: KeyRing,
         entropy: &[u8; 32],
         process: &[u8],
-        secret: Key,
+        secret: HashKey,
         max_members: usize,
     ) -> Self {
         let max_closed = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS;
@@ -191,57 +193,57 @@ impl Seal {
         }
     }
 
-    /// Opens sealed bytes in place. `life` is the tag of this node's life.
+    /// Opens sealed bytes in place. `generation_tag` is the tag of this node's life.
     pub(crate) fn open<'b>(
         &mut self,
         now: Instant,
         bytes: &'b mut [u8],
         cluster: [u8; 4],
-        carrier: Carrier,
-        life: u32,
+        channel: Channel,
+        generation_tag: u32,
     ) -> Result<Unsealed<'b>, Reject> {
         let (head, rest) = bytes.split_first_chunk_mut::<HEAD>().ok_or(Reject::TooShort)?;
         let (text, tag) = rest.split_last_chunk_mut::<SEAL_TAG>().ok_or(Reject::TooShort)?;
         let Marks { sender, key: id, nonce } = Marks::read(head, cluster)?;
         let index = self.position(id).ok_or(Reject::UnknownKey(id))?;
         let origin = Origin::read(&nonce);
-        let is_ours = origin.target == life || matches!(carrier, Carrier::Reply(_));
-        if origin.is_frame == carrier.is_datagram() {
+        let is_for_us = origin.target == generation_tag || matches!(channel, Channel::Reply(_));
+        if origin.is_frame == channel.is_datagram() {
             return Err(Reject::Forged(id));
         }
         // The cheap question comes first. What was made for others is not remembered: it is no proof of
         // anything, and a flood of it must not push out a window.
-        if is_ours && !self.is_new(carrier, &origin) {
+        if is_for_us && !self.is_new(channel, &origin) {
             return Err(Reject::Replayed);
         }
         let held = &mut self.keys[index];
-        if !held.cipher.open(&nonce, &around(head, carrier), text, tag) {
+        if !held.cipher.open(&nonce, &around(head, channel), text, tag) {
             return Err(Reject::Forged(id));
         }
-        if is_ours {
+        if is_for_us {
             held.last_used = Some(now);
-            self.note(now, carrier, &origin);
+            self.note(now, channel, &origin);
             if self.has_choice() {
                 self.note_key(sender, id);
             }
         }
-        Ok(Unsealed { sender, messages: text, form: Form::Sealed(id), is_ours, tag: *tag })
+        Ok(Unsealed { sender, messages: text, form: Protection::Sealed(id), is_for_us, tag: *tag })
     }
 
-    fn is_new(&self, carrier: Carrier, origin: &Origin) -> bool {
-        match carrier {
-            Carrier::Datagram => self.datagrams.is_new(origin.session, origin.number),
-            Carrier::Request => self.requests.is_new(origin.session, origin.number),
+    fn is_new(&self, channel: Channel, origin: &Origin) -> bool {
+        match channel {
+            Channel::Datagram => self.datagrams.is_new(origin.session, origin.number),
+            Channel::Request => self.requests.is_new(origin.session, origin.number),
             // The tag of its request makes it unique.
-            Carrier::Reply(_) => true,
+            Channel::Reply(_) => true,
         }
     }
 
-    fn note(&mut self, now: Instant, carrier: Carrier, origin: &Origin) {
-        match carrier {
-            Carrier::Datagram => self.datagrams.mark(now, origin.session, origin.number),
-            Carrier::Request => self.requests.mark(now, origin.session, origin.number),
-            Carrier::Reply(_) => {}
+    fn note(&mut self, now: Instant, channel: Channel, origin: &Origin) {
+        match channel {
+            Channel::Datagram => self.datagrams.mark(now, origin.session, origin.number),
+            Channel::Request => self.requests.mark(now, origin.session, origin.number),
+            Channel::Reply(_) => {}
         }
     }
 
@@ -258,10 +260,10 @@ impl Seal {
     }
 
     /// Returns the marks of the next datagram or frame, or `None` if it goes without a seal.
-    pub(crate) fn marks(&mut self, receiver: Receiver<'_>, carrier: Carrier) -> Option<SealMarks> {
-        let id = self.choose(receiver, carrier)?;
-        let life = receiver.member.map_or(0, |(_, life)| life);
-        let nonce = self.session.next(life, receiver.place, !carrier.is_datagram());
+    pub(crate) fn marks(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealMarks> {
+        let id = self.choose(receiver, channel)?;
+        let generation_tag = receiver.member.map_or(0, |(_, generation_tag)| generation_tag);
+        let nonce = self.session.next(generation_tag, receiver.place, !channel.is_datagram());
         let mut marks = [0; SEAL_MARKS];
         marks[..4].copy_from_slice(&id.0);
         marks[4..].copy_from_slice(&nonce);
@@ -269,7 +271,7 @@ impl Seal {
     }
 
     /// Returns the key for a receiver, or `None` for no seal.
-    fn choose(&mut self, receiver: Receiver<'_>, carrier: Carrier) -> Option<SealKeyId> {
+    fn choose(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealKeyId> {
         let primary = self.keys.first()?.key.id();
         if self.mode == SealMode::Plain {
             return None;
@@ -278,14 +280,14 @@ impl Seal {
             // A seed may lack the primary key, or read plain datagrams alone. The next join differs. A request
             // goes once, and asks whether the seed is of this cluster.
             let is_plain = self.mode == SealMode::Prefer && self.rng.next_u32() & 1 == 0;
-            let is_primary = !carrier.is_datagram() || self.rng.next_u32() & 1 == 0;
+            let is_primary = !channel.is_datagram() || self.rng.next_u32() & 1 == 0;
             let index = if is_primary { 0 } else { self.rng.below(self.keys.len()) };
             return (!is_plain).then(|| self.keys[index].key.id());
         }
         let is_held = |id: &SealKeyId| self.holds(*id);
         // A node that slept through a rotation reads the key that it used itself.
         let answered = match receiver.answered {
-            Some(Form::Sealed(id)) => Some(id).filter(is_held),
+            Some(Protection::Sealed(id)) => Some(id).filter(is_held),
             _ => None,
         };
         if receiver.is_manual {
@@ -306,7 +308,7 @@ impl Seal {
     }
 
     /// Encrypts the messages of a finished datagram or frame in place, and writes its tag.
-    pub(crate) fn close(&self, bytes: &mut [u8], carrier: Carrier) -> SealTag {
+    pub(crate) fn close(&self, bytes: &mut [u8], channel: Channel) -> SealTag {
         let Some((head, rest)) = bytes.split_first_chunk_mut::<HEAD>() else {
             return [0; SEAL_TAG];
         };
@@ -315,7 +317,7 @@ impl Seal {
         };
         let marks = Marks::of(head);
         if let Some(index) = self.position(marks.key) {
-            *tag = self.keys[index].cipher.seal(&marks.nonce, &around(head, carrier), text);
+            *tag = self.keys[index].cipher.seal(&marks.nonce, &around(head, channel), text);
         }
         *tag
     }
@@ -412,13 +414,13 @@ impl Marks {
 
 /// Returns the data that a seal authenticates besides the messages: all bytes before them, and the
 /// carrier.
-fn around(head: &[u8; HEAD], carrier: Carrier) -> [u8; HEAD + 1 + SEAL_TAG] {
+fn around(head: &[u8; HEAD], channel: Channel) -> [u8; HEAD + 1 + SEAL_TAG] {
     let mut around = [0; HEAD + 1 + SEAL_TAG];
     around[..HEAD].copy_from_slice(head);
-    let (number, request) = match carrier {
-        Carrier::Datagram => (0, [0; SEAL_TAG]),
-        Carrier::Request => (1, [0; SEAL_TAG]),
-        Carrier::Reply(request) => (2, request),
+    let (number, request) = match channel {
+        Channel::Datagram => (0, [0; SEAL_TAG]),
+        Channel::Request => (1, [0; SEAL_TAG]),
+        Channel::Reply(request) => (2, request),
     };
     around[HEAD] = number;
     around[HEAD + 1..].copy_from_slice(&request);

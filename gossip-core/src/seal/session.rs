@@ -2,7 +2,7 @@
 
 use super::key::derive;
 use super::{HEAD, NONCE};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// The bit of a counter that tells frames from datagrams, which are counted apart.
 const FRAME: u64 = 1 << 47;
@@ -19,7 +19,7 @@ const FRAME: u64 = 1 << 47;
 #[derive(Clone, Debug)]
 pub(super) struct Session {
     /// The secret from which the sessions of the receivers follow.
-    secret: Key,
+    secret: HashKey,
     /// The part of them that is the same for all receivers.
     name: [u8; 6],
     datagrams: u64,
@@ -31,7 +31,7 @@ impl Session {
         let (mut secret, mut name) = ([0; 32], [0; 6]);
         derive(entropy, &[b"gossip session", process], &mut secret);
         derive(&secret, &[b"gossip session name"], &mut name);
-        Self { secret: Key::of_bytes(&secret), name, datagrams: 0, frames: 0 }
+        Self { secret: HashKey::of_bytes(&secret), name, datagrams: 0, frames: 0 }
     }
 
     /// Begins another session, with more entropy if there is any.
@@ -40,7 +40,7 @@ impl Session {
     }
 
     /// Returns the next nonce for a life of a receiver, or 0 for an unknown one, at a place.
-    pub(super) fn next(&mut self, life: u32, place: u64, is_frame: bool) -> [u8; NONCE] {
+    pub(super) fn next(&mut self, generation_tag: u32, place: u64, is_frame: bool) -> [u8; NONCE] {
         if self.datagrams.max(self.frames) == FRAME - 2 {
             self.renew(&[]);
         }
@@ -48,7 +48,7 @@ impl Session {
         *counter += 1;
         let number = *counter | if is_frame { FRAME } else { 0 };
         let mut nonce = [0; NONCE];
-        nonce[..4].copy_from_slice(&life.to_le_bytes());
+        nonce[..4].copy_from_slice(&generation_tag.to_le_bytes());
         nonce[4..12].copy_from_slice(&place.to_le_bytes());
         let session = self.secret.hash(&nonce[..12]);
         nonce[4..12].copy_from_slice(&session.to_le_bytes());
@@ -110,7 +110,9 @@ mod tests {
     #[test]
     fn each_receiver_hears_its_own_session() {
         let mut session = Session::new(&[7; 32], b"node");
-        let mut heard = |life, place| Origin::read(&session.next(life, place, false)).session;
+        let mut heard = |generation_tag, place| {
+            Origin::read(&session.next(generation_tag, place, false)).session
+        };
         let witness = heard(1, 2);
         assert_eq!(heard(1, 2), witness);
         assert!(![heard(2, 2), heard(1, 3)].contains(&witness), "another life, and another place");

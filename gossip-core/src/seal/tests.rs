@@ -7,7 +7,7 @@ use std::format;
 use super::*;
 use crate::Suite;
 use crate::wire::vector::{hex, parse};
-use crate::wire::{Carrier, Envelope, Form, Unsealed, Writer};
+use crate::wire::{Channel, Envelope, Protection, Unsealed, Writer};
 
 const CLUSTER: [u8; 4] = [0x8b, 0x1b, 0x8f, 0xb0];
 const ALICE: ShortId = ShortId(0x6f49_bf8b);
@@ -24,7 +24,7 @@ fn key(byte: u8) -> SealKey {
 }
 
 fn seal(ring: impl Into<KeyRing>) -> Seal {
-    Seal::new(ring.into(), &[7; 32], b"alice", Key::new(1, 2), 100)
+    Seal::new(ring.into(), &[7; 32], b"alice", HashKey::new(1, 2), 100)
 }
 
 fn bob() -> Receiver<'static> {
@@ -32,32 +32,32 @@ fn bob() -> Receiver<'static> {
 }
 
 /// Writes a sealed message.
-fn sealed(seal: &mut Seal, receiver: Receiver<'_>, carrier: Carrier) -> Vec<u8> {
-    let marks = seal.marks(receiver, carrier).expect("it seals");
+fn sealed(seal: &mut Seal, receiver: Receiver<'_>, channel: Channel) -> Vec<u8> {
+    let marks = seal.marks(receiver, channel).expect("it seals");
     let mut bytes = Vec::new();
     let envelope = Envelope::Seal { cluster: CLUSTER, marks };
     let mut writer = Writer::frame(&mut bytes, 1_200, envelope, ALICE);
     assert!(writer.put(KIND, &0x4433_2211_u32.to_le_bytes()));
     let (len, _) = writer.finish();
     bytes.truncate(len);
-    seal.close(&mut bytes, carrier);
+    seal.close(&mut bytes, channel);
     bytes
 }
 
 fn open<'b>(
     seal: &mut Seal,
     bytes: &'b mut [u8],
-    carrier: Carrier,
+    channel: Channel,
 ) -> Result<Unsealed<'b>, Reject> {
-    seal.open(Instant::ORIGIN, bytes, CLUSTER, carrier, LIFE)
+    seal.open(Instant::ORIGIN, bytes, CLUSTER, channel, LIFE)
 }
 
 fn check_vector(vector: &str, key: SealKey) {
-    let bytes = sealed(&mut seal(key.clone()), bob(), Carrier::Datagram);
+    let bytes = sealed(&mut seal(key.clone()), bob(), Channel::Datagram);
     assert_eq!(hex(&bytes), hex(&parse(vector)), "the bytes written differ");
     let mut bytes = bytes;
-    let opened = open(&mut seal(key), &mut bytes, Carrier::Datagram).unwrap();
-    assert_eq!((opened.sender, opened.is_ours), (ALICE, true));
+    let opened = open(&mut seal(key), &mut bytes, Channel::Datagram).unwrap();
+    assert_eq!((opened.sender, opened.is_for_us), (ALICE, true));
     assert_eq!(opened.messages, [KIND, 4, 0x11, 0x22, 0x33, 0x44]);
 }
 
@@ -75,43 +75,43 @@ fn vector_sealed_aes() {
 
 #[test]
 fn every_changed_byte_is_refused() {
-    let bytes = sealed(&mut seal(key(7)), bob(), Carrier::Datagram);
+    let bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
     // The first byte says whether there is a seal; without one the keyed check is wrong.
     for index in 1..bytes.len() {
         for bit in 0..8 {
             let mut changed = bytes.clone();
             changed[index] ^= 1 << bit;
             let before = changed.clone();
-            let refused = open(&mut seal(key(7)), &mut changed, Carrier::Datagram);
+            let refused = open(&mut seal(key(7)), &mut changed, Channel::Datagram);
             assert!(refused.is_err(), "byte {index}, bit {bit}");
             assert_eq!(changed, before, "it is left alone");
         }
     }
     for len in 0..bytes.len() {
         let mut cut = bytes[..len].to_vec();
-        assert!(open(&mut seal(key(7)), &mut cut, Carrier::Datagram).is_err(), "{len} bytes");
+        assert!(open(&mut seal(key(7)), &mut cut, Channel::Datagram).is_err(), "{len} bytes");
     }
 }
 
 #[test]
 fn bytes_open_once_and_on_their_way() {
     let mut alice = seal(key(7));
-    let request = sealed(&mut alice, bob(), Carrier::Request);
+    let request = sealed(&mut alice, bob(), Channel::Request);
     let tag = *request.last_chunk().unwrap();
     let ways = [
-        (sealed(&mut alice, bob(), Carrier::Datagram), Carrier::Datagram),
-        (request, Carrier::Request),
-        (sealed(&mut alice, bob(), Carrier::Reply(tag)), Carrier::Reply(tag)),
+        (sealed(&mut alice, bob(), Channel::Datagram), Channel::Datagram),
+        (request, Channel::Request),
+        (sealed(&mut alice, bob(), Channel::Reply(tag)), Channel::Reply(tag)),
     ];
     let mut bob = seal(key(7));
-    for (index, (bytes, carrier)) in ways.iter().enumerate() {
-        let others = ways.iter().map(|(_, other)| *other).filter(|other| other != carrier);
-        for other in others.chain([Carrier::Reply([9; SEAL_TAG])]) {
+    for (index, (bytes, channel)) in ways.iter().enumerate() {
+        let others = ways.iter().map(|(_, other)| *other).filter(|other| other != channel);
+        for other in others.chain([Channel::Reply([9; SEAL_TAG])]) {
             assert!(open(&mut bob, &mut bytes.clone(), other).is_err(), "{index} as {other:?}");
         }
-        assert!(open(&mut bob, &mut bytes.clone(), *carrier).is_ok(), "{index}");
+        assert!(open(&mut bob, &mut bytes.clone(), *channel).is_ok(), "{index}");
         // A reply comes once because its request is open once.
-        let again = open(&mut bob, &mut bytes.clone(), *carrier).map(|_| ());
+        let again = open(&mut bob, &mut bytes.clone(), *channel).map(|_| ());
         let expected = if index == 2 { Ok(()) } else { Err(Reject::Replayed) };
         assert_eq!(again, expected, "{index}");
     }
@@ -120,24 +120,24 @@ fn bytes_open_once_and_on_their_way() {
 /// A node keeps a window for few sessions. Each restart of a member, and each other member, has one.
 #[test]
 fn recorded_bytes_are_refused_after_many_sessions() {
-    for (carrier, max_members, others) in
-        [(Carrier::Datagram, 16, 200), (Carrier::Request, 10_000, 3_000)]
+    for (channel, max_members, others) in
+        [(Channel::Datagram, 16, 200), (Channel::Request, 10_000, 3_000)]
     {
         let start = |process: &str| {
-            Seal::new(key(7).into(), &[7; 32], process.as_bytes(), Key::new(1, 2), max_members)
+            Seal::new(key(7).into(), &[7; 32], process.as_bytes(), HashKey::new(1, 2), max_members)
         };
         let mut node = start("receiver");
         let mut take = |at: u64, bytes: &[u8]| {
             let (now, mut bytes) = (Instant::from_micros(at), bytes.to_vec());
-            node.open(now, &mut bytes, CLUSTER, carrier, LIFE).map(|opened| opened.is_ours)
+            node.open(now, &mut bytes, CLUSTER, channel, LIFE).map(|opened| opened.is_for_us)
         };
-        let recorded = sealed(&mut start("recorded"), bob(), carrier);
+        let recorded = sealed(&mut start("recorded"), bob(), channel);
         assert_eq!(take(0, &recorded), Ok(true));
         for other in 1..=others {
-            let bytes = sealed(&mut start(&format!("process {other}")), bob(), carrier);
+            let bytes = sealed(&mut start(&format!("process {other}")), bob(), channel);
             assert_eq!(take(other, &bytes), Ok(true));
         }
-        assert_eq!(take(others + 1, &recorded), Err(Reject::Replayed), "{carrier:?}");
+        assert_eq!(take(others + 1, &recorded), Err(Reject::Replayed), "{channel:?}");
     }
 }
 
@@ -146,15 +146,15 @@ fn bytes_for_another_life_are_not_ours() {
     let mut alice = seal(key(7));
     for member in [None, Some((BOB, LIFE + 1))] {
         let receiver = Receiver { member, ..Receiver::default() };
-        let mut bytes = sealed(&mut alice, receiver, Carrier::Datagram);
-        assert!(!open(&mut seal(key(7)), &mut bytes, Carrier::Datagram).unwrap().is_ours);
+        let mut bytes = sealed(&mut alice, receiver, Channel::Datagram);
+        assert!(!open(&mut seal(key(7)), &mut bytes, Channel::Datagram).unwrap().is_for_us);
     }
 }
 
 #[test]
 fn foreign_key_is_named() {
-    let mut bytes = sealed(&mut seal(key(7)), bob(), Carrier::Datagram);
-    let refused = open(&mut seal(key(8)), &mut bytes, Carrier::Datagram).map(|_| ());
+    let mut bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
+    let refused = open(&mut seal(key(8)), &mut bytes, Channel::Datagram).map(|_| ());
     assert_eq!(refused, Err(Reject::UnknownKey(key(7).id())));
 }
 
@@ -166,8 +166,8 @@ fn receiver_decides_on_key() {
     let mut alice = seal(KeyRing::new([key(1), key(2), key(3)]).unwrap());
     let mut chosen = |announced: Option<&[u8]>, answered: Option<SealKeyId>| {
         let announced = announced.map(Announcement);
-        let answered = answered.map(Form::Sealed);
-        let id = alice.choose(Receiver { announced, answered, ..bob() }, Carrier::Datagram);
+        let answered = answered.map(Protection::Sealed);
+        let id = alice.choose(Receiver { announced, answered, ..bob() }, Channel::Datagram);
         (1..=3).find(|&byte| Some(key(byte).id()) == id)
     };
     assert_eq!(chosen(None, None), Some(1), "the primary key");
@@ -176,28 +176,28 @@ fn receiver_decides_on_key() {
     assert_eq!(chosen(Some(&ids(&[1])), Some(key(2).id())), Some(2), "the one that is answered");
     assert_eq!(chosen(Some(&ids(&[4])), Some(key(4).id())), Some(1), "no common key");
     let tried: BTreeSet<_> =
-        (0..50).map(|_| alice.choose(Receiver::default(), Carrier::Datagram)).collect();
+        (0..50).map(|_| alice.choose(Receiver::default(), Channel::Datagram)).collect();
     assert_eq!(tried.len(), 3, "a seed may have any key");
 }
 
 #[test]
 fn modes_refuse_and_seal_by_steps() {
     let mut alice = seal(KeyRing::from(key(7)).mode(SealMode::Plain));
-    assert_eq!(alice.choose(bob(), Carrier::Datagram), None);
+    assert_eq!(alice.choose(bob(), Channel::Datagram), None);
     assert!(!alice.refuses_plain(BOB));
 
     alice.set_mode(SealMode::Prefer).unwrap();
     assert_eq!(
-        alice.choose(bob(), Carrier::Datagram),
+        alice.choose(bob(), Channel::Datagram),
         None,
         "a member without keys reads plain datagrams"
     );
     let announced = [&[0][..], &key(7).id().0].concat();
     let with_keys = Receiver { announced: Some(Announcement(&announced)), ..bob() };
-    assert_eq!(alice.choose(with_keys, Carrier::Datagram), Some(key(7).id()));
+    assert_eq!(alice.choose(with_keys, Channel::Datagram), Some(key(7).id()));
     assert!(!alice.refuses_plain(ALICE));
-    let mut bytes = sealed(&mut seal(key(7)), bob(), Carrier::Datagram);
-    open(&mut alice, &mut bytes, Carrier::Datagram).unwrap();
+    let mut bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
+    open(&mut alice, &mut bytes, Channel::Datagram).unwrap();
     assert!(alice.refuses_plain(ALICE), "a member that has sealed is not heard plain");
 
     alice.set_mode(SealMode::Require).unwrap();
@@ -218,7 +218,7 @@ fn current_keys_are_passed_on_to_learners() {
 
 #[test]
 fn late_numbers_do_not_overflow() {
-    let mut windows = Windows::<4>::new(1, 1, Key::new(1, 2));
+    let mut windows = Windows::<4>::new(1, 1, HashKey::new(1, 2));
     for number in [(1 << 38) - 1, 1 << 38, (1 << 47) - 1] {
         assert!(windows.is_new(1, number));
         windows.mark(Instant::ORIGIN, 1, number);

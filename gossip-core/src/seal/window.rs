@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use hashbrown::HashMap;
 
 use crate::Instant;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::oldest::nth_time;
 
 /// The last numbers of one session, a bit each, as a ring of `WORDS` words (RFC 6479).
@@ -48,23 +48,23 @@ impl<const WORDS: usize> Window<WORDS> {
 /// A session without a window keeps its highest number, and refuses what is not above that.
 #[derive(Clone, Debug)]
 pub(crate) struct Windows<const WORDS: usize> {
-    windows: HashMap<u64, Window<WORDS>, Key>,
+    windows: HashMap<u64, Window<WORDS>, HashKey>,
     max: usize,
     /// The highest numbers of the sessions that lost their windows: of the latest, and of those before.
-    closed: [HashMap<u64, u64, Key>; 2],
+    closed: [HashMap<u64, u64, HashKey>; 2],
     max_closed: usize,
     /// When the latest closed sessions last became the earlier ones.
     rotated_at: Option<Instant>,
     /// A time after which no forgotten session was heard, or `None` if none is forgotten.
     forgotten_until: Option<Instant>,
     /// The session of each peer of a swarm, which keeps its window.
-    pinned: HashMap<u64, u64, Key>,
+    pinned: HashMap<u64, u64, HashKey>,
 }
 
 impl<const WORDS: usize> Windows<WORDS> {
     /// Creates windows for at most `max` sessions, of which those heard least recently give way. At least
     /// `max_closed` sessions are remembered after that.
-    pub(super) fn new(max: usize, max_closed: usize, secret: Key) -> Self {
+    pub(super) fn new(max: usize, max_closed: usize, secret: HashKey) -> Self {
         let closed = [(); 2].map(|()| HashMap::with_hasher(secret));
         Self {
             windows: HashMap::with_hasher(secret),
@@ -164,7 +164,7 @@ mod tests {
         /// No number passes twice, and each of the last ones passes once.
         #[test]
         fn window_equals_set_of_numbers(steps in prop::collection::vec(0u64..400, 1..200)) {
-            let mut windows = Windows::<4>::new(1, 1, Key::new(1, 2));
+            let mut windows = Windows::<4>::new(1, 1, HashKey::new(1, 2));
             let (mut seen, mut highest, mut base) = (BTreeSet::new(), 0, 1u64);
             for step in steps {
                 // Numbers mostly grow, with some that come late.
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn sessions_without_window_are_remembered() {
-        let mut windows = Windows::<4>::new(10, 50, Key::new(1, 2));
+        let mut windows = Windows::<4>::new(10, 50, HashKey::new(1, 2));
         for session in 0..1_000 {
             windows.mark(Instant::from_micros(session), session, 7);
             assert!(windows.windows.len() <= 10);
@@ -201,7 +201,8 @@ mod tests {
 
     #[test]
     fn replay_passes_only_where_the_memory_admits_a_gap() {
-        let (mut windows, at) = (Windows::<4>::new(10, 50, Key::new(1, 2)), Instant::from_micros);
+        let (mut windows, at) =
+            (Windows::<4>::new(10, 50, HashKey::new(1, 2)), Instant::from_micros);
         for session in 0..300 {
             windows.mark(at(session), session, 7);
             for forgotten in (0..session).filter(|known| windows.is_new(*known, 7)) {

@@ -7,7 +7,7 @@ use zeroize::Zeroize;
 
 use super::{Admission, Certificate, PublicKey, Signature, Statement, digest, text};
 use crate::NodeId;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// The secret key of a signed node, from which its id follows.
 ///
@@ -58,7 +58,7 @@ impl Identity {
     /// Admits a node to the cluster with this name, as its authority. See [`Admission::Certified`].
     #[must_use]
     pub fn certify(&self, cluster: &str, id: NodeId) -> Certificate {
-        let cluster = Key::of_signed_cluster(cluster).to_bytes();
+        let cluster = HashKey::of_signed_cluster(cluster).to_bytes();
         Certificate(self.sign(&text(cluster, Statement::Admission, &id, &digest(&[]))))
     }
 

@@ -31,7 +31,7 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use crate::id::ShortId;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Incarnation, Instant, NodeId};
 
 /// The proofs of a node that signs.
@@ -98,7 +98,7 @@ struct Accused {
 pub(crate) struct Proofs {
     identity: Identity,
     cluster: [u8; 16],
-    members: HashMap<NodeId, Proven, Key>,
+    members: HashMap<NodeId, Proven, HashKey>,
     /// The signature that was checked last: that of the message being handled.
     checked: Signature,
     /// When this node last refuted an accusation that nobody had signed.
@@ -106,7 +106,7 @@ pub(crate) struct Proofs {
 }
 
 impl Proofs {
-    pub(crate) fn new(identity: Identity, cluster: Key, secret: Key) -> Self {
+    pub(crate) fn new(identity: Identity, cluster: HashKey, secret: HashKey) -> Self {
         Self {
             identity,
             cluster: cluster.to_bytes(),

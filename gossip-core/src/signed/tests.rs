@@ -12,7 +12,7 @@ fn identity(byte: u8) -> Identity {
 }
 
 fn proofs(identity: Identity) -> Proofs {
-    Proofs::new(identity, Key::of_signed_cluster("vectors"), Key::new(1, 2))
+    Proofs::new(identity, HashKey::of_signed_cluster("vectors"), HashKey::new(1, 2))
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn signature_covers_statement_cluster_fields_and_data() {
     let key = known.identity.public_key();
     let signature = known.sign(Statement::Key, &(1u8, 2u8), b"data");
     let is_valid = |cluster: &str, statement, fields: (u8, u8), data: &[u8]| {
-        let cluster = Key::of_signed_cluster(cluster).to_bytes();
+        let cluster = HashKey::of_signed_cluster(cluster).to_bytes();
         is_valid(&key, &text(cluster, statement, &fields, &digest(data)), &signature)
     };
     assert!(is_valid("vectors", Statement::Key, (1, 2), b"data"));
@@ -111,11 +111,11 @@ fn vector_signed_record() {
     let (phase, versions) = (0u8, [0u8, 0]);
     let claim = (incarnation, phase, versions, address);
     known.sign_claim(Instant::ORIGIN, &claim, b"zone=b");
-    let cluster = Key::of_signed_cluster("vectors");
+    let cluster = HashKey::of_signed_cluster("vectors");
     let proof = known.behind(&id, &[]);
     let record = (0u8, 0u8, id, claim, crate::wire::Bytes(b"zone=b"), false, Rest(&proof));
     let vector = include_str!("../../tests/vectors/signed_record.hex");
-    check_written(vector, cluster.stamp(), cluster.short(&id), |writer| {
+    check_written(vector, cluster.mark(), cluster.short(&id), |writer| {
         assert!(writer.put(0x20, &record));
     });
 }

@@ -8,17 +8,20 @@ use sha2::{Digest, Sha256};
 use super::subtree::Name;
 use crate::NodeId;
 use crate::id::ShortId;
-use crate::journal::author::{Author, Byline};
-use crate::journal::message::Copy;
+use crate::journal::author::{Author, AuthorRef};
+use crate::journal::message::MessageCopy;
 use crate::signed::{Proofs, Signature, Statement};
 use crate::wire::{Bytes, Reader};
 
 /// Returns the name of an author: a hash that nobody can steer, so no other one takes over its sequence numbers.
-pub(super) fn name(author: Byline<'_>) -> Name {
+pub(super) fn name(author: AuthorRef<'_>) -> Name {
     let hash = Sha256::new_with_prefix(b"gossip name").chain_update(author.id.0);
     let hash = hash.chain_update(author.nonce.to_le_bytes()).chain_update(author.credentials);
     let [a, b, c, d, e, f, g, h, ..]: [u8; 32] = hash.finalize().into();
-    Name { short: ShortId::from_bytes([a, b, c, d]), life: u32::from_le_bytes([e, f, g, h]) }
+    Name {
+        short: ShortId::from_bytes([a, b, c, d]),
+        generation_tag: u32::from_le_bytes([e, f, g, h]),
+    }
 }
 
 /// Returns the bytes that the byline and the signature take in a copy.
@@ -28,22 +31,22 @@ pub(super) fn overhead(author: &Author) -> usize {
 }
 
 /// Reads the byline of a copy.
-pub(super) fn take<'a>(reader: &mut Reader<'a>) -> Option<Byline<'a>> {
+pub(super) fn take<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
     let (id, nonce) = (NodeId(reader.array()?), reader.fixed32()?);
-    let len = reader.byte().map(usize::from).filter(|len| Byline::CREDENTIALS.contains(len))?;
+    let len = reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIALS.contains(len))?;
     Some(Author { id, epoch: 0, nonce, credentials: reader.slice(len)? })
 }
 
 /// Returns the byline of a copy for the wire.
-pub(super) fn write(author: Byline<'_>) -> impl Serialize {
+pub(super) fn write(author: AuthorRef<'_>) -> impl Serialize {
     (author.id, author.nonce.to_le_bytes(), Bytes(author.credentials))
 }
 
 /// Returns whether an author has signed a copy whose payload has this digest.
 pub(super) fn has_signed(
-    author: Byline<'_>,
+    author: AuthorRef<'_>,
     proofs: &Proofs,
-    copy: &Copy<'_>,
+    copy: &MessageCopy<'_>,
     digest: &[u8; 32],
     signature: &Signature,
 ) -> bool {
@@ -52,11 +55,11 @@ pub(super) fn has_signed(
     author.key().is_some_and(is_valid)
 }
 
-pub(super) fn sign(proofs: &Proofs, copy: &Copy<'_>) -> Box<Signature> {
+pub(super) fn sign(proofs: &Proofs, copy: &MessageCopy<'_>) -> Box<Signature> {
     Box::new(proofs.sign(Statement::SwarmCopy, &signed(copy), copy.payload))
 }
 
 /// Returns the fields that the origin signs with the payload.
-fn signed(copy: &Copy<'_>) -> impl Serialize {
+fn signed(copy: &MessageCopy<'_>) -> impl Serialize {
     (copy.origin.short, copy.signed(), copy.surplus)
 }

@@ -79,7 +79,7 @@ use crate::journal::author::Author;
 use crate::journal::{Format, Journal};
 use crate::seal::Seal;
 use crate::signed::Proofs;
-use crate::util::hash::{Key, Stamp};
+use crate::util::hash::{ClusterMark, HashKey};
 use crate::util::rng::Rng;
 use crate::{Address, ConfigError, Instant, NodeId, time};
 
@@ -94,9 +94,9 @@ pub struct Swarm<A = core::net::SocketAddr> {
     state: State<A>,
     name: Name,
     /// The marks of the swarm on each datagram.
-    stamp: Stamp,
+    mark: ClusterMark,
     /// The key of this member's tokens.
-    secret: Key,
+    secret: HashKey,
     rng: Rng,
     seal: Option<Box<Seal>>,
     proofs: Option<Box<Proofs>>,
@@ -149,22 +149,22 @@ impl<A: Address> Swarm<A> {
         let mut rng = Rng::new(&seed, "swarm");
         // Others see choices of `rng`, so no key comes from it.
         let mut keys = Rng::new(&seed, "keys");
-        let [secret, tables] = [(); 2].map(|()| Key::new(keys.next_u64(), keys.next_u64()));
-        let cluster = Key::of_signed_cluster(&local.name);
+        let [secret, tables] = [(); 2].map(|()| HashKey::new(keys.next_u64(), keys.next_u64()));
+        let cluster = HashKey::of_signed_cluster(&local.name);
         let proofs =
             local.identity.map(|identity| Proofs::new(identity, cluster, tables)).map(Box::new);
         if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
             return Err(ConfigError::NotAdmitted);
         }
         let author = Author::new(local.id, (0, keys.next_u32()), proofs.as_deref());
-        let name = author::name(author.byline());
+        let name = author::name(author.to_ref());
         let format = (Format::new(wire::HEADS, wire::ASK, config.datagram_budget), wire::TOPIC);
-        let swarm = Key::of_swarm(&local.name, proofs.is_some());
+        let swarm = HashKey::of_swarm(&local.name, proofs.is_some());
         let process =
             [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
         Ok(Self {
             name,
-            stamp: swarm.stamp(),
+            mark: swarm.mark(),
             secret,
             seal: seal::of(local.key_ring, &seed, &process, tables)?,
             proofs,

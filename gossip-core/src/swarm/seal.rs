@@ -9,8 +9,8 @@ use alloc::boxed::Box;
 use super::subtree::Name;
 use super::{Swarm, token};
 use crate::seal::{Receiver, Seal};
-use crate::util::hash::Key;
-use crate::wire::{Carrier, Envelope, Form, SEALED, Unsealed};
+use crate::util::hash::HashKey;
+use crate::wire::{Channel, Envelope, Protection, SEALED, Unsealed};
 use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode, wire};
 
 /// Number of senders whose datagrams may overtake each other.
@@ -21,7 +21,7 @@ pub(super) fn of(
     ring: KeyRing,
     entropy: &[u8; 32],
     process: &[u8],
-    secret: Key,
+    secret: HashKey,
 ) -> Result<Option<Box<Seal>>, ConfigError> {
     let seal = Seal::new(ring, entropy, process, secret, MAX_SESSIONS);
     if seal.is_off() {
@@ -73,12 +73,18 @@ impl<A: Address> Swarm<A> {
 
     /// Checks a datagram, and decrypts it in place if it is sealed.
     pub(super) fn unseal<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
-        let tag = self.stamp.tag;
+        let tag = self.mark.tag;
         if bytes.first() == Some(&SEALED) {
             let seal = self.seal.as_mut().ok_or_else(|| Seal::refusal_without_keys(bytes, tag))?;
-            return seal.open(self.state.now, bytes, tag, Carrier::Datagram, self.name.life);
+            return seal.open(
+                self.state.now,
+                bytes,
+                tag,
+                Channel::Datagram,
+                self.name.generation_tag,
+            );
         }
-        let (sender, messages) = wire::open(bytes, self.stamp)?;
+        let (sender, messages) = wire::open(bytes, self.mark)?;
         if self.seal.is_some() {
             Err(Reject::Unsealed)
         } else {
@@ -90,16 +96,16 @@ impl<A: Address> Swarm<A> {
     pub(super) fn envelope(&mut self, to: &A, name: Option<Name>) -> Envelope {
         let marks = self.seal.as_mut().and_then(|seal| {
             let receiver = Receiver {
-                member: name.map(|name| (name.short, name.life)),
+                member: name.map(|name| (name.short, name.generation_tag)),
                 place: token::hash(self.secret, token::SESSION, to),
                 announced: None,
                 is_manual: false,
                 // Members announce no keys, so each is taken to have the primary one.
-                answered: seal.keys().first().map(|primary| Form::Sealed(primary.key.id())),
+                answered: seal.keys().first().map(|primary| Protection::Sealed(primary.key.id())),
             };
-            seal.marks(receiver, Carrier::Datagram)
+            seal.marks(receiver, Channel::Datagram)
         });
-        marks.map_or(self.stamp.into(), |marks| Envelope::Seal { cluster: self.stamp.tag, marks })
+        marks.map_or(self.mark.into(), |marks| Envelope::Seal { cluster: self.mark.tag, marks })
     }
 }
 

@@ -92,7 +92,7 @@ mod tests {
         /// This is why each member gets one copy.
         #[test]
         fn subtrees_divide_all_others(own: u64, difference: u64, shift in 0..64_u32) {
-            let name = |at: u64| Name { short: ShortId((at >> 32) as u32), life: at as u32 };
+            let name = |at: u64| Name { short: ShortId((at >> 32) as u32), generation_tag: at as u32 };
             let (own, other) = (name(own), name(own ^ (difference >> shift).max(1)));
             let subtree = own.subtree_of(other);
             for any in (0..3 * LEVELS).map(Subtree) {

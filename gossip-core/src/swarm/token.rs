@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Address, Instant, MAX_ADDRESS};
 
 /// Time after which an answer proves nothing.
@@ -20,7 +20,7 @@ pub(super) const MIGRATION: u64 = u64::MAX - 2;
 pub(crate) struct AddressHash(u64);
 
 impl AddressHash {
-    pub(super) fn new(secret: Key, address: &impl Address) -> Self {
+    pub(super) fn new(secret: HashKey, address: &impl Address) -> Self {
         Self(hash(secret, BAN, address))
     }
 }
@@ -30,7 +30,7 @@ impl AddressHash {
 pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 
 impl Token {
-    pub(super) fn new(secret: Key, now: Instant, to: &impl Address) -> Self {
+    pub(super) fn new(secret: HashKey, now: Instant, to: &impl Address) -> Self {
         let micros = now.as_micros();
         Self(hash(secret, micros, to) << 32 | micros & 0xffff_ffff)
     }
@@ -38,7 +38,7 @@ impl Token {
     /// Returns the time since this token was made, if it was made for this address, and lately.
     pub(super) fn round_trip(
         self,
-        secret: Key,
+        secret: HashKey,
         now: Instant,
         from: &impl Address,
     ) -> Option<Duration> {
@@ -49,7 +49,7 @@ impl Token {
 }
 
 /// Returns a secret hash of a number and an address.
-pub(super) fn hash(secret: Key, number: u64, address: &impl Address) -> u64 {
+pub(super) fn hash(secret: HashKey, number: u64, address: &impl Address) -> u64 {
     let mut bytes = [0; 10 + MAX_ADDRESS];
     secret.hash(postcard::to_slice(&(number, address), &mut bytes).unwrap_or_default())
 }

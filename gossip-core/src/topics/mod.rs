@@ -7,7 +7,7 @@ use broadcast::Broadcast;
 use query::Queries;
 use query::message::Message as QueryMessage;
 
-use crate::journal::message::{Message as BroadcastMessage, OriginName, Receipts};
+use crate::journal::message::{CopyAcks, Message as BroadcastMessage, OriginName};
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::State;
@@ -16,7 +16,7 @@ use crate::membership::protocol::{Notice, Protocol};
 use crate::transport::draft::{BroadcastDraft, Draft};
 use crate::transport::source::{Reply, Source};
 use crate::wire::kind::{QUERY_KINDS, group};
-use crate::wire::{Unread, Writer};
+use crate::wire::{ReadError, Writer};
 use crate::{Address, Event, Instant, NodeId, Status, time};
 
 /// The topics of one node.
@@ -25,17 +25,17 @@ pub(crate) struct Topics {
     pub(crate) broadcast: Dormant<Broadcast>,
     pub(crate) queries: Dormant<Queries>,
     /// The acks for the copies in the present datagram.
-    receipts: Receipts,
+    copy_acks: CopyAcks,
 }
 
 impl Topics {
     pub(crate) fn new<A: Address>(state: &State<A>, entropy: &[u8; 32]) -> Self {
         let table = &state.table;
-        let own = OriginName { short: table.local().short, life: table.local_tag() };
+        let own = OriginName { short: table.local().short, generation_tag: table.local_tag() };
         Self {
             broadcast: Dormant::new(Broadcast::new(state.now, own, &state.config, table.secret)),
             queries: Dormant::new(Queries::new(entropy, table.secret)),
-            receipts: Receipts::new(),
+            copy_acks: CopyAcks::new(),
         }
     }
 
@@ -50,7 +50,7 @@ impl Topics {
 }
 
 impl<A: Address> Protocol<A> for Topics {
-    fn check(&self, kind: u8, body: &[u8]) -> Result<(), Unread> {
+    fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError> {
         match group(kind) {
             QUERY_KINDS => QueryMessage::read(kind, body).map(drop),
             _ => BroadcastMessage::read(kind, body).map(drop),
@@ -78,8 +78,8 @@ impl<A: Address> Protocol<A> for Topics {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if !self.receipts.is_empty() {
-            let received = BroadcastDraft::Received(core::mem::take(&mut self.receipts));
+        if !self.copy_acks.is_empty() {
+            let received = BroadcastDraft::Received(core::mem::take(&mut self.copy_acks));
             base.cx().respond(source, reply, received.into());
         }
     }

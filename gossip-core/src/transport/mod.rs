@@ -12,7 +12,7 @@ use outbox::Outbox;
 use requests::Requests;
 
 use crate::member::Table;
-use crate::util::hash::Stamp;
+use crate::util::hash::ClusterMark;
 use crate::{Address, Config, Instant};
 
 /// The queues of one node, and the marks of its datagrams and frames.
@@ -21,7 +21,7 @@ pub(crate) struct Transport<A> {
     pub(crate) outbox: Outbox<A>,
     pub(crate) requests: Requests,
     /// The marks of the cluster on each datagram and frame.
-    pub(crate) stamp: Stamp,
+    pub(crate) mark: ClusterMark,
     /// Bytes that encryption adds to each datagram.
     pub(crate) overhead: usize,
     /// Memory for lists of items before they are written.
@@ -33,7 +33,7 @@ impl<A: Address> Transport<A> {
         Self {
             outbox: Outbox::new(now, config, table.local().short),
             requests: Requests::new(table.secret),
-            stamp: table.cluster.stamp(),
+            mark: table.cluster.mark(),
             overhead: 0,
             scratch: Vec::with_capacity(config.datagram_budget),
         }

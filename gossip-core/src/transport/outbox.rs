@@ -9,7 +9,7 @@ use crate::congestion::Background;
 use crate::id::ShortId;
 use crate::member::{Slot, Table};
 use crate::util::queue;
-use crate::wire::Form;
+use crate::wire::Protection;
 use crate::{Address, Config, Instant, NodeId, RepairStats, TrafficStats};
 
 /// Initial capacity of the queue, sufficient for steady state.
@@ -28,7 +28,7 @@ pub(crate) struct Outgoing<A> {
     /// Bytes that it may take, all its continuations together.
     pub(crate) max_len: usize,
     /// The form of the datagram that this answers.
-    pub(crate) answered: Option<Form>,
+    pub(crate) answered: Option<Protection>,
     pub(crate) draft: Draft,
 }
 

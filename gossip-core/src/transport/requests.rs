@@ -12,8 +12,8 @@ use crate::id::{ShortId, ShortIds};
 use crate::member::{Slot, Table};
 use crate::replica::Set;
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
-use crate::wire::{Carrier, SealTag};
+use crate::util::hash::HashKey;
+use crate::wire::{Channel, SealTag};
 use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
 
 /// Number of further requests for one page, if its reply does not fit into a frame.
@@ -129,7 +129,7 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn new(secret: Key) -> Self {
+    pub(crate) fn new(secret: HashKey) -> Self {
         Self {
             in_flight: Deadlines::new(secret),
             waiting: VecDeque::new(),
@@ -220,8 +220,8 @@ impl Requests {
     }
 
     /// Returns the way of the reply to a request, if that is in flight.
-    pub(crate) fn carrier_of_reply(&self, id: RequestId) -> Option<Carrier> {
-        self.in_flight.get(&id).map(|request| Carrier::Reply(request.tag))
+    pub(crate) fn channel_of_reply(&self, id: RequestId) -> Option<Channel> {
+        self.in_flight.get(&id).map(|request| Channel::Reply(request.tag))
     }
 
     /// Takes a request out of flight.

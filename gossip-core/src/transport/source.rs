@@ -7,7 +7,7 @@ use crate::id::{ShortId, ShortIds};
 use crate::journal::draft::ANSWER_BYTES;
 use crate::member::message::Record;
 use crate::member::{Phase, Slot, Table};
-use crate::wire::{AMPLIFICATION, Form, Unsealed};
+use crate::wire::{AMPLIFICATION, Protection, Unsealed};
 use crate::{Address, Incarnation, NodeId};
 
 /// Number of records and prefixes with which a node answers one datagram or frame.
@@ -49,21 +49,21 @@ pub(crate) struct Source<'a, A> {
     /// Whether the sender has just answered a ping of this node.
     pub(crate) has_answered: bool,
     /// Whether a signature in this datagram or frame was wrong. The node checks no further one.
-    pub(crate) has_lied: bool,
+    pub(crate) has_forged: bool,
     /// Whether the table had no room for a member of which this datagram or frame told, and whether one of them was
     /// live: a full table makes room for those, as long as it holds departed ones.
     pub(crate) was_refused: bool,
     pub(crate) was_live_refused: bool,
     /// The form of the datagram or frame. The answer has the same, or a better one that both know.
-    pub(crate) form: Form,
+    pub(crate) form: Protection,
     /// Whether it was made for this life of this node, or has no seal.
-    pub(crate) is_ours: bool,
+    pub(crate) is_for_us: bool,
 }
 
 impl<'a, A: Address> Source<'a, A> {
     /// Returns the source of bytes from `address`.
     pub(crate) fn new(table: &Table<A>, address: &'a A, content: &Unsealed<'_>, via: Via) -> Self {
-        let &Unsealed { sender, form, is_ours, .. } = content;
+        let &Unsealed { sender, form, is_for_us, .. } = content;
         let slot = table.sender(sender, address).filter(|_| sender != table.local().short);
         let is_here = |slot: &Slot<A>| slot.is_verified() && slot.member.claim.address == *address;
         Self {
@@ -72,13 +72,13 @@ impl<'a, A: Address> Source<'a, A> {
             sender,
             member: slot.map(|slot| slot.member.id),
             // A recorded datagram for another node proves nothing here.
-            is_verified: is_ours && slot.is_some_and(is_here),
+            is_verified: is_for_us && slot.is_some_and(is_here),
             has_answered: false,
-            has_lied: false,
+            has_forged: false,
             was_refused: false,
             was_live_refused: false,
             form,
-            is_ours,
+            is_for_us,
         }
     }
 

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use hashbrown::HashMap;
 
-use super::hash::Key;
+use super::hash::HashKey;
 use crate::Instant;
 
 /// A map of values with keys and deadlines. Its operations take O(log n) and do not allocate in
@@ -19,12 +19,12 @@ use crate::Instant;
 #[derive(Clone, Debug)]
 pub(crate) struct Deadlines<K, V = ()> {
     heap: BinaryHeap<Reverse<(Instant, K)>>,
-    values: HashMap<K, (Instant, V), Key>,
+    values: HashMap<K, (Instant, V), HashKey>,
 }
 
 impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
     /// Creates an empty map. `secret` prevents chosen collisions of keys.
-    pub(crate) fn new(secret: Key) -> Self {
+    pub(crate) fn new(secret: HashKey) -> Self {
         Self { heap: BinaryHeap::new(), values: HashMap::with_hasher(secret) }
     }
 
@@ -139,7 +139,7 @@ mod tests {
     proptest! {
         #[test]
         fn deadlines_match_a_sorted_map(ops in prop::collection::vec((0..4u8, 0..8u32, 0..50u64), 0..200)) {
-            let mut ours = Deadlines::new(Key::new(1, 2));
+            let mut ours = Deadlines::new(HashKey::new(1, 2));
             let mut model = BTreeMap::<u32, u64>::new();
             for (op, key, at) in ops {
                 match op {
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn map_bounds_its_heap() {
-        let mut deadlines = Deadlines::new(Key::new(1, 2));
+        let mut deadlines = Deadlines::new(HashKey::new(1, 2));
         deadlines.set(0, Instant::ORIGIN, ());
         for at in 1..10_000 {
             deadlines.set(1, Instant::from_micros(at), ());

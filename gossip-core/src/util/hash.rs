@@ -12,9 +12,9 @@ use crate::{Incarnation, NodeId};
 /// Hashes under the *cluster's* key are equal on all its nodes and appear on the wire. Hashes under a
 /// *secret* key place ids in hash tables, so that no sender can choose ids that collide.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Key(u64, u64);
+pub(crate) struct HashKey(u64, u64);
 
-impl Key {
+impl HashKey {
     pub(crate) const fn new(k0: u64, k1: u64) -> Self {
         Self(k0, k1)
     }
@@ -71,8 +71,8 @@ impl Key {
     }
 
     /// Returns what marks and checks the datagrams and frames of this cluster.
-    pub(crate) fn stamp(self) -> Stamp {
-        Stamp { tag: self.tag(), key: Self(self.hash(b"check 0"), self.hash(b"check 1")) }
+    pub(crate) fn mark(self) -> ClusterMark {
+        ClusterMark { tag: self.tag(), key: Self(self.hash(b"check 0"), self.hash(b"check 1")) }
     }
 
     /// Returns the short id of a node.
@@ -82,7 +82,7 @@ impl Key {
 
     /// Returns the tag by which a ping names its target: one life of one node.
     pub(crate) fn target_tag(self, id: &NodeId, incarnation: Incarnation) -> u32 {
-        let (epoch, nonce) = incarnation.life();
+        let (epoch, nonce) = incarnation.generation();
         let mut bytes = [0; 28];
         bytes[..16].copy_from_slice(&id.0);
         bytes[16..24].copy_from_slice(&epoch.get().to_le_bytes());
@@ -96,19 +96,19 @@ impl Key {
 /// The check protects against damage, and against changes by a sender that does not know the name of
 /// the cluster. It takes the place of a seal's tag.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stamp {
+pub(crate) struct ClusterMark {
     pub(crate) tag: [u8; 4],
-    pub(crate) key: Key,
+    pub(crate) key: HashKey,
 }
 
-impl Stamp {
+impl ClusterMark {
     /// Returns the check of these bytes.
     pub(crate) fn check(self, bytes: &[u8]) -> [u8; 4] {
         (self.key.hash(bytes) as u32).to_le_bytes()
     }
 }
 
-impl BuildHasher for Key {
+impl BuildHasher for HashKey {
     type Hasher = Folded;
 
     fn build_hasher(&self) -> Folded {

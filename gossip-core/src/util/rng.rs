@@ -6,24 +6,24 @@ use core::time::Duration;
 use rand_core::{Rng as _, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use super::hash::Key;
+use super::hash::HashKey;
 
 /// xoshiro256++, seeded from the node's entropy and the name of its machine. It is fast and even, but its state
 /// follows from some of its output. So what other nodes see is a secret hash of that.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng {
     inner: Xoshiro256PlusPlus,
-    secret: Key,
+    secret: HashKey,
 }
 
 impl Rng {
     pub(crate) fn new(entropy: &[u8; 32], machine: &str) -> Self {
         let mut seed = [0; 32];
         for (lane, chunk) in (2..).zip(seed.chunks_exact_mut(8)) {
-            let key = Key::new(Key::new(lane, 0).hash(machine.as_bytes()), lane);
+            let key = HashKey::new(HashKey::new(lane, 0).hash(machine.as_bytes()), lane);
             chunk.copy_from_slice(&key.hash(entropy).to_le_bytes());
         }
-        let secret = Key::of_bytes(&[machine.as_bytes(), entropy].concat());
+        let secret = HashKey::of_bytes(&[machine.as_bytes(), entropy].concat());
         Self { inner: Xoshiro256PlusPlus::from_seed(seed), secret }
     }
 

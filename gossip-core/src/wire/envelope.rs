@@ -3,7 +3,7 @@
 use super::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION};
 use crate::Reject;
 use crate::id::{SealKeyId, ShortId};
-use crate::util::hash::Stamp;
+use crate::util::hash::ClusterMark;
 
 /// The framing of the messages is broken.
 const FRAMING: Reject = Reject::Malformed { kind: 0xff };
@@ -15,14 +15,14 @@ pub(crate) type SealMarks = [u8; SEAL_MARKS];
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Envelope {
     /// The tag of the cluster, and a keyed check at the end.
-    Check(Stamp),
+    Check(ClusterMark),
     /// The tag of the cluster, the marks of a seal, and room for its tag at the end.
     Seal { cluster: [u8; 4], marks: SealMarks },
 }
 
-impl From<Stamp> for Envelope {
-    fn from(stamp: Stamp) -> Self {
-        Self::Check(stamp)
+impl From<ClusterMark> for Envelope {
+    fn from(mark: ClusterMark) -> Self {
+        Self::Check(mark)
     }
 }
 
@@ -30,7 +30,7 @@ impl Envelope {
     /// Writes the envelope and the marks behind it. Returns their length.
     pub(super) fn begin(&self, space: &mut [u8], own: ShortId) -> usize {
         let (head, cluster) = match self {
-            Self::Check(stamp) => (VERSION << 4, stamp.tag),
+            Self::Check(mark) => (VERSION << 4, mark.tag),
             Self::Seal { cluster, .. } => (SEALED, *cluster),
         };
         space[0] = head;
@@ -60,7 +60,7 @@ impl Envelope {
 }
 
 /// Opens an envelope with a check. Returns the sender's short id and the messages.
-pub(crate) fn open(bytes: &[u8], stamp: Stamp) -> Result<(ShortId, &[u8]), Reject> {
+pub(crate) fn open(bytes: &[u8], mark: ClusterMark) -> Result<(ShortId, &[u8]), Reject> {
     let (checked, check) = bytes.split_last_chunk::<CHECK>().ok_or(Reject::TooShort)?;
     let (envelope, messages) = checked.split_at_checked(ENVELOPE).ok_or(Reject::TooShort)?;
     let [head, a, b, c, d, e, f, g, h] = *envelope else { return Err(Reject::TooShort) };
@@ -70,10 +70,10 @@ pub(crate) fn open(bytes: &[u8], stamp: Stamp) -> Result<(ShortId, &[u8]), Rejec
     if head & 15 != 0 {
         return Err(Reject::Flags(head & 15));
     }
-    if [a, b, c, d] != stamp.tag {
+    if [a, b, c, d] != mark.tag {
         return Err(Reject::Cluster);
     }
-    if *check != stamp.check(checked) {
+    if *check != mark.check(checked) {
         return Err(Reject::Damaged);
     }
     Ok((ShortId(u32::from_le_bytes([e, f, g, h])), messages))
@@ -100,14 +100,14 @@ pub(crate) type SealTag = [u8; SEAL_TAG];
 
 /// The way of sealed bytes. Bytes that take another way are not authentic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Carrier {
+pub(crate) enum Channel {
     Datagram,
     Request,
     /// The reply to the request with this tag.
     Reply(SealTag),
 }
 
-impl Carrier {
+impl Channel {
     pub(crate) fn is_datagram(self) -> bool {
         self == Self::Datagram
     }
@@ -115,7 +115,7 @@ impl Carrier {
 
 /// The form in which bytes came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum Protection {
     Plain,
     Sealed(SealKeyId),
 }
@@ -125,15 +125,15 @@ pub(crate) enum Form {
 pub(crate) struct Unsealed<'b> {
     pub(crate) sender: ShortId,
     pub(crate) messages: &'b [u8],
-    pub(crate) form: Form,
+    pub(crate) form: Protection,
     /// Whether it was made for this life of this node, or has no seal.
-    pub(crate) is_ours: bool,
+    pub(crate) is_for_us: bool,
     pub(crate) tag: SealTag,
 }
 
 impl<'b> Unsealed<'b> {
     /// Returns the content of bytes without a seal.
     pub(crate) fn plain(sender: ShortId, messages: &'b [u8]) -> Self {
-        Self { sender, messages, form: Form::Plain, is_ours: true, tag: [0; SEAL_TAG] }
+        Self { sender, messages, form: Protection::Plain, is_for_us: true, tag: [0; SEAL_TAG] }
     }
 }

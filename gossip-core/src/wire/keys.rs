@@ -14,17 +14,21 @@ pub(crate) struct Sequence {
     pub(crate) writer: ShortId,
     /// The tag of the life of an owner, or 0 for a name.
     #[serde(with = "postcard::fixint::le")]
-    pub(crate) life: u32,
+    pub(crate) generation_tag: u32,
 }
 
 impl Sequence {
     /// Returns the sequence of a removed shared key, by a hash of the key.
     pub(crate) fn of_removal(hash: u64) -> Self {
-        Self { is_shared: true, writer: ShortId(hash as u32), life: (hash >> 32) as u32 | 1 }
+        Self {
+            is_shared: true,
+            writer: ShortId(hash as u32),
+            generation_tag: (hash >> 32) as u32 | 1,
+        }
     }
 
     pub(crate) fn is_removal(&self) -> bool {
-        self.is_shared && self.life != 0
+        self.is_shared && self.generation_tag != 0
     }
 }
 
@@ -36,8 +40,10 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub(crate) const FIRST: Self =
-        Self { of: Sequence { is_shared: false, writer: ShortId(0), life: 0 }, version: 1 };
+    pub(crate) const FIRST: Self = Self {
+        of: Sequence { is_shared: false, writer: ShortId(0), generation_tag: 0 },
+        version: 1,
+    };
 }
 
 /// A place in the value of a key. As a message it requests the pieces of a large value from there on.
@@ -50,15 +56,15 @@ pub(crate) struct PieceWant {
 
 /// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reading(pub(crate) Option<u64>);
+pub(crate) struct ClockReading(pub(crate) Option<u64>);
 
-impl Reading {
+impl ClockReading {
     pub(crate) fn take(reader: &mut Reader<'_>) -> Self {
         Self(reader.array().map(u64::from_le_bytes))
     }
 }
 
-impl Serialize for Reading {
+impl Serialize for ClockReading {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0 {
             None => ().serialize(serializer),

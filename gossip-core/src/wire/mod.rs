@@ -10,9 +10,11 @@ mod reader;
 pub(crate) mod vector;
 mod writer;
 
-pub(crate) use envelope::{Carrier, Envelope, Form, SealMarks, SealTag, Unsealed, frames, open};
+pub(crate) use envelope::{
+    Channel, Envelope, Protection, SealMarks, SealTag, Unsealed, frames, open,
+};
 pub(crate) use items::{Bytes, Items, Rest, serialize_bytes};
-pub(crate) use reader::{Reader, Unread, take};
+pub(crate) use reader::{ReadError, Reader, take};
 pub(crate) use writer::{Sent, Writer};
 
 /// Major version of the wire.

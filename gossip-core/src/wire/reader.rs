@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 /// Reason why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unread {
+pub(crate) enum ReadError {
     /// This version does not know the kind and skips the message.
     Unknown,
     /// The body does not decode.
@@ -15,8 +15,8 @@ pub(crate) enum Unread {
 }
 
 /// Reads a body with serde. Bytes behind the known fields belong to a later version.
-pub(crate) fn take<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Unread> {
-    postcard::take_from_bytes(body).map(|(value, _)| value).map_err(|_| Unread::Malformed)
+pub(crate) fn take<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ReadError> {
+    postcard::take_from_bytes(body).map(|(value, _)| value).map_err(|_| ReadError::Malformed)
 }
 
 /// The rest of a body.

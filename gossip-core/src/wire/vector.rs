@@ -6,7 +6,7 @@ use std::format;
 
 use super::{Writer, frames, open};
 use crate::id::ShortId;
-use crate::util::hash::Stamp;
+use crate::util::hash::ClusterMark;
 
 /// Parses a vector: two hexadecimal digits per byte, up to a `#` in each line.
 pub(crate) fn parse(vector: &str) -> Vec<u8> {
@@ -21,13 +21,13 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 /// Asserts that `write` produces the vector, envelope included. Returns the bytes of its messages.
 pub(crate) fn check_written(
     vector: &str,
-    stamp: Stamp,
+    mark: ClusterMark,
     sender: ShortId,
     write: impl FnOnce(&mut Writer<'_>),
 ) -> Vec<u8> {
     let expected = parse(vector);
     let mut buf = [0; 1_200];
-    let mut writer = Writer::datagram(&mut buf, 1_200, stamp, sender);
+    let mut writer = Writer::datagram(&mut buf, 1_200, mark, sender);
     write(&mut writer);
     let (len, sent) = writer.finish();
     assert_eq!(
@@ -36,7 +36,7 @@ pub(crate) fn check_written(
         "the bytes written (left) differ from the vector: \
          bytes on the wire change only with wire::VERSION"
     );
-    let (read, messages) = open(&expected, stamp).unwrap();
+    let (read, messages) = open(&expected, mark).unwrap();
     assert_eq!(read, sender);
     assert_eq!(
         sent.iter().map(|(_, count)| *count as usize).sum::<usize>(),

@@ -163,9 +163,9 @@ impl<'b> Writer<'b> {
         if let Buffer::Frame(bytes) = &mut self.buffer {
             bytes.resize(end, 0);
         }
-        if let Envelope::Check(stamp) = self.envelope {
+        if let Envelope::Check(mark) = self.envelope {
             let bytes = self.bytes_mut();
-            let check = stamp.check(&bytes[..len]);
+            let check = mark.check(&bytes[..len]);
             bytes[len..end].copy_from_slice(&check);
         }
         (end, self.sent)

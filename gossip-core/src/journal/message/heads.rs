@@ -2,16 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Copy, MAX_SEQUENCE, OriginName};
-use crate::journal::author::Byline;
+use super::{MAX_SEQUENCE, MessageCopy, OriginName};
+use crate::journal::author::AuthorRef;
 use crate::signed::Signature;
-use crate::wire::{Items, Reader, Unread, serialize_bytes, take};
+use crate::wire::{Items, ReadError, Reader, serialize_bytes, take};
 
 /// Number of buckets in a comparison.
 pub(crate) const MAX_BUCKETS: usize = 256;
 
 /// Bytes of the longest proof of a head.
-const MAX_PROOF: usize = Copy::OVERHEAD + 32 + size_of::<Signature>();
+const MAX_PROOF: usize = MessageCopy::OVERHEAD + 32 + size_of::<Signature>();
 
 /// A horizon travels as its age in milliseconds, or as zero if the sender has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,20 +39,20 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
         const VARIANTS: u8 = 4;
         if body.first().is_some_and(|variant| *variant >= VARIANTS) {
-            return Err(Unread::Unknown);
+            return Err(ReadError::Unknown);
         }
-        Some(take::<Self>(body)?).filter(Self::is_sound).ok_or(Unread::Malformed)
+        Some(take::<Self>(body)?).filter(Self::is_valid).ok_or(ReadError::Malformed)
     }
 
-    fn is_sound(&self) -> bool {
+    fn is_valid(&self) -> bool {
         match self {
             Self::Buckets { hashes, .. } => (1..=MAX_BUCKETS).contains(&(hashes.0.len() / 2)),
             Self::Head(Head { author, last, old, proof, .. }) => {
                 (old.sequence.max(1)..=MAX_SEQUENCE).contains(&last.sequence)
-                    && Byline::CREDENTIALS.contains(&author.credentials.len())
+                    && AuthorRef::CREDENTIALS.contains(&author.credentials.len())
                     && proof.len() <= MAX_PROOF
             }
             Self::Sum { .. } | Self::Next { .. } => true,
@@ -64,7 +64,7 @@ impl<'a> Message<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head<'a> {
     #[serde(borrow)]
-    pub(crate) author: Byline<'a>,
+    pub(crate) author: AuthorRef<'a>,
     pub(crate) last: Aged,
     /// The last number that the sender has dropped, or that is too old for the receiver. Zeros if there is none.
     pub(crate) old: Aged,
@@ -77,11 +77,14 @@ pub(crate) struct Head<'a> {
 
 impl<'a> Head<'a> {
     /// Returns the copy in the proof with its digest and signature, if it is that of this head.
-    pub(crate) fn signed(&self, origin: OriginName) -> Option<(Copy<'a>, &'a [u8; 32], Signature)> {
+    pub(crate) fn signed(
+        &self,
+        origin: OriginName,
+    ) -> Option<(MessageCopy<'a>, &'a [u8; 32], Signature)> {
         let mut reader = Reader(self.proof);
         let is_last =
-            |copy: &Copy<'_>| (copy.origin, copy.sequence) == (origin, self.last.sequence);
-        let copy = Copy::take(&mut reader).filter(is_last)?;
+            |copy: &MessageCopy<'_>| (copy.origin, copy.sequence) == (origin, self.last.sequence);
+        let copy = MessageCopy::take(&mut reader).filter(is_last)?;
         Some((copy, copy.payload.try_into().ok()?, reader.array()?))
     }
 }

@@ -24,13 +24,14 @@ impl Origin {
         let sender = NonZeroU32::MIN | sender;
         if let Ok(place) = self.place(base) {
             let waiting = &mut self.waiting[place];
-            waiting.is_pieced |= waiting.sender.replace(sender).is_some_and(|last| last != sender);
+            waiting.is_fragmented |=
+                waiting.sender.replace(sender).is_some_and(|last| last != sender);
         }
     }
 
     /// Returns whether several members have brought the parts of a message.
-    pub(crate) fn is_pieced(&self, base: u64) -> bool {
-        self.place(base).is_ok_and(|place| self.waiting[place].is_pieced)
+    pub(crate) fn is_fragmented(&self, base: u64) -> bool {
+        self.place(base).is_ok_and(|place| self.waiting[place].is_fragmented)
     }
 
     /// Returns a message that is whole, and waits for the verdict of the application.

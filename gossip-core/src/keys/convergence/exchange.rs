@@ -102,7 +102,7 @@ impl Exchange {
             return;
         }
         let claim = cx.table.get(&with).map(|slot| &slot.member.claim);
-        if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.knows_histories())
+        if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.supports_histories())
             && let Some(source) = source_of(cx, with)
         {
             (self.place, self.count) = (Some(Place::FIRST), 0);

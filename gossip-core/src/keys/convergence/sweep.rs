@@ -215,7 +215,7 @@ impl Sweep {
         let has_peer = Some(version(record)) >= self.keys[index].owed;
         let has_node =
             store.knows(holder, record) || store.has_ended(record) || store.has_seen(record);
-        let is_done = has_peer && has_node && store.records.count_same(short) <= 1;
+        let is_done = has_peer && has_node && store.records.count_by_short(short) <= 1;
         if is_done {
             self.keys.remove(index);
         }

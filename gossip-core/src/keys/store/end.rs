@@ -12,10 +12,10 @@ use crate::{Instant, NodeId};
 
 impl Store {
     /// Removes all keys of an owner, unless they are of this life. Returns whether there were any.
-    pub(crate) fn void(&mut self, owner: NodeId, life: Option<u32>) -> bool {
+    pub(crate) fn void(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
         let holder = Holder::Owner(owner);
         let Some(writer) = self.writers.find(holder) else { return false };
-        if Some(self.writers.get(writer).life) == life {
+        if Some(self.writers.get(writer).generation_tag) == generation_tag {
             return false;
         }
         while let Some(slot) = self.first_of(holder) {

@@ -14,7 +14,7 @@ use super::seen::{Range, Seen};
 use super::sequence::KeyWriter;
 use crate::Instant;
 use crate::id::ShortId;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::oldest::nth_time;
 use crate::wire::Reader;
 use crate::wire::keys::{Place, Sequence};
@@ -56,7 +56,7 @@ struct Sums {
     removals: usize,
     /// Sum of the hashes.
     digest: u64,
-    cluster: Key,
+    cluster: HashKey,
 }
 
 impl Sums {
@@ -79,7 +79,7 @@ impl Sums {
 
 impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
-    pub(crate) fn new(cluster: Key, capacity: usize) -> Self {
+    pub(crate) fn new(cluster: HashKey, capacity: usize) -> Self {
         let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
         Self { lines: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
     }
@@ -286,7 +286,7 @@ impl<'a> Extract<'a> {
     fn write(of: Sequence, range: Range, missing: &[Range], bytes: &mut Vec<u8>) {
         bytes.push(of.is_shared.into());
         bytes.extend(of.writer.0.to_le_bytes());
-        bytes.extend(of.life.to_le_bytes());
+        bytes.extend(of.generation_tag.to_le_bytes());
         bytes.extend((missing.len() as u32).to_le_bytes());
         for range in core::iter::once(&range).chain(missing) {
             bytes.extend(range.first.to_le_bytes());
@@ -318,8 +318,8 @@ impl<'a> Extract<'a> {
     /// Reads the next extract. Returns `None` if it is malformed.
     fn read(reader: &mut Reader<'a>) -> Option<Self> {
         let is_shared = reader.flag()?;
-        let (writer, life) = (ShortId(reader.fixed32()?), reader.fixed32()?);
-        let of = Sequence { is_shared, writer, life };
+        let (writer, generation_tag) = (ShortId(reader.fixed32()?), reader.fixed32()?);
+        let of = Sequence { is_shared, writer, generation_tag };
         let count = usize::try_from(reader.fixed32()?).ok()?;
         let range = to_range(reader.array()?);
         let missing = reader.slice(count.checked_mul(Self::RANGE)?)?;
@@ -345,7 +345,7 @@ fn to_range(bytes: [u8; Extract::RANGE]) -> Range {
 }
 
 /// Returns a line's share of the digest. Of the missing ranges, the first one and the number of further ones count.
-fn hash(cluster: Key, of: Sequence, seen: &Seen) -> u64 {
+fn hash(cluster: HashKey, of: Sequence, seen: &Seen) -> u64 {
     let first = seen.missing_from(0).next().map_or(0, |range| range.first);
     let mut bytes = [0; 20];
     bytes[..4].copy_from_slice(&of.writer.0.to_le_bytes());
@@ -367,7 +367,7 @@ mod tests {
         let short = ShortId(tag);
         match tag.is_multiple_of(2) {
             true => KeyWriter::Last { short, counts: true },
-            false => KeyWriter::Owner { short, life: tag },
+            false => KeyWriter::Owner { short, generation_tag: tag },
         }
     }
 
@@ -380,7 +380,7 @@ mod tests {
     }
 
     fn history(versions: &[(u32, u16)]) -> History {
-        let mut history = History::new(Key::new(1, 2), 1_000);
+        let mut history = History::new(HashKey::new(1, 2), 1_000);
         versions.iter().for_each(|&(tag, number)| {
             history.add(NOW, writer(tag), version(number));
         });
@@ -443,7 +443,7 @@ mod tests {
 
     #[test]
     fn full_history_drops_the_oldest() {
-        let mut history = History::new(Key::new(1, 2), 16);
+        let mut history = History::new(HashKey::new(1, 2), 16);
         for tag in 0..100 {
             history.add(NOW + core::time::Duration::from_secs(tag.into()), writer(tag), 1);
         }
@@ -455,7 +455,7 @@ mod tests {
 
     #[test]
     fn busy_writer_keeps_the_versions_that_have_ended() {
-        let mut history = History::new(Key::new(1, 2), 16);
+        let mut history = History::new(HashKey::new(1, 2), 16);
         history.add_ended(NOW, writer(1), version(1));
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
         assert!(history.has(sequence(1), version(1)) && !history.has(sequence(1), version(2)));
@@ -472,7 +472,7 @@ mod tests {
 
     #[test]
     fn number_of_missing_ranges_is_bounded() {
-        let mut history = History::new(Key::new(1, 2), 16);
+        let mut history = History::new(HashKey::new(1, 2), 16);
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
         assert!(history.sums.gaps <= 32);
         assert!(history.has(sequence(1), version(1_998)), "the last ones are remembered");
@@ -480,7 +480,7 @@ mod tests {
 
     #[test]
     fn busy_writer_costs_a_quiet_one_nothing() {
-        let mut history = History::new(Key::new(1, 2), 16);
+        let mut history = History::new(HashKey::new(1, 2), 16);
         for number in 1..1_000 {
             history.add(NOW, writer(1), version(2 * number));
             if number % 250 == 0 {

@@ -219,7 +219,7 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> Result<Option<KeyName>, Refusal> {
         let short = self.short(holder, record.key);
-        if slot.is_none() && self.records.count_same(short) >= MAX_SAME_SHORT {
+        if slot.is_none() && self.records.count_by_short(short) >= MAX_SAME_SHORT {
             return Err(Refusal::Quota);
         }
         if record.deleted {

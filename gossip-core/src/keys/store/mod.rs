@@ -43,7 +43,7 @@ use super::message::{KeyRecord, More, Value};
 use crate::id::ShortId;
 use crate::replica::{Records, View};
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Config, Instant, MAX_KEY, NodeId};
 
 /// The scope of a key: its possible writers.
@@ -62,7 +62,7 @@ pub(crate) struct OwnWriter {
     pub(crate) id: NodeId,
     pub(crate) short: ShortId,
     /// The tag of its life.
-    pub(crate) life: u32,
+    pub(crate) generation_tag: u32,
     /// Its name as a writer of shared keys. It is new after each start: a node with an old file would repeat
     /// versions that others have seen.
     pub(crate) name: ShortId,
@@ -94,7 +94,7 @@ pub(crate) struct Store {
     timed: Deadlines<u32, Timed>,
     removed: Deadlines<u32, Timed>,
     pub(crate) clock: Clock,
-    cluster: Key,
+    cluster: HashKey,
     /// Bytes of all keys and values, tombstones included.
     bytes: usize,
     /// Fingerprint of the shared keys and their tombstones.
@@ -117,7 +117,7 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn new(config: &Config, own: OwnWriter, cluster: Key, secret: Key) -> Self {
+    pub(crate) fn new(config: &Config, own: OwnWriter, cluster: HashKey, secret: HashKey) -> Self {
         let keys = &config.keys;
         let limits = Limits::own(keys);
         Self {
@@ -209,7 +209,9 @@ impl Store {
             round,
             age,
             writer: match writer.holder {
-                Holder::Owner(_) => KeyWriter::Owner { short: writer.short, life: writer.life },
+                Holder::Owner(_) => {
+                    KeyWriter::Owner { short: writer.short, generation_tag: writer.generation_tag }
+                }
                 Holder::Last(short) => KeyWriter::Last { short, counts: writer.counts },
             },
             stamp: held.stamp,

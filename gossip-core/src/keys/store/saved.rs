@@ -176,7 +176,10 @@ mod tests {
     #[test]
     fn owned_records_and_those_without_value_are_refused() {
         for refused in [
-            KeyRecord { writer: KeyWriter::Owner { short: ShortId(1), life: 2 }, ..record(b"a") },
+            KeyRecord {
+                writer: KeyWriter::Owner { short: ShortId(1), generation_tag: 2 },
+                ..record(b"a")
+            },
             KeyRecord { value: Value::Absent(300), ..record(b"a") },
         ] {
             let mut bytes = vec![];

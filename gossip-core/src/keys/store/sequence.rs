@@ -7,7 +7,7 @@ use crate::wire::keys::Sequence;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyWriter {
     /// The owner, and the tag of its life.
-    Owner { short: ShortId, life: u32 },
+    Owner { short: ShortId, generation_tag: u32 },
     /// The last writer of a shared key, by its name, and whether its stamps count its writes. Those of minor
     /// version 0 do not.
     Last { short: ShortId, counts: bool },
@@ -30,9 +30,9 @@ impl KeyWriter {
     }
 
     /// Returns the tag of the life of an owner, or 0.
-    pub(crate) fn life(self) -> u32 {
+    pub(crate) fn generation(self) -> u32 {
         match self {
-            Self::Owner { life, .. } => life,
+            Self::Owner { generation_tag, .. } => generation_tag,
             Self::Last { .. } => 0,
         }
     }
@@ -40,8 +40,12 @@ impl KeyWriter {
     /// Returns the sequence of its versions.
     pub(crate) fn sequence(self) -> Sequence {
         match self {
-            Self::Owner { short, life } => Sequence { is_shared: false, writer: short, life },
-            Self::Last { short, .. } => Sequence { is_shared: true, writer: short, life: 0 },
+            Self::Owner { short, generation_tag } => {
+                Sequence { is_shared: false, writer: short, generation_tag }
+            }
+            Self::Last { short, .. } => {
+                Sequence { is_shared: true, writer: short, generation_tag: 0 }
+            }
         }
     }
 }

@@ -16,12 +16,12 @@ use crate::wire::NOT_A_RUMOR;
 use crate::{Config, Instant, NodeId};
 
 const NOW: Instant = Instant::from_micros(5_000_000_000);
-const CLUSTER: Key = Key::new(7, 8);
+const CLUSTER: HashKey = HashKey::new(7, 8);
 
 fn store(config: &Config) -> Store {
     let id = NodeId::from_u128(1_000);
-    let own = OwnWriter { id, short: CLUSTER.short(&id), life: 1, name: ShortId(7) };
-    Store::new(config, own, CLUSTER, Key::new(1, 2))
+    let own = OwnWriter { id, short: CLUSTER.short(&id), generation_tag: 1, name: ShortId(7) };
+    Store::new(config, own, CLUSTER, HashKey::new(1, 2))
 }
 
 /// A record to merge.
@@ -46,9 +46,10 @@ impl News {
 
     fn merge(&self, store: &mut Store) -> KeyMerge {
         let writer = match self.owner {
-            Some(owner) => {
-                KeyWriter::Owner { short: CLUSTER.short(&NodeId::from_u128(owner)), life: 1 }
-            }
+            Some(owner) => KeyWriter::Owner {
+                short: CLUSTER.short(&NodeId::from_u128(owner)),
+                generation_tag: 1,
+            },
             None => KeyWriter::Last {
                 short: CLUSTER.short(&NodeId::from_u128(self.writer)),
                 counts: false,
@@ -206,11 +207,11 @@ proptest! {
 fn owner_surpasses_what_it_did_not_write() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"mine", None).unwrap();
-    let life = 1;
+    let generation_tag = 1;
     let forged = |key: &'static [u8], stamp| KeyRecord {
         round: NOT_A_RUMOR,
         age: 0,
-        writer: KeyWriter::Owner { short: store_short(), life },
+        writer: KeyWriter::Owner { short: store_short(), generation_tag },
         stamp,
         deleted: false,
         ttl: None,
@@ -270,7 +271,7 @@ fn new_life_needs_no_tombstones() {
     check_sums(&store);
     let slot = store.find(store.holder(Scope::Own), b"a").unwrap();
     let record = store.record(slot, 0, NOW).unwrap();
-    assert_eq!(record.writer, KeyWriter::Owner { short: store_short(), life: 2 });
+    assert_eq!(record.writer, KeyWriter::Owner { short: store_short(), generation_tag: 2 });
 }
 
 #[test]
@@ -280,7 +281,7 @@ fn record_without_value_and_with_another_ttl_changes_nothing() {
     let record = KeyRecord {
         round: NOT_A_RUMOR,
         age: 0,
-        writer: KeyWriter::Owner { short: CLUSTER.short(&id), life: 5 },
+        writer: KeyWriter::Owner { short: CLUSTER.short(&id), generation_tag: 5 },
         stamp: 1,
         deleted: false,
         ttl: Some(1_000),

@@ -44,8 +44,9 @@ impl Store {
 
     /// Returns whether this node numbers the versions of a sequence at present.
     pub(crate) fn is_own(&self, of: &Sequence) -> bool {
-        let OwnWriter { short, life, name, .. } = self.own;
-        (of.writer, of.life) == if of.is_shared { (name, 0) } else { (short, life) }
+        let OwnWriter { short, generation_tag, name, .. } = self.own;
+        (of.writer, of.generation_tag)
+            == if of.is_shared { (name, 0) } else { (short, generation_tag) }
     }
 
     /// Sets a key, with a time to live in milliseconds. Returns `None` if an own key already had the value, for good.
@@ -188,7 +189,10 @@ impl Store {
             round: NOT_A_RUMOR,
             age: 0,
             writer: match scope {
-                Scope::Own => KeyWriter::Owner { short: self.own.short, life: self.own.life },
+                Scope::Own => KeyWriter::Owner {
+                    short: self.own.short,
+                    generation_tag: self.own.generation_tag,
+                },
                 Scope::Shared => KeyWriter::Last { short: self.own.name, counts: true },
             },
             stamp,
@@ -235,7 +239,8 @@ impl Store {
     fn surpass(&mut self, now: Instant, slot: u32, stamp: u64) -> KeyMerge {
         let stamp = self.count_own(stamp);
         self.records.slot_mut(slot).stamp = stamp;
-        let writer = KeyWriter::Owner { short: self.own.short, life: self.own.life };
+        let writer =
+            KeyWriter::Owner { short: self.own.short, generation_tag: self.own.generation_tag };
         self.history.add(now, writer, stamp);
         self.recount(slot);
         let was_shown = self.records.slot(slot).is_shown();
@@ -244,14 +249,14 @@ impl Store {
 
     /// Begins a new life of this node, to which its keys belong from now on. It needs no tombstones of
     /// the former. Returns whether there are keys.
-    pub(crate) fn renew(&mut self, life: u32) -> bool {
-        if self.own.life == life {
+    pub(crate) fn renew(&mut self, generation_tag: u32) -> bool {
+        if self.own.generation_tag == generation_tag {
             return false;
         }
-        self.own.life = life;
+        self.own.generation_tag = generation_tag;
         let holder = self.holder(Scope::Own);
         let Some(writer) = self.writers.find(holder) else { return false };
-        self.writers.set_life(writer, life);
+        self.writers.set_generation(writer, generation_tag);
         let tombstones: Vec<u32> = self.writers.removed(writer).collect();
         for slot in tombstones {
             self.remove(slot);

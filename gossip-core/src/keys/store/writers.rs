@@ -11,7 +11,7 @@ use super::usage::Usage;
 use crate::NodeId;
 use crate::id::ShortId;
 use crate::replica::{Entry, Trie, no_share};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// The owner of owned keys, or the last writer of shared ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -27,7 +27,7 @@ pub(crate) struct Writer {
     /// The short id of an owner, or the name of a writer of shared keys.
     pub(super) short: ShortId,
     /// The tag of an owner's life.
-    pub(super) life: u32,
+    pub(super) generation_tag: u32,
     /// Whether the stamps of a writer of shared keys count its writes.
     pub(super) counts: bool,
     /// Number of records, tombstones included.
@@ -44,11 +44,11 @@ pub(crate) struct Writer {
 pub(crate) struct Writers {
     all: Vec<Option<Writer>>,
     free: Vec<u32>,
-    index: HashMap<Holder, u32, Key>,
+    index: HashMap<Holder, u32, HashKey>,
 }
 
 impl Writers {
-    pub(super) fn new(secret: Key) -> Self {
+    pub(super) fn new(secret: HashKey) -> Self {
         Self { all: Vec::new(), free: Vec::new(), index: HashMap::with_hasher(secret) }
     }
 
@@ -65,8 +65,8 @@ impl Writers {
     }
 
     /// Sets the tag of an owner's life.
-    pub(super) fn set_life(&mut self, writer: u32, life: u32) {
-        self.get_mut(writer).life = life;
+    pub(super) fn set_generation(&mut self, writer: u32, generation_tag: u32) {
+        self.get_mut(writer).generation_tag = generation_tag;
     }
 
     /// Returns the slots of the keys of an owner, in the order of their short ids.
@@ -99,8 +99,10 @@ impl Writers {
         }
         let (keys, removed) = (Trie::new(), BTreeSet::new());
         let usage = Usage::default();
-        let (short, life, counts) = (writer.short(), writer.life(), writer.counts());
-        let writer = Writer { holder, short, life, counts, records: 0, keys, removed, usage };
+        let (short, generation_tag, counts) =
+            (writer.short(), writer.generation(), writer.counts());
+        let writer =
+            Writer { holder, short, generation_tag, counts, records: 0, keys, removed, usage };
         let index = self.free.pop().unwrap_or_else(|| {
             self.all.push(None);
             (self.all.len() - 1) as u32

@@ -54,7 +54,7 @@ struct Outline {
     own: Zone,
     is_alone: bool,
     /// Keys end with a life.
-    life: u32,
+    generation_tag: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -173,7 +173,7 @@ impl Outline {
     fn of<A: Address>(cx: &Context<'_, A>) -> Self {
         let (zones, own) = (&cx.table.zones, cx.table.own_zone());
         let is_alone = zones.size(own) == 1;
-        Self { zones: zones.all().len(), own, is_alone, life: cx.table.local_tag() }
+        Self { zones: zones.all().len(), own, is_alone, generation_tag: cx.table.local_tag() }
     }
 }
 

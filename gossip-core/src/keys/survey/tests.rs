@@ -11,11 +11,11 @@ use crate::member::zone::label::Zone;
 use crate::member::zone::round_trips::read;
 use crate::member::{Claim, Level};
 use crate::membership::testing::{World, id, tagged};
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Config, Instant, Tags};
 
 fn zone(path: &str) -> Zone {
-    Zone::of(Key::of_cluster("test"), &Tags::from_iter([("zone", path)]).to_meta())
+    Zone::of(HashKey::of_cluster("test"), &Tags::from_iter([("zone", path)]).to_meta())
 }
 
 fn learn(world: &mut World, index: u32, claim: &Claim<u32, impl AsRef<[u8]>>) {
@@ -28,7 +28,7 @@ fn first_step_of_a_path_is_its_region() {
     assert!(one != other && one != bare);
     assert_eq!([other, bare, far].map(|it| it.region() == one.region()), [true, true, false]);
     assert_eq!(zone(""), Zone::NONE);
-    assert_eq!(Zone::of(Key::of_cluster("test"), b"zone=a"), Zone::NONE);
+    assert_eq!(Zone::of(HashKey::of_cluster("test"), b"zone=a"), Zone::NONE);
 }
 
 #[test]
@@ -44,19 +44,19 @@ fn index_is_empty_until_a_member_has_a_zone() {
 #[test]
 fn old_member_keeps_messages_on_one_ring() {
     let mut world = World::in_zones(0, &["a", "b"]);
-    assert!(world.table.zones.is_divided());
+    assert!(world.table.zones.is_multi_zone());
     learn(&mut world, 2, &Claim { versions: [0, 0], ..tagged(2, 0, [("zone", "a")]) });
-    assert!(!world.table.zones.is_divided());
+    assert!(!world.table.zones.is_multi_zone());
     world.accuse(2, Level::Dead, 1);
-    assert!(world.table.zones.is_divided());
+    assert!(world.table.zones.is_multi_zone());
 }
 
 #[test]
 fn so_do_too_many_zones() {
     let paths: Vec<_> = (0..1_100).map(|index| format!("r{}/{index}", index % 50)).collect();
-    assert!(World::in_zones(0, &paths[..1_024]).table.zones.is_divided());
+    assert!(World::in_zones(0, &paths[..1_024]).table.zones.is_multi_zone());
     let world = World::in_zones(0, &paths);
-    assert_eq!((world.table.zones.all().len(), world.table.zones.is_divided()), (1_024, false));
+    assert_eq!((world.table.zones.all().len(), world.table.zones.is_multi_zone()), (1_024, false));
 }
 
 #[test]

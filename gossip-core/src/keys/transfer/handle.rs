@@ -27,7 +27,7 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let is_datagram = source.via == Via::Datagram;
-        if is_datagram && source.is_ours && self.on_sweep_answer(base, source.member, &message) {
+        if is_datagram && source.is_for_us && self.on_sweep_answer(base, source.member, &message) {
             return;
         }
         let is_roots = matches!(message, RepairMessage::Roots(_));

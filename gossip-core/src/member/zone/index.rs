@@ -43,7 +43,7 @@ impl Zones {
     }
 
     /// Returns whether messages go by zones.
-    pub(crate) fn is_divided(&self) -> bool {
+    pub(crate) fn is_multi_zone(&self) -> bool {
         self.zones.len() > 1 && self.is_complete()
     }
 

@@ -1,7 +1,7 @@
 //! The tag `zone`, as nodes compare it.
 
 use crate::member::tags;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// The key of the tag.
 const TAG: &str = "zone";
@@ -19,7 +19,7 @@ impl Zone {
     pub(crate) const NONE: Self = Self(0);
 
     /// Returns the zone in the metadata of a member.
-    pub(crate) fn of(cluster: Key, meta: &[u8]) -> Self {
+    pub(crate) fn of(cluster: HashKey, meta: &[u8]) -> Self {
         let path = tags::get(meta, TAG).filter(|path| !path.is_empty());
         path.map_or(Self::NONE, |path| {
             let path = path.as_bytes();

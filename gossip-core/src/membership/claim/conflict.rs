@@ -136,7 +136,7 @@ impl<A: Address> OwnClaim<A> {
             return;
         }
         self.rivalry.surpassed = Some(state.now);
-        let next = if other.life() == ours.life() {
+        let next = if other.generation() == ours.generation() {
             other.next()
         } else {
             other.epoch.next().map(|epoch| Incarnation { epoch, number: 0, ..ours })
@@ -162,7 +162,9 @@ impl<A: Address> OwnClaim<A> {
     pub(super) fn question(&mut self, state: &State<A>, incarnation: Incarnation, address: A) {
         let known = self.rivalry.rival.as_ref();
         let pending = self.rivalry.pending.is_some_and(|(_, than)| than > incarnation);
-        if !pending && known.is_none_or(|rival| rival.incarnation.life() < incarnation.life()) {
+        if !pending
+            && known.is_none_or(|rival| rival.incarnation.generation() < incarnation.generation())
+        {
             let nonce = self.rng.next_u32();
             let rival = Rival { incarnation, address, nonce, pings: 0, next: state.now };
             self.rivalry.rival = Some(rival);

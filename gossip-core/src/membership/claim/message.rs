@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::Incarnation;
 use crate::member::{Claim, Level, Member, Phase};
 use crate::wire::kind::STANDING;
-use crate::wire::{Reader, Unread};
+use crate::wire::{ReadError, Reader};
 
 /// A message about the receiver's own claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,10 +14,10 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
-            STANDING => Standing::read(body).map(Self::Standing).ok_or(Unread::Malformed),
-            _ => Err(Unread::Unknown),
+            STANDING => Standing::read(body).map(Self::Standing).ok_or(ReadError::Malformed),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

@@ -99,7 +99,7 @@ impl<A: Address> OwnClaim<A> {
 
     /// Begins a new life, which voids all that others know of the present one. Returns whether it does:
     /// not soon after the last, nor while this node hears no member, is absent or leaves.
-    pub(crate) fn begin_life(&mut self, state: &mut State<A>, situation: Situation) -> bool {
+    pub(crate) fn begin_generation(&mut self, state: &mut State<A>, situation: Situation) -> bool {
         let is_recent = |at| state.now.saturating_duration_since(at) < MIN_LIFE;
         let is_up = state.table.local().member.claim.phase == Phase::Up;
         let must_wait = situation.is_cut_off || self.absence.is_absent() || !is_up;
@@ -131,7 +131,7 @@ impl<A: Address> OwnClaim<A> {
         if claim.address == ours.address || claim.phase == Phase::Left {
             // An earlier life of this node, whose clock went back, or a lie.
             self.surpass(state, theirs);
-        } else if theirs.life() == ours.incarnation.life() {
+        } else if theirs.generation() == ours.incarnation.generation() {
             self.on_copy(state, theirs, &claim.address);
         } else {
             self.question(state, theirs, claim.address.clone());
@@ -155,7 +155,7 @@ impl<A: Address> OwnClaim<A> {
         }
         let has_left = state.table.local().member.claim.phase == Phase::Left;
         let is_wrong = incarnation == ours && left && !has_left;
-        let is_same_life = incarnation.life() == ours.life();
+        let is_same_life = incarnation.generation() == ours.generation();
         if is_wrong || incarnation > ours && (left || is_same_life) {
             self.surpass(state, incarnation);
             return own_incarnation(state) > incarnation;

@@ -78,7 +78,7 @@ impl<A: Address> OwnClaim<A> {
     ) -> bool {
         let (accused, ours) = (accusation.incarnation, own_incarnation(state));
         let phase = state.table.local().member.claim.phase;
-        if accused.life() != ours.life() || phase == Phase::Left {
+        if accused.generation() != ours.generation() || phase == Phase::Left {
             return false;
         }
         if accused < ours {
@@ -152,7 +152,7 @@ impl<A: Address> OwnClaim<A> {
         let now = state.now;
         let ours = own_incarnation(state);
         if let Some((_, accused)) = self.absence.returning.take_if(|(at, _)| *at <= now)
-            && accused.life() == ours.life()
+            && accused.generation() == ours.generation()
             && accused >= ours
         {
             self.refute(state, accused);

@@ -123,7 +123,7 @@ fn duel(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effe
     done
 }
 
-fn life(epoch: u64) -> Incarnation {
+fn generation(epoch: u64) -> Incarnation {
     Incarnation { epoch: Epoch::new(epoch).unwrap(), nonce: 5, number: 3 }
 }
 
@@ -131,13 +131,13 @@ fn life(epoch: u64) -> Incarnation {
 fn silent_rival_is_surpassed() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
-    assert!(!hear(&mut claim, &mut world, life(7), 9, None));
+    assert!(!hear(&mut claim, &mut world, generation(7), 9, None));
     let done = duel(&mut claim, &mut world, false);
-    let target_tag = world.table.target_tag(&id(0), life(7));
+    let target_tag = world.table.target_tag(&id(0), generation(7));
     let pings = done[..4].iter().filter_map(rival_ping);
     assert_eq!(pings.map(|(to, tag, _)| (to, tag)).collect::<Vec<_>>(), [(9, target_tag); 4]);
     assert_eq!(done[4..], [Effect::SpreadOwn]);
-    assert!(own(&world) > life(7));
+    assert!(own(&world) > generation(7));
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn live_rival_is_reported_hourly_and_surpassed() {
     let start = world.now;
     for epoch in (7..).step_by(5).take(200) {
         let asked = world.now;
-        hear(&mut claim, &mut world, life(epoch), 9, None);
+        hear(&mut claim, &mut world, generation(epoch), 9, None);
         let done = duel(&mut claim, &mut world, true);
         assert_eq!(done.last(), Some(&Effect::SpreadOwn));
         assert!(world.now.saturating_duration_since(asked) <= Duration::from_secs(64));
@@ -165,7 +165,7 @@ fn live_rival_stops_node_that_wants_it() {
     let mut world = World::new(config, 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
-    hear(&mut claim, &mut world, life(7), 9, None);
+    hear(&mut claim, &mut world, generation(7), 9, None);
     let done = duel(&mut claim, &mut world, true);
     assert_eq!((done.last(), world.reported()), (Some(&Effect::Stop), vec![conflict()]));
     assert_eq!(own(&world), before);
@@ -176,7 +176,7 @@ fn rivals_out_of_reach_are_reported() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     for epoch in [7, 9, 11, 13] {
-        hear(&mut claim, &mut world, life(epoch), 9, None);
+        hear(&mut claim, &mut world, generation(epoch), 9, None);
         duel(&mut claim, &mut world, false);
     }
     assert_eq!(world.reported(), [conflict()]);
@@ -208,12 +208,12 @@ fn former_address_is_no_rival() {
 fn question_that_returns_ends_the_duel() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
-    hear(&mut claim, &mut world, life(7), 9, None);
+    hear(&mut claim, &mut world, generation(7), 9, None);
     claim.on_timeout(&mut world);
     let (.., nonce) = rival_ping(&world.effects()[0]).unwrap();
     assert!(claim.on_ping(&mut world, nonce));
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
-    assert!(own(&world) > life(7));
+    assert!(own(&world) > generation(7));
 }
 
 #[test]

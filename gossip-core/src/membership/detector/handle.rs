@@ -182,7 +182,7 @@ impl<A: Address> Membership<A> {
             }
             protocols.notify(self, Notice::Reached { id });
         } else if !by_request && !was_verified {
-            self.greet_translated(id);
+            self.ping_behind_nat(id);
         }
         if is_here {
             reply.bytes = None;
@@ -208,7 +208,7 @@ impl<A: Address> Membership<A> {
 
     /// Pings a member that answered a probe from another address than it claims. The bound on unverified addresses would withhold
     /// that, since nothing ever comes from the address that it claims.
-    fn greet_translated(&mut self, id: NodeId) {
+    fn ping_behind_nat(&mut self, id: NodeId) {
         let table = &self.state.table;
         let Some(slot) = table.get(&id) else { return };
         self.state
@@ -216,7 +216,7 @@ impl<A: Address> Membership<A> {
             .outbox
             .unverified
             .on_heard(table.address_hash(&slot.member.claim.address));
-        self.cx().greet(id, None);
+        self.cx().ping_once(id, None);
     }
 
     fn on_ping_request(&mut self, request: PingRequest, source: &Source<'_, A>) {

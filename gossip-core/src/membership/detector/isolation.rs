@@ -157,7 +157,7 @@ impl FailureDetector {
             |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.member.status().is_live());
         let contacts: SmallVec<[NodeId; 8]> = self.quorum.contacts().filter(live).collect();
         for to in contacts {
-            cx.greet(to, None);
+            cx.ping_once(to, None);
         }
         let until = cx.now + self.health.stretch(ack_timeout(cx, Rtt::UNKNOWN));
         let probes = self.isolation.doubt.take().map_or(Vec::new(), |doubt| doubt.probes);
@@ -226,7 +226,7 @@ impl FailureDetector {
         let recent = |at| cx.now.saturating_duration_since(at) < cx.config.detector.probe_timeout;
         if self.isolation.is_searching() && !self.isolation.pinged_back.is_some_and(recent) {
             self.isolation.pinged_back = Some(cx.now);
-            cx.greet(id, None);
+            cx.ping_once(id, None);
         }
     }
 
@@ -239,7 +239,7 @@ impl FailureDetector {
         for _ in 0..SEARCHED.min(slots.len()) {
             self.isolation.place = (self.isolation.place + 1) % slots.len();
             if let Some(slot) = cx.table.records.get(slots[self.isolation.place]) {
-                cx.greet(slot.member.id, None);
+                cx.ping_once(slot.member.id, None);
             }
         }
     }

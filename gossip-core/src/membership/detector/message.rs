@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
 use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST};
-use crate::wire::{Reader, Unread, take};
+use crate::wire::{ReadError, Reader, take};
 
 /// A message of the failure detector.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,14 +17,14 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
-            PING => Ping::read(body).map(Self::Ping).ok_or(Unread::Malformed),
-            ACK => Ack::read(body).map(Self::Ack).ok_or(Unread::Malformed),
+            PING => Ping::read(body).map(Self::Ping).ok_or(ReadError::Malformed),
+            ACK => Ack::read(body).map(Self::Ack).ok_or(ReadError::Malformed),
             PING_REQUEST => take(body).map(Self::PingRequest),
             INDIRECT_ACK => take(body).map(Self::IndirectAck),
             NACK => take(body).map(Self::Nack),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

@@ -44,7 +44,7 @@ use verdict::Verdicts;
 use super::context::{Context, State};
 use crate::member::{Group, Table};
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, Status, Verdict, time};
 
@@ -72,7 +72,7 @@ pub(crate) struct FailureDetector {
 }
 
 impl FailureDetector {
-    pub(crate) fn new(now: Instant, config: &Config, entropy: &[u8; 32], secret: Key) -> Self {
+    pub(crate) fn new(now: Instant, config: &Config, entropy: &[u8; 32], secret: HashKey) -> Self {
         let mut rng = Rng::new(entropy, "detector");
         Self {
             schedule: Schedule::new(now, config, &mut rng),
@@ -232,7 +232,7 @@ impl FailureDetector {
                 && cx.table.is_outside(&pinged, group)
                 && let Some(&to) = cx.table.sample_of(group, &mut self.rng, 1, &|_| true).first()
             {
-                cx.greet(to, None);
+                cx.ping_once(to, None);
                 pinged = to;
             }
         }

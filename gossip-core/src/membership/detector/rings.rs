@@ -113,7 +113,7 @@ impl Rings {
             let watcher = watcher(cx, ring, cx.table.local().short);
             if let Some((watcher, _)) = watcher.verified.or(watcher.any) {
                 cx.stats.detector.watchers_called += 1;
-                cx.compare(watcher);
+                cx.compare_digests(watcher);
             }
         }
         Some(ProbeTarget { id, ring: Some(ring), rtt })
@@ -268,7 +268,7 @@ pub(super) fn tell_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId
         if let Some((to, far)) = watcher(cx, ring, short).any
             && far < distance(ring, own, short)
         {
-            cx.greet(to, Some(suspect));
+            cx.ping_once(to, Some(suspect));
         }
     }
 }

@@ -27,7 +27,7 @@ fn lifeguard() -> Config {
 const ENTROPY: [u8; 32] = [5; 32];
 
 fn detector(world: &World) -> FailureDetector {
-    FailureDetector::new(world.now, &world.config, &ENTROPY, Key::new(1, 2))
+    FailureDetector::new(world.now, &world.config, &ENTROPY, HashKey::new(1, 2))
 }
 
 /// Advances to the next effects of the detector and returns them. A test that waits for two hours

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{FailedProbe, Instant, NodeId};
 
 /// Number of verdicts whose evidence a node remembers.
@@ -22,7 +22,7 @@ pub(super) struct KnownVerdict {
 pub(super) struct Verdicts(Deadlines<NodeId, KnownVerdict>);
 
 impl Verdicts {
-    pub(super) fn new(secret: Key) -> Self {
+    pub(super) fn new(secret: HashKey) -> Self {
         Self(Deadlines::new(secret))
     }
 

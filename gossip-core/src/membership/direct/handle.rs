@@ -26,7 +26,7 @@ impl<A: Address> Membership<A> {
             self.state.stats.direct.payloads_misattributed += 1;
             return;
         };
-        let life = self.state.table.target_tag(&from, slot.member.incarnation());
+        let generation_tag = self.state.table.target_tag(&from, slot.member.incarnation());
         let is_verified = slot.is_verified();
         if source.via == Via::Datagram && !is_verified {
             if !self.payload_limits.take(self.state.now, source.address) {
@@ -35,7 +35,7 @@ impl<A: Address> Membership<A> {
             }
             self.cx().ping_back(&from, source, reply);
         }
-        if number != 0 && !self.recent_payloads.insert(self.state.now, life, number) {
+        if number != 0 && !self.recent_payloads.insert(self.state.now, generation_tag, number) {
             return;
         }
         let kept =

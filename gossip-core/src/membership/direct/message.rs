@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::NodeId;
 use crate::wire::kind::PAYLOAD;
-use crate::wire::{Reader, Unread};
+use crate::wire::{ReadError, Reader};
 
 /// A message between applications.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,10 +13,10 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
-            PAYLOAD => Payload::read(body).map(Self::Payload).ok_or(Unread::Malformed),
-            _ => Err(Unread::Unknown),
+            PAYLOAD => Payload::read(body).map(Self::Payload).ok_or(ReadError::Malformed),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

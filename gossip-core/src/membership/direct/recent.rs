@@ -16,16 +16,16 @@ pub(crate) struct Recent(VecDeque<(Instant, u32, u16)>);
 
 impl Recent {
     /// Notes a payload. Returns whether it is new.
-    pub(crate) fn insert(&mut self, now: Instant, life: u32, number: u16) -> bool {
+    pub(crate) fn insert(&mut self, now: Instant, generation_tag: u32, number: u16) -> bool {
         while self.0.front().is_some_and(|(at, ..)| *at + TIME <= now) {
             self.0.pop_front();
         }
-        let is_new = !self.0.iter().any(|(_, of, known)| (*of, *known) == (life, number));
+        let is_new = !self.0.iter().any(|(_, of, known)| (*of, *known) == (generation_tag, number));
         if is_new {
             if self.0.len() == MAX {
                 self.0.pop_front();
             }
-            self.0.push_back((now, life, number));
+            self.0.push_back((now, generation_tag, number));
         }
         is_new
     }
@@ -38,7 +38,8 @@ mod tests {
     #[test]
     fn payload_is_known_until_many_others_came() {
         let mut recent = Recent::default();
-        let mut insert = |life, number| recent.insert(Instant::ORIGIN, life, number);
+        let mut insert =
+            |generation_tag, number| recent.insert(Instant::ORIGIN, generation_tag, number);
         assert!(insert(7, 1) && insert(8, 1) && !insert(7, 1));
         assert!((2..=255).all(|number| insert(7, number)));
         assert!(!insert(7, 1));

@@ -7,7 +7,7 @@ use crate::membership::context::Context;
 use crate::replica::View;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
-use crate::wire::keys::Reading;
+use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
@@ -34,7 +34,7 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                let stamp = Reading(
+                let stamp = ClockReading(
                     second.filter(|_| admitted).and_then(|view| view.clock_reading(cx.now)),
                 );
                 writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::wire::keys::Reading;
+use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
-use crate::wire::{Reader, Unread, take};
+use crate::wire::{ReadError, Reader, take};
 
 /// A message of joining.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,11 +15,11 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             JOIN => take(body).map(Self::Join),
-            WELCOME => Welcome::read(body).map(Self::Welcome).ok_or(Unread::Malformed),
-            _ => Err(Unread::Unknown),
+            WELCOME => Welcome::read(body).map(Self::Welcome).ok_or(ReadError::Malformed),
+            _ => Err(ReadError::Unknown),
         }
     }
 }
@@ -42,13 +42,13 @@ pub(crate) struct Welcome {
     /// Whether the sender admitted the joiner. It refuses if its table is full.
     pub(crate) admitted: bool,
     /// The reading of its hybrid clock, if it holds or has seen any key.
-    pub(crate) stamp: Reading,
+    pub(crate) stamp: ClockReading,
 }
 
 impl Welcome {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
         let (nonce, id, admitted) = (reader.fixed32()?, NodeId(reader.array()?), reader.flag()?);
-        Some(Self { nonce, id, admitted, stamp: Reading::take(&mut reader) })
+        Some(Self { nonce, id, admitted, stamp: ClockReading::take(&mut reader) })
     }
 }

@@ -216,7 +216,7 @@ impl<A: Address> Seeds<A> {
         self.prefers_seed = !self.prefers_seed && seed.is_some();
         let dead = (!self.prefers_seed).then(|| self.dead.take(cx.table, &mut self.rng)).flatten();
         if let Some(to) = dead {
-            cx.greet(to, Some(to));
+            cx.ping_once(to, Some(to));
         } else if let Some((place, to)) = seed {
             self.place = place + 1;
             cx.push(ask(&to, self.nonce));

@@ -3,18 +3,18 @@
 use super::*;
 use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
-use crate::wire::keys::Reading;
+use crate::wire::keys::ClockReading;
 
 fn seeds(world: &World) -> Seeds<u32> {
     Seeds::new(world.now, &world.config, &[3; 32])
 }
 
 fn answer(nonce: u32, seed: u32, admitted: bool) -> Welcome {
-    Welcome { nonce, id: id(seed), admitted, stamp: Reading(None) }
+    Welcome { nonce, id: id(seed), admitted, stamp: ClockReading(None) }
 }
 
 fn catch_up(seed: u32) -> Effect<u32> {
-    Effect::CatchUp { seed: id(seed), stamp: Reading(None) }
+    Effect::CatchUp { seed: id(seed), stamp: ClockReading(None) }
 }
 
 /// Takes what the node asks of the seeds: address and nonce.

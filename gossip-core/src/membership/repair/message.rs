@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::ShortId;
 use crate::replica::{Prefix, Set, View};
 use crate::wire::kind::{DIGESTS, ROOTS, SYNC, SYNC_END};
-use crate::wire::{Items, Reader, Unread, take};
+use crate::wire::{Items, ReadError, Reader, take};
 
 /// A message of repair, about one set of records.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,14 +18,14 @@ pub(crate) enum Message<'a> {
 
 impl<'a> Message<'a> {
     /// Reads a message. Returns it with its set.
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<(Set, Self), Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<(Set, Self), ReadError> {
         let (set, kind) = Set::split(kind);
         let message = match kind {
             SYNC => take(body).map(Self::Sync),
             SYNC_END => take(body).map(Self::SyncEnd),
-            ROOTS => Roots::read(body).map(Self::Roots).ok_or(Unread::Malformed),
-            DIGESTS => Digests::read(body).map(Self::Digests).ok_or(Unread::Malformed),
-            _ => Err(Unread::Unknown),
+            ROOTS => Roots::read(body).map(Self::Roots).ok_or(ReadError::Malformed),
+            DIGESTS => Digests::read(body).map(Self::Digests).ok_or(ReadError::Malformed),
+            _ => Err(ReadError::Unknown),
         };
         message.map(|message| (set, message))
     }

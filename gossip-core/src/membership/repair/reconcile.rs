@@ -182,7 +182,7 @@ impl Reconciler {
             if let Some(&other) =
                 cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &is_missing).first()
             {
-                cx.compare(other);
+                cx.compare_digests(other);
             }
         }
     }
@@ -256,7 +256,7 @@ impl Reconciler {
             && let Some(&with) =
                 cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &|_| true).first()
         {
-            cx.compare(with);
+            cx.compare_digests(with);
         }
     }
 

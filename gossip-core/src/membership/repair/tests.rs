@@ -9,11 +9,11 @@ use crate::id::ShortId;
 use crate::membership::testing::{World, id, in_order};
 use crate::replica::{Entry, Prefix, Prefixes, Set};
 use crate::transport::draft::{Content, RepairDraft};
-use crate::util::hash::{Key, Stamp};
+use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::kind::{DIGESTS, SYNC};
 use crate::wire::{Items, Writer, frames, open};
 
-const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
+const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 /// Writes a draft in one datagram of `budget` bytes. Returns kinds and bodies, and whether there is
 /// a rest.

@@ -2,7 +2,7 @@
 
 use crate::replica::{Advert, Set};
 use crate::wire::kind::ADVERTS;
-use crate::wire::{HEADER, Items, Unread, Writer, take};
+use crate::wire::{HEADER, Items, ReadError, Writer, take};
 
 /// A message of rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,11 +12,11 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         let (set, kind) = Set::split(kind);
         match kind {
             ADVERTS => take(body).map(|items| Self::Adverts(set, items)),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

@@ -255,7 +255,7 @@ impl Rumors {
         source: Option<NodeId>,
     ) -> SmallVec<[NodeId; 8]> {
         let mut drawn = SmallVec::<[NodeId; 8]>::new();
-        if cx.paths.doubts_unverified() {
+        if cx.paths.unverified_are_silent() {
             self.look_for_verified(cx);
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();

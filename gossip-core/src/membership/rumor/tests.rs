@@ -10,12 +10,12 @@ use crate::member::message::Record;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
-use crate::util::hash::{Key, Stamp};
+use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::kind::RECORD;
 use crate::wire::{frames, open};
 use crate::{Config, keys};
 
-const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
+const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 fn rumors() -> Rumors {
     Rumors::new(&[4; 32], Set::Members)

@@ -14,8 +14,8 @@ use crate::journal::author::Author;
 use crate::journal::heads::hash;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
 use crate::journal::message::{
-    Ask, Asks, Copy, Fragment, Have, Message as BroadcastMessage, OriginName, Part, Range, Receipt,
-    Span, StabilityAnswer, StabilityCheck, Surplus,
+    Ask, Asks, CopyAck, Fragment, Have, Message as BroadcastMessage, MessageCopy, OriginName, Part,
+    Range, Span, StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::keys::message::{
     HistoryPage, KeyRecord, Message as StoreMessage, More, Piece, Value, WallClock,
@@ -36,8 +36,8 @@ use crate::membership::rumor::message::{Message as RumorMessage, write_names};
 use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::{KeyShare, Message as SealMessage};
 use crate::topics::query::message::{Answer, Message as QueryMessage, Question};
-use crate::util::hash::{Key, Stamp};
-use crate::wire::keys::{PieceWant, Place, Reading};
+use crate::util::hash::{ClusterMark, HashKey};
+use crate::wire::keys::{ClockReading, PieceWant, Place};
 use crate::wire::kind::{
     ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, INDIRECT_ACK, JOIN, KEY,
     KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING, PING_REQUEST, QUESTION, RECEIVED,
@@ -59,11 +59,11 @@ const NONCE: u32 = 0x4433_2211;
 const DIGEST: u32 = 0xccbb_aa99;
 
 /// Cluster and sender of all else.
-const STAMP: Stamp = Stamp { tag: [1, 2, 3, 4], key: Key::new(5, 6) };
+const STAMP: ClusterMark = ClusterMark { tag: [1, 2, 3, 4], key: HashKey::new(5, 6) };
 const SENDER: ShortId = ShortId(5);
 
-fn key() -> Key {
-    Key::of_cluster(CLUSTER)
+fn key() -> HashKey {
+    HashKey::of_cluster(CLUSTER)
 }
 
 fn incarnation(number: u32) -> Incarnation {
@@ -93,7 +93,7 @@ fn table_of(id: NodeId, claim: &Claim<SocketAddr, &[u8]>) -> Table<SocketAddr> {
     let &Claim { incarnation, phase, versions, address, meta } = claim;
     let claim = Claim { incarnation, phase, versions, address, meta: meta.into() };
     let own = Member { id, claim, accusation: None };
-    Table::new(own, &Config::lan(), key(), Key::new(0, 0))
+    Table::new(own, &Config::lan(), key(), HashKey::new(0, 0))
 }
 
 /// Returns the merged accusation of all accusers.
@@ -128,7 +128,7 @@ fn check_vector(
     write: impl FnOnce(&mut Writer<'_>),
     messages: &[Message<'_, SocketAddr>],
 ) {
-    let body = &check_written(vector, key().stamp(), key().short(&ALICE), write);
+    let body = &check_written(vector, key().mark(), key().short(&ALICE), write);
     assert_eq!(check::<SocketAddr>(body, |_| false), Ok(0));
     assert_eq!(read_all(body), messages);
 }
@@ -282,14 +282,14 @@ fn vector_join() {
 #[test]
 fn vector_welcome() {
     let vector = include_str!("../../../tests/vectors/welcome.hex");
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp: Reading(None) };
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp: ClockReading(None) };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
 #[test]
 fn vector_welcome_with_stamp() {
     let vector = include_str!("../../../tests/vectors/welcome_with_stamp.hex");
-    let stamp = Reading(Some(1_700_000_000_000 << 16 | 5));
+    let stamp = ClockReading(Some(1_700_000_000_000 << 16 | 5));
     let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
@@ -334,11 +334,11 @@ fn vector_folds() {
 }
 
 /// Returns a message of bob with its part of the ring.
-fn copy() -> Copy<'static> {
-    let life = key().target_tag(&BOB, incarnation(300));
+fn copy() -> MessageCopy<'static> {
+    let generation_tag = key().target_tag(&BOB, incarnation(300));
     let part = Range { first: ShortId(0xa1a0_9f9e), last: ShortId(0x0403_0201) };
-    Copy {
-        origin: OriginName { short: key().short(&BOB), life },
+    MessageCopy {
+        origin: OriginName { short: key().short(&BOB), generation_tag },
         sequence: 300,
         predecessor: 2,
         recent: 40,
@@ -353,7 +353,7 @@ fn copy() -> Copy<'static> {
     }
 }
 
-fn check_copy(vector: &str, copy: Copy<'static>) {
+fn check_copy(vector: &str, copy: MessageCopy<'static>) {
     let body = (copy, copy.surplus);
     check_put(vector, COPY, &body, Message::Broadcast(BroadcastMessage::Copy(copy)));
 }
@@ -368,14 +368,15 @@ fn vector_copy_of_fragment() {
     let fragment = Fragment { distance: 8, index: 7, count: 900 };
     let part = Part::Pulled;
     let surplus = Surplus { total: 10, recent: 8 };
-    let copy = Copy { fragment: Some(fragment), part, order: Order::None, surplus, ..copy() };
+    let copy =
+        MessageCopy { fragment: Some(fragment), part, order: Order::None, surplus, ..copy() };
     check_copy(include_str!("../../../tests/vectors/copy_of_fragment.hex"), copy);
 }
 
 #[test]
 fn vector_received() {
     let vector = include_str!("../../../tests/vectors/received.hex");
-    let items = Receipt { origin: copy().origin.short, sequence: 300 }.to_bytes();
+    let items = CopyAck { origin: copy().origin.short, sequence: 300 }.to_bytes();
     let message = BroadcastMessage::Received(Items(&items), Load::NONE);
     check_put(vector, RECEIVED, &&items[..], Message::Broadcast(message));
 }
@@ -625,7 +626,7 @@ fn every_message<'a>(
     let owned = KeyRecord {
         round: target_tag as u8,
         age: digest,
-        writer: KeyWriter::Owner { short, life: nonce },
+        writer: KeyWriter::Owner { short, generation_tag: nonce },
         stamp: u64::from(nonce),
         deleted: flag,
         ttl: None,
@@ -643,8 +644,8 @@ fn every_message<'a>(
     let at = PieceWant { of: short, first: target_tag / 2 };
     let absent = KeyRecord { value: Value::Absent(u32::MAX), ..shared };
     let sequence = u64::from(nonce) + 1;
-    let whole = Copy {
-        origin: OriginName { short, life: digest },
+    let whole = MessageCopy {
+        origin: OriginName { short, generation_tag: digest },
         sequence,
         predecessor: u64::from(digest) % sequence,
         recent: 0,
@@ -662,8 +663,8 @@ fn every_message<'a>(
         surplus: Surplus::default(),
     };
     let fragment = Fragment { distance: sequence - 1, index: 0, count: 2 };
-    let fragment = Copy { fragment: Some(fragment), part: Part::Pulled, ..whole };
-    let stamp = Reading(flag.then_some(sequence));
+    let fragment = MessageCopy { fragment: Some(fragment), part: Part::Pulled, ..whole };
+    let stamp = ClockReading(flag.then_some(sequence));
     [
         Message::Padding,
         Message::Detector(DetectorMessage::Ping(Ping {
@@ -734,7 +735,7 @@ fn every_message<'a>(
         Message::Store(StoreMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),
         Message::Broadcast(BroadcastMessage::Copy(fragment)),
-        Message::Broadcast(BroadcastMessage::Copy(Copy { part: Part::Answer, ..whole })),
+        Message::Broadcast(BroadcastMessage::Copy(MessageCopy { part: Part::Answer, ..whole })),
         Message::Broadcast(BroadcastMessage::Received(Items(bytes), Load(nonce as u8))),
         Message::Broadcast(BroadcastMessage::Have(Items(bytes))),
         Message::Broadcast(BroadcastMessage::Ask(Asks {

@@ -10,7 +10,7 @@ use crate::membership::detector::{RINGS, ring_distance};
 use crate::membership::direct::message::Payload;
 use crate::replica::Want;
 use crate::signed::Proofs;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::Rest;
 use crate::wire::kind::{ADVERTS, INDIRECT_ACK, PAYLOAD, PING_REQUEST, WANT};
 use crate::{
@@ -146,7 +146,8 @@ fn introduce(cluster: &mut Cluster, number: u32, meta: usize) {
     let (id, identity) = newcomer(cluster, number);
     let claim = Claim { meta: vec![7; meta].into(), ..claim(ELSEWHERE, 0) };
     let proof = identity.map_or(Vec::new(), |identity| {
-        let mut proofs = Proofs::new(identity, Key::of_signed_cluster("test"), Key::new(1, 2));
+        let mut proofs =
+            Proofs::new(identity, HashKey::of_signed_cluster("test"), HashKey::new(1, 2));
         proofs.sign_claim(cluster.now, &claim.signed(), &claim.meta);
         proofs.behind(&id, &[])
     });

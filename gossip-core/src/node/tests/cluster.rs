@@ -3,7 +3,7 @@
 use super::*;
 use crate::member::{Claim, Meta};
 use crate::signed::Statement;
-use crate::wire::{Carrier, Rest};
+use crate::wire::{Channel, Rest};
 use crate::{Config, Epoch, Event, Identity, NodeId};
 
 /// The honest nodes of the tests, and the liar.
@@ -221,10 +221,10 @@ fn compose(
     body: &impl serde::Serialize,
 ) -> Vec<u8> {
     let mut buf = [0; 1_200];
-    let envelope = node.envelope(Some(receiver), None, Carrier::Datagram);
+    let envelope = node.envelope(Some(receiver), None, Channel::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender);
     assert!(writer.put(kind, body));
     let (len, _) = writer.finish();
-    node.close(&mut buf[..len], Carrier::Datagram);
+    node.close(&mut buf[..len], Channel::Datagram);
     buf[..len].to_vec()
 }

@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use serde::Serialize;
 
 use super::*;
-use crate::journal::message::{Ask, OriginName, Receipt};
+use crate::journal::message::{Ask, CopyAck, OriginName};
 use crate::member::message::Message as MemberMessage;
 use crate::membership::rumor::encode::write_want;
 use crate::membership::testing::in_order;
@@ -48,7 +48,7 @@ fn deliver(node: &mut Node<u32>, joiner: u32, known: &mut BTreeMap<ShortId, u32>
         if to != joiner {
             continue;
         }
-        let (_, bytes) = wire::open(&buf[..len], node.base.state.transport.stamp).unwrap();
+        let (_, bytes) = wire::open(&buf[..len], node.base.state.transport.mark).unwrap();
         for (_, _, message) in messages(bytes, 0) {
             if let Message::<u32>::Member(MemberMessage::Record(record)) = message {
                 let slot = node.base.state.table.get(&record.id).unwrap();
@@ -121,13 +121,14 @@ fn datagram_full_of_questions_gets_few_answers() {
 fn datagram_full_of_requests_gets_64_kb() {
     let mut node = taught(1, datagrams_only());
     assert!(node.base.state.table.verify(at(1), &id(1), &1));
-    let origin = OriginName { short: node.own_id(), life: node.base.state.table.local_tag() };
+    let origin =
+        OriginName { short: node.own_id(), generation_tag: node.base.state.table.local_tag() };
     for sequence in 1..=300 {
         node.publish(at(2), Topic::new("news"), &[7; 488], Order::Fifo).unwrap();
         drain(&mut node, at(2));
-        let receipt = Receipt { origin: node.own_id(), sequence }.to_bytes();
+        let copy_ack = CopyAck { origin: node.own_id(), sequence }.to_bytes();
         let mut datagram =
-            forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&receipt))));
+            forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&copy_ack))));
         node.handle_datagram(at(2), &1, &mut datagram).unwrap();
     }
     let before = node.stats().sent.broadcast.copy;
@@ -137,9 +138,9 @@ fn datagram_full_of_requests_gets_64_kb() {
     drain(&mut node, at(3));
     assert!(node.stats().sent.broadcast.copy - before < 32, "more than the initial window");
     for sequence in 1..=300 {
-        let receipt = Receipt { origin: node.own_id(), sequence }.to_bytes();
+        let copy_ack = CopyAck { origin: node.own_id(), sequence }.to_bytes();
         let mut datagram =
-            forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&receipt))));
+            forge(&node, 1, |writer| assert!(writer.put(RECEIVED, &Bytes(&copy_ack))));
         node.handle_datagram(at(3), &1, &mut datagram).unwrap();
         drain(&mut node, at(3));
     }

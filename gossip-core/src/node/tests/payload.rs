@@ -63,7 +63,7 @@ fn request_delivers_payload_of_envelopes_member_only() {
         // A connection comes from any port.
         node.handle_request(at(2), &777, &mut frame, &mut reply).unwrap();
         assert_eq!(received(&mut node), if taken { vec![id(from)] } else { vec![] });
-        let (_, messages) = wire::open(&reply, node.base.state.transport.stamp).unwrap();
+        let (_, messages) = wire::open(&reply, node.base.state.transport.mark).unwrap();
         assert_eq!(wire::frames(messages).count(), usize::from(taken), "an ack, if it was taken");
     }
 }

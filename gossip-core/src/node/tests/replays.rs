@@ -5,7 +5,7 @@ use alloc::collections::BTreeSet;
 use super::cluster::Cluster;
 use super::*;
 use crate::replica::Prefix;
-use crate::wire::{Carrier, ENVELOPE, Envelope};
+use crate::wire::{Channel, ENVELOPE, Envelope};
 use crate::{Config, Delivery, Epoch, Identity, Reject, Scope, SealKey, Suite};
 
 const SENDER: usize = 0;
@@ -31,11 +31,11 @@ fn pair(is_signed: bool) -> Cluster {
 fn join(cluster: &mut Cluster, to: Option<usize>) -> Vec<u8> {
     let (to, mut buf) = (to.map(|to| cluster.id(to)), [0; 1_200]);
     let node = &mut cluster.nodes[RECEIVER];
-    let envelope = node.envelope(to, None, Carrier::Datagram);
+    let envelope = node.envelope(to, None, Channel::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, node.own_id());
     assert!(writer.put(JOIN, &Join { nonce: 1 }));
     let (len, _) = writer.finish();
-    node.close(&mut buf[..len], Carrier::Datagram);
+    node.close(&mut buf[..len], Channel::Datagram);
     buf[..len].to_vec()
 }
 
@@ -94,14 +94,14 @@ fn do_lists_pass_barrier(to: Option<usize>) -> bool {
     receiver.handle_datagram(now, &(SENDER as u32), &mut ack).unwrap();
     assert!(!receiver.keys().has_passed(barrier));
 
-    let envelope = sender.envelope(to, None, Carrier::Datagram);
+    let envelope = sender.envelope(to, None, Channel::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id());
     for prefix in Prefix::ROOT.children(u16::MAX) {
         let (first, last) = prefix.range();
         assert!(writer.put(Set::Keys.kind(SYNC), &Sync { first, last, items: Items(&[]) }));
     }
     let (len, _) = writer.finish();
-    sender.close(&mut buf[..len], Carrier::Datagram);
+    sender.close(&mut buf[..len], Channel::Datagram);
     receiver.handle_datagram(now, &(SENDER as u32), &mut buf[..len]).unwrap();
     receiver.keys().has_passed(barrier)
 }
@@ -119,7 +119,7 @@ fn nodes_with_equal_entropy_repeat_no_nonce() {
         let local = Local::new(id(1), Epoch::new(epoch).unwrap(), 1_u32).cluster(cluster);
         let now = Instant::from_micros(micros);
         let mut node = Node::new(now, local.key_ring(key()), Config::lan(), [1; 32]).unwrap();
-        let Envelope::Seal { marks, .. } = node.envelope(None, None, Carrier::Datagram) else {
+        let Envelope::Seal { marks, .. } = node.envelope(None, None, Channel::Datagram) else {
             panic!("it encrypts")
         };
         // AES-256-GCM-SIV takes only this part.

@@ -5,7 +5,7 @@ use crate::member::Phase;
 use crate::member::message::write_record;
 use crate::membership::detector::message::{IndirectAck, Message as DetectorMessage};
 use crate::node::decode::Message;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::kind::INDIRECT_ACK;
 use crate::{Config, Epoch, wire};
@@ -149,7 +149,7 @@ fn lesser_claim_from_another_address_is_told_at_once() {
 #[test]
 fn death_without_known_accusers_is_a_suspicion() {
     let mut node = taught(9, Config::lan());
-    let short = |index| Key::of_cluster("test").short(&id(index));
+    let short = |index| HashKey::of_cluster("test").short(&id(index));
     let cases: [(&[ShortId], Status); 4] = [
         (&[], Status::Suspect),
         (&[short(3)], Status::Suspect),
@@ -180,7 +180,7 @@ fn only_relays_that_were_asked_can_vouch() {
         node.handle_timeout(now);
         while let Some(transmit) = node.poll_transmit(now, &mut buf) {
             let (to, (_, body)) =
-                (transmit.to, wire::open(transmit.bytes, node.base.state.transport.stamp).unwrap());
+                (transmit.to, wire::open(transmit.bytes, node.base.state.transport.mark).unwrap());
             for (_, _, message) in crate::node::decode::messages::<u32>(body, 0) {
                 match message {
                     Message::Detector(DetectorMessage::Ping(ping)) => direct.push((to, ping.nonce)),

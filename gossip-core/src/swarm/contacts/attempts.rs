@@ -233,7 +233,7 @@ mod tests {
     fn success_shortens_the_backoff_of_earlier_failures() {
         let (now, mut attempts) = (Instant::ORIGIN, Attempts::new());
         for address in 0..40 {
-            let peer = Peer { name: Name { short: ShortId(address), life: 0 }, address };
+            let peer = Peer { name: Name { short: ShortId(address), generation_tag: 0 }, address };
             let (referrer, errand) = (peer.clone(), Errand::Probe);
             attempts.list.push(Attempt { peer, referrer, errand, tries: 1, due: now });
             attempts.fail(now, address as usize);

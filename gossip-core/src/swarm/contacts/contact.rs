@@ -47,7 +47,7 @@ pub struct Contact<A> {
     /// Whether it has yet to answer after this member's address may have changed.
     pub(super) is_stale: bool,
     /// Whether it compares heads, once its first summary has shown that.
-    pub(crate) has_heads: Option<bool>,
+    pub(crate) supports_heads: Option<bool>,
 }
 
 impl<A: Clone> Contact<A> {
@@ -63,7 +63,7 @@ impl<A: Clone> Contact<A> {
             role,
             nat: None,
             is_stale: false,
-            has_heads: None,
+            supports_heads: None,
         }
     }
 

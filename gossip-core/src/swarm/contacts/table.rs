@@ -119,7 +119,8 @@ impl<A: Address> Table<A> {
 
     /// Returns a contact with the short id of a datagram: the one at an address, or any.
     pub(crate) fn sender(&mut self, short: ShortId, at: Option<&A>) -> Option<&mut Contact<A>> {
-        let [first, last] = [0, u32::MAX].map(|life| Name { short, life }.position());
+        let [first, last] =
+            [0, u32::MAX].map(|generation_tag| Name { short, generation_tag }.position());
         let place = self.find(first..=last, |it| at.is_none_or(|at| it.address() == at))?;
         Some(&mut self.contacts[place])
     }

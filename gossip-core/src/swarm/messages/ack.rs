@@ -11,7 +11,7 @@ use crate::swarm::Swarm;
 use crate::swarm::contacts::contact::Contact;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::{LEVELS, Name, Subtree};
-use crate::swarm::wire::{Parcel, Receipt, Tail};
+use crate::swarm::wire::{CopyAck, Parcel, Tail};
 
 impl<A: Address> Swarm<A> {
     /// Acknowledges a copy.
@@ -34,12 +34,12 @@ impl<A: Address> Swarm<A> {
             self.acks.push(now, to, id);
         }
         self.table.get_mut(to).into_iter().for_each(Contact::on_exchange);
-        self.send(to, Draft::Receipt(Receipt { echo, level, origin, sequence, tail }));
+        self.send(to, Draft::CopyAck(CopyAck { echo, level, origin, sequence, tail }));
     }
 
     /// Handles an ack.
-    pub(crate) fn on_receipt(&mut self, from: Name, receipt: Receipt, round_trip: Duration) {
-        let Receipt { level, origin, sequence, tail, .. } = receipt;
+    pub(crate) fn on_copy_ack(&mut self, from: Name, copy_ack: CopyAck, round_trip: Duration) {
+        let CopyAck { level, origin, sequence, tail, .. } = copy_ack;
         self.measure(from, round_trip);
         self.table.get_mut(from).into_iter().for_each(Contact::on_exchange);
         let distances = [0].into_iter().chain(tail.earlier.into_iter().filter(|it| *it != 0));

@@ -28,8 +28,8 @@ pub(crate) type Checks = Deadlines<(Name, Subtree), Check>;
 
 impl<A: Address> Swarm<A> {
     /// Returns the time in which a message passes through the swarm at its present load.
-    pub(super) fn settling(&self) -> Duration {
-        self.state.settling() + self.journal.lag.get(self.state.now)
+    pub(super) fn reorder_delay(&self) -> Duration {
+        self.state.reorder_delay() + self.journal.lag.get(self.state.now)
     }
 
     pub(super) fn plan(&mut self, delegation: Delegation, told: Option<Name>, at: Instant) {
@@ -44,7 +44,7 @@ impl<A: Address> Swarm<A> {
     /// Names a message to another contact of a subtree, once the one that was `told` has had its time.
     pub(super) fn check_later(&mut self, delegation: Delegation, told: Name) {
         if self.table.within(delegation.subtree).len() > 1 {
-            self.plan(delegation, Some(told), self.state.now + self.settling());
+            self.plan(delegation, Some(told), self.state.now + self.reorder_delay());
         }
     }
 
@@ -57,7 +57,7 @@ impl<A: Address> Swarm<A> {
 
     /// Sends the names that are due. Nobody acknowledges them, so a subtree that has had no copy hears two.
     pub(crate) fn send_names(&mut self) {
-        let (now, later) = (self.state.now, self.state.now + self.settling());
+        let (now, later) = (self.state.now, self.state.now + self.reorder_delay());
         while let Some(((origin, subtree), check)) = self.checks.pop(now) {
             let Check { sequence, told, next } = check;
             let delegation = Delegation { origin, sequence, subtree };

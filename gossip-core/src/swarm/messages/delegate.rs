@@ -149,7 +149,7 @@ impl<A: Address> Swarm<A> {
                 + u32::from(Some(contact.name) == last);
             (faults, cost, contact.role == Role::Guest, contact.round_trip() > 2 * nearest)
         };
-        let first = (turn + u64::from(delegation.origin.life)) % contacts.len() as u64;
+        let first = (turn + u64::from(delegation.origin.generation_tag)) % contacts.len() as u64;
         let (before, behind) = contacts.split_at(first as usize);
         behind
             .iter()
@@ -262,7 +262,7 @@ impl<A: Address> Swarm<A> {
         };
         let copy = kept.signed_copy(origin, self.state.now, part);
         let fits = writer
-            .put(COPY, &(token, level.unwrap_or(0), author::write(known.author.byline()), copy));
+            .put(COPY, &(token, level.unwrap_or(0), author::write(known.author.to_ref()), copy));
         if fits {
             self.journal.write_comeback(self.state.now, known, sequence, writer);
         }

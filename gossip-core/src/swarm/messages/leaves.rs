@@ -36,7 +36,7 @@ impl<A: Address> Swarm<A> {
             self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);
         }
         let delegation = Delegation { origin, sequence, subtree: Subtree::LEAVES };
-        self.plan(delegation, Some(from), now + self.settling());
+        self.plan(delegation, Some(from), now + self.reorder_delay());
     }
 
     /// Announces a message to the leaves that should have it from other hubs.

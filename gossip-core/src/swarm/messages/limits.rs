@@ -8,25 +8,25 @@ use super::publish::TOLL;
 use crate::Address;
 use crate::congestion::Pacer;
 use crate::journal::kept::Kept;
-use crate::journal::message::Copy;
+use crate::journal::message::MessageCopy;
 use crate::swarm::Swarm;
 use crate::swarm::subtree::Name;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 
 /// The burst of a peer's rate limit. That of an origin is a window, since a member may fetch as much at once.
 const PEER_BURST: Duration = Duration::from_secs(1);
 
 /// The rate limits of the peers that have sent copies lately.
-pub(crate) type PeerRates = HashMap<Name, Pacer, Key>;
+pub(crate) type PeerRates = HashMap<Name, Pacer, HashKey>;
 
 /// Returns the bytes for which a copy counts, as in the rate limit of its publisher.
-fn cost(copy: &Copy<'_>) -> u64 {
+fn cost(copy: &MessageCopy<'_>) -> u64 {
     (copy.payload.len() + TOLL) as u64
 }
 
 impl<A: Address> Swarm<A> {
     /// Counts a copy against its sender. Returns whether it is within the rate limit.
-    pub(super) fn admit_from_peer(&mut self, peer: Name, copy: &Copy<'_>) -> bool {
+    pub(super) fn admit_from_peer(&mut self, peer: Name, copy: &MessageCopy<'_>) -> bool {
         let (now, rate) = (self.state.now, self.state.config.peer_rate());
         let is_admitted =
             self.peer_rates.entry(peer).or_default().admit(now, cost(copy), rate, PEER_BURST);
@@ -35,7 +35,7 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Counts an authentic copy against its origin, if it is new. Returns whether it is within the rate limit.
-    pub(super) fn admit_from_origin(&mut self, copy: &Copy<'_>) -> bool {
+    pub(super) fn admit_from_origin(&mut self, copy: &MessageCopy<'_>) -> bool {
         let (now, rate) = (self.state.now, self.state.config.origin_rate());
         let burst = self.journal.window.time;
         let is_admitted = self.journal.window.get_mut(&copy.origin).is_none_or(|origin| {

@@ -30,8 +30,8 @@ impl<A: Address> Swarm<A> {
         {
             return false;
         }
-        let is_pieced =
-            self.journal.window.get(&origin).is_some_and(|origin| origin.is_pieced(base));
+        let is_fragmented =
+            self.journal.window.get(&origin).is_some_and(|origin| origin.is_fragmented(base));
         let parts = self
             .journal
             .window
@@ -45,7 +45,7 @@ impl<A: Address> Swarm<A> {
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
                 // An honest contact may have completed the false fragments of another one.
-                if let Some(source) = source.filter(|_| !is_pieced) {
+                if let Some(source) = source.filter(|_| !is_fragmented) {
                     self.strike(source);
                 }
             }

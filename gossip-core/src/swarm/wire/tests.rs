@@ -8,7 +8,7 @@ use crate::journal::author::Author;
 use crate::journal::kept::Kept;
 use crate::journal::message::{Ask, Part, Surplus};
 use crate::swarm::author::name;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{CHECK, ENVELOPE, Items, frames};
 use crate::{Instant, NodeId, Order};
@@ -41,15 +41,15 @@ fn bob_as_seen() -> Fingerprint {
 fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, SocketAddr>) {
     let is_signed =
         matches!(message, Message::Copy(Parcel { signature: Some(_), .. }) | Message::Heads(_));
-    let (stamp, sender) = (Key::of_swarm(SWARM, is_signed).stamp(), name(alice().byline()).short);
-    let bytes = check_written(vector, stamp, sender, |writer| assert!(writer.put(kind, body)));
+    let (mark, sender) = (HashKey::of_swarm(SWARM, is_signed).mark(), name(alice().to_ref()).short);
+    let bytes = check_written(vector, mark, sender, |writer| assert!(writer.put(kind, body)));
     let read = frames(&bytes).flatten().map(|(kind, body)| Message::read(kind, body).ok());
     assert_eq!(read.collect::<Vec<_>>(), [Some(message)]);
 }
 
 #[test]
 fn vector_ping() {
-    let (from, interest) = (name(alice().byline()), Interest::Wants);
+    let (from, interest) = (name(alice().to_ref()), Interest::Wants);
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
     check(vector!("ping"), PING, &ping, Message::Ping(ping, None));
     let nat = NatInfo {
@@ -64,7 +64,7 @@ fn vector_ping() {
 
 #[test]
 fn vector_ack() {
-    let (from, token) = (name(alice().byline()), Some(Token(TOKEN.0.swap_bytes())));
+    let (from, token) = (name(alice().to_ref()), Some(Token(TOKEN.0.swap_bytes())));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
     check(vector!("ack"), ACK, &ack, Message::Ack(ack, None));
     let nat = NatInfo {
@@ -84,20 +84,20 @@ fn vector_bye() {
 
 #[test]
 fn vector_referral_and_punch() {
-    let peer = Peer { name: name(bob().byline()), address: "192.0.2.2:7946".parse().unwrap() };
+    let peer = Peer { name: name(bob().to_ref()), address: "192.0.2.2:7946".parse().unwrap() };
     check(vector!("referral"), REFERRAL, &peer, Message::Referral(peer.clone()));
     check(vector!("punch"), PUNCH, &peer, Message::Punch(peer.clone()));
 }
 
 #[test]
 fn vector_punch_request() {
-    let (from, to) = (name(alice().byline()), name(bob().byline()));
+    let (from, to) = (name(alice().to_ref()), name(bob().to_ref()));
     check(vector!("punch_request"), PUNCH_REQUEST, &(from, to), Message::PunchRequest { from, to });
 }
 
-fn copy(author: &Author) -> Copy<'static> {
-    Copy {
-        origin: name(author.byline()),
+fn copy(author: &Author) -> MessageCopy<'static> {
+    MessageCopy {
+        origin: name(author.to_ref()),
         sequence: 300,
         predecessor: 1,
         recent: 40,
@@ -114,13 +114,13 @@ fn copy(author: &Author) -> Copy<'static> {
 
 /// Checks a copy as a member passes it on.
 fn check_copy(vector: &str, parcel: Parcel<'_>) {
-    let Parcel { token, level, byline, copy, signature } = parcel;
+    let Parcel { token, level, to_ref, copy, signature } = parcel;
     let signature = signature.copied().map(Into::into);
     let kept = Kept { hops: copy.hops - 1, signature, ..Kept::of(&copy, Instant::ORIGIN) };
     let body = (
         token,
         level,
-        author::write(byline),
+        author::write(to_ref),
         kept.signed_copy(copy.origin, Instant::ORIGIN, copy.part),
     );
     check(vector, COPY, &body, Message::Copy(parcel));
@@ -129,8 +129,8 @@ fn check_copy(vector: &str, parcel: Parcel<'_>) {
 #[test]
 fn vector_copy() {
     let bob = bob();
-    let (byline, copy) = (bob.byline(), copy(&bob));
-    check_copy(vector!("copy"), Parcel { token: TOKEN, level: 2, byline, copy, signature: None });
+    let (to_ref, copy) = (bob.to_ref(), copy(&bob));
+    check_copy(vector!("copy"), Parcel { token: TOKEN, level: 2, to_ref, copy, signature: None });
 }
 
 #[cfg(feature = "signed")]
@@ -147,7 +147,7 @@ fn vectors_of_signed_copy_and_head() {
     let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
     let proofs = member.proofs.unwrap();
     let origin = Author::new(id, (0, LIFE), Some(&proofs));
-    let copy = Copy {
+    let copy = MessageCopy {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
         part: Part::Pulled,
@@ -155,26 +155,26 @@ fn vectors_of_signed_copy_and_head() {
         ..copy(&origin)
     };
     let signature = author::sign(&proofs, &copy);
-    let (byline, signature) = (origin.byline(), Some(&*signature));
-    check_copy(vector!("signed_copy"), Parcel { token: TOKEN, level: 0, byline, copy, signature });
+    let (to_ref, signature) = (origin.to_ref(), Some(&*signature));
+    check_copy(vector!("signed_copy"), Parcel { token: TOKEN, level: 0, to_ref, copy, signature });
 
     let kept =
         Kept { signature: signature.copied().map(Into::into), ..Kept::of(&copy, Instant::ORIGIN) };
     let last = Aged { sequence: 300, surplus: 10, age: 1_500 };
     let old = Aged { sequence: 259, surplus: 2, age: 31_000 };
     let head =
-        Head { author: byline, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
+        Head { author: to_ref, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = JournalMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));
     let (copy, digest, signature) = head.signed(copy.origin).unwrap();
-    assert!(author::has_signed(byline, &proofs, &copy, digest, &signature));
+    assert!(author::has_signed(to_ref, &proofs, &copy, digest, &signature));
 }
 
 #[test]
 fn vector_receipt() {
-    let (origin, tail) = (name(bob().byline()), Tail::default());
-    let receipt = Receipt { echo: TOKEN, level: 2, origin, sequence: 300, tail };
-    check(vector!("receipt"), RECEIPT, &receipt, Message::Receipt(receipt));
+    let (origin, tail) = (name(bob().to_ref()), Tail::default());
+    let copy_ack = CopyAck { echo: TOKEN, level: 2, origin, sequence: 300, tail };
+    check(vector!("receipt"), COPY_ACK, &copy_ack, Message::CopyAck(copy_ack));
 }
 
 #[test]
@@ -186,24 +186,24 @@ fn tail_of_a_receipt_ends_before_its_zeros() {
         (Tail { earlier: [4, -1], ..Tail::default() }, &[0, 0, 8, 1]),
     ];
     for (tail, bytes) in tails {
-        let receipt =
-            Receipt { echo: TOKEN, level: 2, origin: name(bob().byline()), sequence: 9, tail };
-        let body = postcard::to_extend(&receipt, alloc::vec::Vec::new()).unwrap();
+        let copy_ack =
+            CopyAck { echo: TOKEN, level: 2, origin: name(bob().to_ref()), sequence: 9, tail };
+        let body = postcard::to_extend(&copy_ack, alloc::vec::Vec::new()).unwrap();
         assert_eq!(body[8 + 1 + 8 + 1..], *bytes);
-        assert_eq!(Receipt::read(&body), Some(receipt));
+        assert_eq!(CopyAck::read(&body), Some(copy_ack));
     }
 }
 
 #[test]
 fn vector_have() {
     let (level, have) =
-        (2, Have { origin: name(bob().byline()), high: 300, count: 41, age: 1_500 });
+        (2, Have { origin: name(bob().to_ref()), high: 300, count: 41, age: 1_500 });
     check(vector!("have"), HAVE, &(level, have.to_bytes()), Message::Have { level, have });
 }
 
 #[test]
 fn vector_ask() {
-    let item = Ask { origin: name(bob().byline()), first: 298, count: 2 }.to_bytes();
+    let item = Ask { origin: name(bob().to_ref()), first: 298, count: 2 }.to_bytes();
     check(
         vector!("ask"),
         ASK,
@@ -214,14 +214,14 @@ fn vector_ask() {
 
 #[test]
 fn vector_help() {
-    let help = Help { subtree: 7, origin: name(bob().byline()), sequence: 300 };
+    let help = Help { subtree: 7, origin: name(bob().to_ref()), sequence: 300 };
     check(vector!("help"), HELP, &help, Message::Help(help));
 }
 
 #[test]
 fn vector_summary() {
     let mut bits = [0; 2];
-    let (byte, bit) = Summary::place(name(bob().byline()), 300, SALT, bits.len()).unwrap();
+    let (byte, bit) = Summary::place(name(bob().to_ref()), 300, SALT, bits.len()).unwrap();
     bits[byte] = bit;
     let summary = Summary { max_age: 30_000, salt: SALT, bits: &bits };
     check(vector!("summary"), SUMMARY, &summary, Message::Summary(summary));
@@ -229,8 +229,8 @@ fn vector_summary() {
 
 #[test]
 fn vector_hashes() {
-    let keys = [false, true].map(|is_signed| Key::of_swarm(SWARM, is_signed));
-    let names @ [alice, bob] = [name(alice().byline()), name(bob().byline())];
+    let keys = [false, true].map(|is_signed| HashKey::of_swarm(SWARM, is_signed));
+    let names @ [alice, bob] = [name(alice().to_ref()), name(bob().to_ref())];
     let (byte, bit) = Summary::place(bob, 300, SALT, 500).unwrap();
     let computed = (
         keys.map(|key| (key.to_bytes(), key.tag())),

@@ -114,7 +114,7 @@ impl Broadcast {
         let is_queued = self.sender.push(cx.now, to, packet, || estimate(cx, &to));
         // An ack proves no address: anybody can guess one.
         if self.sender.needs_ping(cx.now, to) {
-            cx.greet(to, None);
+            cx.ping_once(to, None);
         }
         is_queued
     }

@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use super::Broadcast;
 use crate::congestion::Load;
 use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::{OriginName, Part, Receipt};
+use crate::journal::message::{CopyAck, OriginName, Part};
 use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::wire::kind::{COPY, RECEIVED};
@@ -37,16 +37,16 @@ impl Broadcast {
                 }
                 *count > 0
             }
-            BroadcastDraft::Received(receipts) => {
-                let count = writer.room().saturating_sub(HEADER + 3) / Receipt::SIZE;
-                let fitting = receipts.drain(..count.min(receipts.len()));
-                let items: SmallVec<[_; 16]> = fitting.map(Receipt::to_bytes).collect();
+            BroadcastDraft::Received(copy_acks) => {
+                let count = writer.room().saturating_sub(HEADER + 3) / CopyAck::SIZE;
+                let fitting = copy_acks.drain(..count.min(copy_acks.len()));
+                let items: SmallVec<[_; 16]> = fitting.map(CopyAck::to_bytes).collect();
                 let load = self.sender.load(self.journal.lag.reported(cx.now));
                 let tail = if load == Load::NONE { &[][..] } else { &[load.0] };
                 if !items.is_empty() {
                     writer.put(RECEIVED, &(Bytes(items.as_flattened()), Rest(tail)));
                 }
-                !receipts.is_empty()
+                !copy_acks.is_empty()
             }
             BroadcastDraft::Journal(draft) => {
                 let has_rest =

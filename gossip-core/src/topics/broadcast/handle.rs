@@ -4,7 +4,7 @@ use super::{Taken, name_of, repair};
 use crate::id::ShortId;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::Message as JournalMessage;
-use crate::journal::message::{Copy, Have, Message, Part, Receipt};
+use crate::journal::message::{CopyAck, Have, Message, MessageCopy, Part};
 use crate::membership::Membership;
 use crate::topics::Topics;
 use crate::transport::draft::{BroadcastDraft, Draft};
@@ -26,9 +26,9 @@ impl Topics {
         match message {
             Message::Copy(copy) => self.on_copy(base, copy, source, reply),
             Message::Received(items, load) => {
-                let receipts = items.iter().map(Receipt::from_bytes);
+                let copy_acks = items.iter().map(CopyAck::from_bytes);
                 if let Some(from) = source.member {
-                    self.broadcast.on_received(&mut base.cx(), (from, load), receipts);
+                    self.broadcast.on_received(&mut base.cx(), (from, load), copy_acks);
                 }
             }
             Message::Have(items) => {
@@ -64,7 +64,7 @@ impl Topics {
     fn on_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        copy: Copy<'_>,
+        copy: MessageCopy<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
@@ -75,14 +75,14 @@ impl Topics {
         }
         let part = if from.is_some() { copy.part } else { Part::Pulled };
         let witness = witness(base, source);
-        let taken = self.broadcast.on_copy(&mut base.cx(), &Copy { part, ..copy }, witness);
+        let taken = self.broadcast.on_copy(&mut base.cx(), &MessageCopy { part, ..copy }, witness);
         if let Some(from) = from.filter(|_| taken == Taken::Here && is_pushed) {
-            let receipt = Receipt { origin: copy.origin.short, sequence: copy.sequence as u32 };
+            let copy_ack = CopyAck { origin: copy.origin.short, sequence: copy.sequence as u32 };
             if copy.fragment.is_some() {
                 let is_relayed = matches!(part, Part::Span(_));
-                self.broadcast.acknowledge(&mut base.cx(), from, receipt, is_relayed);
+                self.broadcast.acknowledge(&mut base.cx(), from, copy_ack, is_relayed);
             } else {
-                self.receipts.push(receipt);
+                self.copy_acks.push(copy_ack);
             }
         }
         on_taken(base, taken, copy.origin.short, reply);
@@ -132,7 +132,7 @@ fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, r
     if let Some(id) = live.map(|slot| slot.member.id)
         && !core::mem::replace(&mut reply.has_pinged, true)
     {
-        base.cx().greet(id, None);
+        base.cx().ping_once(id, None);
     }
 }
 

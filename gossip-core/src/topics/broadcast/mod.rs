@@ -9,13 +9,13 @@
 //!
 //! Order, gaps and the anti-entropy that finds what the ring missed are the business of the [journal](crate::journal).
 
+mod copy_acks;
 mod delegate;
 pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod legacy;
 mod payload;
 mod publish;
-mod receipts;
 mod repair;
 mod ring;
 pub(crate) mod signatures;
@@ -33,9 +33,9 @@ use stability::Calls;
 use crate::congestion::{Load, Sender};
 use crate::events::Report;
 use crate::events::topic::TopicEvent;
-use crate::journal::author::{Author, Byline, Generation};
+use crate::journal::author::{Author, AuthorRef, Generation};
 use crate::journal::kept::Duty;
-use crate::journal::message::{Copy, OriginName, Part, Receipt};
+use crate::journal::message::{CopyAck, MessageCopy, OriginName, Part};
 use crate::journal::origin::Whole;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
@@ -43,7 +43,7 @@ use crate::member::Table;
 use crate::membership::context::Context;
 use crate::membership::dormant::Timer;
 use crate::stats::broadcast::BroadcastStats;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::wire::kind::{ASK, HEADS};
 use crate::{
     Address, BroadcastConfig, Config, Epoch, Event, Incarnation, Instant, Member, NodeId, time,
@@ -70,11 +70,11 @@ pub(crate) struct Broadcast {
     pub(crate) sender: Sender<NodeId, Route>,
     publisher: Publisher,
     calls: Calls,
-    receipts: receipts::Waiting,
+    copy_acks: copy_acks::Waiting,
 }
 
 impl Broadcast {
-    pub(crate) fn new(now: Instant, own: OriginName, config: &Config, secret: Key) -> Self {
+    pub(crate) fn new(now: Instant, own: OriginName, config: &Config, secret: HashKey) -> Self {
         let format = Format::new(HEADS, ASK, config.datagram_budget);
         Self {
             journal: Journal::new(
@@ -87,7 +87,7 @@ impl Broadcast {
             sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, secret),
             publisher: Publisher::default(),
             calls: Calls::new(secret),
-            receipts: receipts::Waiting::new(),
+            copy_acks: copy_acks::Waiting::new(),
         }
     }
 
@@ -100,14 +100,14 @@ impl Broadcast {
     pub(crate) fn on_copy<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        copy: &Copy<'_>,
+        copy: &MessageCopy<'_>,
         from: Option<NodeId>,
     ) -> Taken {
         let name = copy.origin;
         if self.is_own(cx, name) {
             return self.on_own(cx, copy.sequence);
         }
-        let Some(id) = self.meet(cx, name) else {
+        let Some(id) = self.origin_or_insert(cx, name) else {
             cx.stats.broadcast.unknown_origin += 1;
             return Taken::UnknownOrigin;
         };
@@ -123,7 +123,7 @@ impl Broadcast {
         let packet = delegate::packet(cx.now, (id, name), &kept, copy.part);
         self.journal.keep(cx, name, kept, from);
         let table = cx.table;
-        self.journal.waive_dropped(cx, name, || has_old_member(table));
+        self.journal.skip_dropped(cx, name, || has_old_member(table));
         if !self.journal.window.has(&name, copy.sequence) {
             // There was no room.
             return Taken::Refused;
@@ -137,7 +137,12 @@ impl Broadcast {
 
     /// Passes on a message that this node had already, if the copy brings the first span for it. A small one also
     /// gets a second: after a lost ack two members cut the same part, and each may leave members to the other.
-    fn on_repeated<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId, copy: &Copy<'_>) {
+    fn on_repeated<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: NodeId,
+        copy: &MessageCopy<'_>,
+    ) {
         let origin = self.journal.window.get_mut(&copy.origin);
         let kept = origin.and_then(|origin| origin.get_mut(copy.sequence));
         let (Some(kept), Part::Span(span)) = (kept, copy.part) else { return };
@@ -155,16 +160,16 @@ impl Broadcast {
         &mut self,
         cx: &mut Context<'_, A>,
         (from, load): (NodeId, Load),
-        receipts: impl DoubleEndedIterator<Item = Receipt>,
+        copy_acks: impl DoubleEndedIterator<Item = CopyAck>,
     ) {
-        let ids = receipts.rev().map(Receipt::id);
+        let ids = copy_acks.rev().map(CopyAck::id);
         if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), |_| ()) {
             timeout::on_rtt(cx, &from, rtt);
         }
         self.publisher.on_heard(from);
         // The first ping may be lost.
         if self.sender.needs_ping(cx.now, from) {
-            cx.greet(from, None);
+            cx.ping_once(from, None);
         }
         self.use_room(cx);
     }
@@ -189,18 +194,22 @@ impl Broadcast {
     }
 
     /// Does the same, and enters the origin into the journal.
-    fn meet<A: Address>(&mut self, cx: &mut Context<'_, A>, name: OriginName) -> Option<NodeId> {
+    fn origin_or_insert<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        name: OriginName,
+    ) -> Option<NodeId> {
         if let Some(origin) = self.journal.window.get(&name) {
             return Some(origin.author.id);
         }
         let author = author(cx.table, name)?;
         let id = author.id;
-        self.journal.meet(cx, name, author);
+        self.journal.insert_origin(cx, name, author);
         Some(id)
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.send_receipts(cx);
+        self.send_copy_acks(cx);
         self.sender.sweep(cx.now, cx.config.broadcast.window);
         self.retransmit(cx);
         self.send_fragments(cx);
@@ -225,7 +234,7 @@ impl Timer for Broadcast {
             self.publisher.next_timeout(),
             self.own_timeout(),
             self.calls.next(),
-            self.receipts.next_timeout(),
+            self.copy_acks.next_timeout(),
             self.journal.wants.next(),
             self.journal.window.next_timeout(),
         ])
@@ -249,7 +258,7 @@ impl<A: Address> Host for Context<'_, A> {
         timeout::usual(self)
     }
 
-    fn settling(&self) -> Duration {
+    fn reorder_delay(&self) -> Duration {
         2 * self.timeout()
     }
 
@@ -271,7 +280,7 @@ impl<A: Address> Host for Context<'_, A> {
 
 /// Returns the member whose present generation has a name.
 fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member<A>> {
-    table.of_life(name.short, name.life)
+    table.of_generation(name.short, name.generation_tag)
 }
 
 /// Returns that generation.
@@ -285,12 +294,12 @@ fn generation<A>(member: &Member<A>) -> Generation {
 }
 
 /// Returns the name of the origin of a head, unless no node can have its epoch.
-pub(crate) fn name_of<A: Address>(table: &Table<A>, author: Byline<'_>) -> Option<OriginName> {
+pub(crate) fn name_of<A: Address>(table: &Table<A>, author: AuthorRef<'_>) -> Option<OriginName> {
     let incarnation =
         Incarnation { epoch: Epoch::new(author.epoch)?, nonce: author.nonce, number: 0 };
     Some(OriginName {
         short: table.short(&author.id),
-        life: table.target_tag(&author.id, incarnation),
+        generation_tag: table.target_tag(&author.id, incarnation),
     })
 }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::{Broadcast, timeout};
 use crate::congestion::{Pacer, Sender};
-use crate::journal::message::{Copy, MAX_FRAGMENTS};
+use crate::journal::message::{MAX_FRAGMENTS, MessageCopy};
 use crate::journal::numbering::Large;
 use crate::membership::context::Context;
 use crate::signed::Signature;
@@ -56,7 +56,7 @@ impl Stream {
 /// Returns the bytes of a payload that fit into a datagram.
 pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     let signature = if cx.table.proofs.is_some() { size_of::<Signature>() } else { 0 };
-    cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - Copy::OVERHEAD - signature
+    cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - MessageCopy::OVERHEAD - signature
 }
 
 /// Returns the pace of fragments in bytes per second, if anything but receipts bounds it: a slow link, or old
@@ -96,7 +96,7 @@ impl Broadcast {
         {
             self.send_fragment(cx, &mut large);
             if large.is_sent() {
-                self.publisher.note(large.heading.topic, self.publisher.numbering.last);
+                self.publisher.note(large.header.topic, self.publisher.numbering.last);
                 self.publisher.stream.next_timeout = None;
                 self.search(cx);
                 return;

@@ -15,7 +15,7 @@ use crate::events::topic::TopicEvent;
 use crate::id::ShortIds;
 use crate::journal::kept::{Dated, Kept, published_at};
 use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
-use crate::journal::numbering::{Heading, Large, Numbering, Piece};
+use crate::journal::numbering::{Large, MessageHeader, Numbering, Piece};
 use crate::journal::seen::Seen;
 use crate::journal::topic::{Order, Topic};
 use crate::member::Group;
@@ -98,8 +98,8 @@ impl Broadcast {
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
-        self.begin_life(cx);
-        let waits = |large: &Large| is_large || large.heading.topic == topic;
+        self.begin_generation(cx);
+        let waits = |large: &Large| is_large || large.header.topic == topic;
         let count = payload.len().div_ceil(fragment_size(cx));
         if !self.has_room(cx, count) || self.publisher.stream.large.as_ref().is_some_and(waits) {
             self.publisher.is_busy = true;
@@ -107,15 +107,15 @@ impl Broadcast {
         }
         cx.stats.broadcast.published += 1;
         let number = self.publisher.numbering.next_message();
-        let heading = Heading { topic, order, predecessor: self.publisher.predecessor(topic) };
+        let header = MessageHeader { topic, order, predecessor: self.publisher.predecessor(topic) };
         if is_large {
             self.publisher.numbering.has_surplus |= !is_mixed;
             self.publisher.stream.pace = pace;
-            let large = Large::new(heading, payload, fragment_size(cx), &self.publisher.numbering);
+            let large = Large::new(header, payload, fragment_size(cx), &self.publisher.numbering);
             self.begin_payload(cx, large);
             self.send_fragments(cx);
         } else {
-            self.send_out(cx, Piece { heading, fragment: None, payload });
+            self.send_out(cx, Piece { header, fragment: None, payload });
             self.publisher.note(topic, self.publisher.numbering.last);
         }
         self.search(cx);
@@ -151,7 +151,8 @@ impl Broadcast {
     pub(super) fn send_out<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece<'_>) {
         let (id, name) = (cx.table.local().member.id, self.journal.window.own);
         let Piece { fragment, payload, .. } = piece;
-        let Some(ours) = self.meet(cx, name).and_then(|_| self.journal.window.get_mut(&name))
+        let Some(ours) =
+            self.origin_or_insert(cx, name).and_then(|_| self.journal.window.get_mut(&name))
         else {
             return;
         };
@@ -265,19 +266,19 @@ impl Broadcast {
     }
 
     /// Counts from 1 again if this node has begun a new life.
-    fn begin_life<A: Address>(&mut self, cx: &Context<'_, A>) {
-        let (former, life) = (self.journal.window.own, cx.table.local_tag());
-        if former.life != life {
+    fn begin_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let (former, generation_tag) = (self.journal.window.own, cx.table.local_tag());
+        if former.generation_tag != generation_tag {
             let Publisher { is_busy, is_leaving, .. } = self.publisher;
             self.publisher = Publisher { is_busy, is_leaving, ..Publisher::default() };
             self.calls.remove(&former);
-            self.journal.window.rename(OriginName { life, ..former });
+            self.journal.window.rename(OriginName { generation_tag, ..former });
         }
     }
 
     /// Returns whether a name is that of this node in its present life.
     pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
-        self.begin_life(cx);
+        self.begin_generation(cx);
         name == self.journal.window.own
     }
 
@@ -293,7 +294,9 @@ impl Broadcast {
         }
         self.publisher.numbering.last = sequence;
         let (own, surplus) = (self.journal.window.own, self.publisher.numbering.surplus);
-        if let Some(origin) = self.meet(cx, own).and_then(|_| self.journal.window.get_mut(&own)) {
+        if let Some(origin) =
+            self.origin_or_insert(cx, own).and_then(|_| self.journal.window.get_mut(&own))
+        {
             // Nobody is to wait for the numbers in between.
             let published = published_at(cx.now, cx.config.broadcast.window.as_millis() as u64);
             (origin.seen, origin.left) =

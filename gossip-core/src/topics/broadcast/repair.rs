@@ -26,7 +26,7 @@ impl Broadcast {
         writer: &mut Writer<'_>,
     ) {
         let Some(slot) = cx.table.get(to).filter(|slot| slot.member.has_topics()) else { return };
-        if slot.member.claim.has_heads() {
+        if slot.member.claim.supports_heads() {
             self.journal.write_sum(cx.now, false, writer);
         } else if slot.is_verified() {
             self.journal.write_names(cx, writer);
@@ -42,16 +42,16 @@ impl Broadcast {
     ) -> Taken {
         if self.is_own(cx, have.origin) {
             // Nobody has signed a name.
-            let is_believed = have.is_sound() && cx.table.proofs.is_none();
+            let is_believed = have.is_valid() && cx.table.proofs.is_none();
             return if is_believed { self.on_own(cx, have.high) } else { Taken::Here };
         }
         if self.publisher_of(cx.table, have.origin).is_none() {
             cx.stats.broadcast.unknown_origin += 1;
             return Taken::UnknownOrigin;
         }
-        if have.is_sound() {
+        if have.is_valid() {
             let is_late = u128::from(have.age) >= timeout::of(cx, &from).as_millis();
-            let wait = if is_late { Default::default() } else { cx.settling() };
+            let wait = if is_late { Default::default() } else { cx.reorder_delay() };
             let request = self.journal.on_name(cx, have, from, wait);
             send(cx, Some(from), request);
         }
@@ -72,7 +72,7 @@ impl Broadcast {
         // A name covers only 32 bits of a generation, so the member's own claim counts first.
         let is_new = self.journal.window.get(&name).is_none();
         let claimed = is_new.then(|| super::author(cx.table, name)).flatten();
-        let head = &Head { author: claimed.as_ref().map_or(head.author, Author::byline), ..*head };
+        let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
         let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
         send(cx, from, request);
         self.answer_call(cx, name);
@@ -83,7 +83,8 @@ impl Broadcast {
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
             let origin = find_origin(cx.table, name).filter(|origin| origin.status().is_live());
-            let (origin, salt) = (origin.map(|it| it.id), name.life ^ cx.table.local_tag());
+            let (origin, salt) =
+                (origin.map(|it| it.id), name.generation_tag ^ cx.table.local_tag());
             let Some(to) =
                 want.choose(origin, salt, cx.table.peers(Group::Topics).map(|slot| slot.member.id))
             else {
@@ -91,7 +92,7 @@ impl Broadcast {
             };
             // A signed member behind a NAT is known by its answer to a ping.
             if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
-                cx.greet(to, None);
+                cx.ping_once(to, None);
             }
             cx.send(to, BroadcastDraft::Journal(request));
         }

@@ -36,7 +36,7 @@ enum Order {
 
 /// Returns the span of a message of this node.
 pub(crate) fn everybody<A: Address>(table: &Table<A>) -> Span {
-    if table.zones.is_divided() {
+    if table.zones.is_multi_zone() {
         Span::Zones(Zone::NONE, Zone(u32::MAX))
     } else {
         Span::All(Range::all_but(table.local().short))

@@ -3,7 +3,7 @@
 use super::name_of;
 use crate::Address;
 use crate::journal::message::heads::{Head, Message as JournalMessage};
-use crate::journal::message::{Copy, Message};
+use crate::journal::message::{Message, MessageCopy};
 use crate::membership::Membership;
 use crate::signed::{Statement, digest};
 use crate::topics::Topics;
@@ -20,9 +20,9 @@ impl Topics {
         source: &Source<'_, A>,
     ) -> bool {
         match message {
-            Message::Copy(copy) => !source.has_lied && self.is_proven_copy(base, copy, body),
+            Message::Copy(copy) => !source.has_forged && self.is_proven_copy(base, copy, body),
             Message::Heads(JournalMessage::Head(head)) => {
-                !source.has_lied && self.is_proven_head(base, head)
+                !source.has_forged && self.is_proven_head(base, head)
             }
             _ => true,
         }
@@ -32,19 +32,22 @@ impl Topics {
     fn is_proven_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        copy: &Copy<'_>,
+        copy: &MessageCopy<'_>,
         body: &[u8],
     ) -> bool {
         let key = match self.broadcast.journal.window.get(&copy.origin) {
             Some(origin) if origin.seen.contains(copy.sequence) => return true,
-            Some(origin) => origin.author.byline().key(),
-            None => match base.state.table.of_life(copy.origin.short, copy.origin.life) {
-                Some(member) => base.key_of(&member.id),
-                None => return true,
-            },
+            Some(origin) => origin.author.to_ref().key(),
+            None => {
+                match base.state.table.of_generation(copy.origin.short, copy.origin.generation_tag)
+                {
+                    Some(member) => base.key_of(&member.id),
+                    None => return true,
+                }
+            }
         };
         let mut rest = Reader(body);
-        let signature = Copy::take(&mut rest).and_then(|_| rest.array());
+        let signature = MessageCopy::take(&mut rest).and_then(|_| rest.array());
         base.verify(key, Statement::Copy, &copy.signed(), signature.zip(Some(digest(copy.payload))))
     }
 
@@ -56,8 +59,8 @@ impl Topics {
             return true;
         }
         let key = match self.broadcast.journal.window.get(&name) {
-            Some(origin) => origin.author.byline().key(),
-            None => match table.of_life(name.short, name.life) {
+            Some(origin) => origin.author.to_ref().key(),
+            None => match table.of_generation(name.short, name.generation_tag) {
                 Some(member) => base.key_of(&member.id),
                 None => match head.author.admit(table.proofs.as_deref()) {
                     Ok(()) => head.author.key(),

@@ -380,8 +380,9 @@ fn delegate<A: Address>(
     fits: impl Fn(&NodeId) -> bool,
 ) -> Option<NodeId> {
     let table = cx.table;
-    let hears =
-        |id: &NodeId| table.get(id).is_some_and(|slot| slot.member.claim.hears_stability_checks());
+    let hears = |id: &NodeId| {
+        table.get(id).is_some_and(|slot| slot.member.claim.answers_stability_checks())
+    };
     part.nearest(table, place, &|id| hears(id) && fits(id))
         .or_else(|| part.nearest(table, place, &hears))
 }

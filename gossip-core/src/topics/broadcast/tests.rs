@@ -48,8 +48,11 @@ impl Bench {
 
     fn with(config: Config, peers: u32) -> Self {
         let world = World::new(config, peers);
-        let own = OriginName { short: world.table.local().short, life: world.table.local_tag() };
-        let mut broadcast = Broadcast::new(world.now, own, &world.config, Key::new(1, 2));
+        let own = OriginName {
+            short: world.table.local().short,
+            generation_tag: world.table.local_tag(),
+        };
+        let mut broadcast = Broadcast::new(world.now, own, &world.config, HashKey::new(1, 2));
         broadcast.journal.subscribe(NEWS);
         Self { world, broadcast }
     }
@@ -58,13 +61,13 @@ impl Bench {
     fn name(&self, origin: u32) -> OriginName {
         let short = self.world.table.short(&id(origin));
         let incarnation = self.world.table.get(&id(origin)).unwrap().member.incarnation();
-        OriginName { short, life: self.world.table.target_tag(&id(origin), incarnation) }
+        OriginName { short, generation_tag: self.world.table.target_tag(&id(origin), incarnation) }
     }
 
     /// Returns a copy from member 1 of its message with a number, which is its payload too.
-    fn copy(&self, sequence: u64) -> Copy<'static> {
+    fn copy(&self, sequence: u64) -> MessageCopy<'static> {
         const PAYLOADS: [&[u8]; 8] = [b"0", b"1", b"2", b"3", b"4", b"5", b"6", b"7"];
-        Copy {
+        MessageCopy {
             origin: self.name(1),
             sequence,
             predecessor: u64::from(sequence > 1),
@@ -80,15 +83,15 @@ impl Bench {
         }
     }
 
-    fn take(&mut self, copy: Copy<'_>) -> Taken {
+    fn take(&mut self, copy: MessageCopy<'_>) -> Taken {
         self.take_from(1, copy)
     }
 
-    fn take_from(&mut self, member: u32, copy: Copy<'_>) -> Taken {
+    fn take_from(&mut self, member: u32, copy: MessageCopy<'_>) -> Taken {
         self.take_of(Some(id(member)), copy)
     }
 
-    fn take_of(&mut self, sender: Option<NodeId>, copy: Copy<'_>) -> Taken {
+    fn take_of(&mut self, sender: Option<NodeId>, copy: MessageCopy<'_>) -> Taken {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
     }
 
@@ -100,10 +103,16 @@ impl Bench {
     /// Takes a head of member 1 from a member: its last number and an old one, each with its age in milliseconds.
     fn take_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
         let author = author(&self.world.table, self.name(1)).unwrap();
-        self.take_head_of(member, author.byline(), last, old);
+        self.take_head_of(member, author.to_ref(), last, old);
     }
 
-    fn take_head_of(&mut self, member: u32, author: Byline<'_>, last: (u64, u64), old: (u64, u64)) {
+    fn take_head_of(
+        &mut self,
+        member: u32,
+        author: AuthorRef<'_>,
+        last: (u64, u64),
+        old: (u64, u64),
+    ) {
         let [last, old] = [last, old].map(|(sequence, age)| Aged { sequence, surplus: 0, age });
         let name = name_of(&self.world.table, author).unwrap();
         let head = Head { author, last, old, is_dropped: true, proof: &[] };
@@ -143,7 +152,7 @@ impl Bench {
     }
 
     /// Takes a copy. Returns the messages that the node sends.
-    fn after(&mut self, copy: Copy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
+    fn after(&mut self, copy: MessageCopy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
         assert_eq!(self.take(copy), Taken::Here);
         self.sent()
     }
@@ -156,7 +165,7 @@ impl Bench {
     }
 
     /// Takes copies. Returns what the node reports of member 1 on the topic.
-    fn reports<'a>(&mut self, copies: impl IntoIterator<Item = Copy<'a>>) -> Vec<Report> {
+    fn reports<'a>(&mut self, copies: impl IntoIterator<Item = MessageCopy<'a>>) -> Vec<Report> {
         copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Taken::Here));
         self.take_reports()
     }

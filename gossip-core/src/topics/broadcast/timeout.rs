@@ -14,13 +14,13 @@ const MIN: Duration = Duration::from_millis(10);
 
 /// Returns the time to wait for any member.
 pub(super) fn usual<A>(cx: &Context<'_, A>) -> Duration {
-    bounded(cx, cx.paths.patience())
+    bounded(cx, cx.paths.timeout())
 }
 
 /// Returns the time to wait for one member, which depends on its zone.
 pub(super) fn of<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
     let Some(zones) = end_zones(cx, to) else { return usual(cx) };
-    let near = cx.paths.near_patience();
+    let near = cx.paths.near_timeout();
     if zones[0] == zones[1] && near.is_some() {
         return bounded(cx, near);
     }
@@ -46,6 +46,6 @@ fn bounded<A>(cx: &Context<'_, A>, timeout: Option<Duration>) -> Duration {
 
 /// Returns the zones of this node and of a member, if messages go by zones. The members without one may be anywhere.
 fn end_zones<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
-    let zones = cx.table.zones.is_divided().then(|| [cx.table.own_zone(), cx.table.zone(to)]);
+    let zones = cx.table.zones.is_multi_zone().then(|| [cx.table.own_zone(), cx.table.zone(to)]);
     zones.filter(|zones| *zones != [Zone::NONE; 2])
 }

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use crate::events::query::QuestionId;
 use crate::util::deadline::Deadlines;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::{Instant, NodeId};
 
 /// Number of questions that a node remembers, and of open ones of one member. Members ask no more at once.
@@ -90,7 +90,7 @@ pub(super) enum Untaken {
 }
 
 impl Questions {
-    pub(super) fn new(secret: Key) -> Self {
+    pub(super) fn new(secret: HashKey) -> Self {
         Self { all: Deadlines::new(secret), due: Deadlines::new(secret), bytes: 0 }
     }
 

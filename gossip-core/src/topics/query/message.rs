@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::journal::topic::Topic;
 use crate::wire::kind::{ANSWER, QUESTION};
-use crate::wire::{Unread, take};
+use crate::wire::{ReadError, take};
 
 /// A message of queries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,11 +14,11 @@ pub(crate) enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, Unread> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             QUESTION => take(body).map(Self::Question),
             ANSWER => take(body).map(Self::Answer),
-            _ => Err(Unread::Unknown),
+            _ => Err(ReadError::Unknown),
         }
     }
 }

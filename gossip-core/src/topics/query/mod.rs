@@ -29,7 +29,7 @@ use crate::membership::dormant::Timer;
 use crate::membership::effect::Effect;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
-use crate::util::hash::Key;
+use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
@@ -88,7 +88,7 @@ pub(crate) fn max_datagram_answer(config: &Config) -> usize {
 }
 
 impl Queries {
-    pub(crate) fn new(entropy: &[u8; 32], secret: Key) -> Self {
+    pub(crate) fn new(entropy: &[u8; 32], secret: HashKey) -> Self {
         Self {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),

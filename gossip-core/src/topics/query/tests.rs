@@ -8,7 +8,7 @@ use crate::transport::draft::Draft;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn queries() -> Queries {
-    let mut queries = Queries::new(&[3; 32], Key::new(1, 2));
+    let mut queries = Queries::new(&[3; 32], HashKey::new(1, 2));
     queries.accept(topic());
     queries
 }

@@ -2,11 +2,11 @@
 
 use crate::QuestionId;
 use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::{OriginName, Part, Range, Receipt, Receipts};
+use crate::journal::message::{CopyAck, CopyAcks, OriginName, Part, Range};
 use crate::wire::{CHECK, ENVELOPE, HEADER};
 
 /// Number of receipts from which on a draft takes no further ones.
-const MAX_RECEIPTS: usize = 128;
+const MAX_COPY_ACKS: usize = 128;
 
 /// A message of broadcasts, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(crate) enum BroadcastDraft {
         count: u8,
         part: Part,
     },
-    Received(Receipts),
+    Received(CopyAcks),
     Journal(JournalDraft),
     StabilityCheck {
         origin: OriginName,
@@ -39,8 +39,10 @@ impl BroadcastDraft {
             ) if (*origin, *first + u64::from(*count), *part) == (*of, *next, *duty) => {
                 count.checked_add(*more).map(|sum| *count = sum).is_some()
             }
-            (Self::Received(receipts), Self::Received(more)) if receipts.len() < MAX_RECEIPTS => {
-                receipts.extend(more.iter().copied());
+            (Self::Received(copy_acks), Self::Received(more))
+                if copy_acks.len() < MAX_COPY_ACKS =>
+            {
+                copy_acks.extend(more.iter().copied());
                 true
             }
             _ => false,
@@ -74,8 +76,8 @@ impl BroadcastDraft {
     /// if they are few.
     pub(crate) fn reserve(&self) -> Option<usize> {
         match self {
-            Self::Received(receipts) => {
-                Some(ENVELOPE + CHECK + HEADER + 3 + Receipt::SIZE * receipts.len())
+            Self::Received(copy_acks) => {
+                Some(ENVELOPE + CHECK + HEADER + 3 + CopyAck::SIZE * copy_acks.len())
             }
             _ => None,
         }

@@ -3,11 +3,11 @@
 use super::*;
 
 fn owned_key() -> KeyRecord<'static> {
-    let life = key().target_tag(&BOB, incarnation(300));
+    let generation_tag = key().target_tag(&BOB, incarnation(300));
     KeyRecord {
         round: 0,
         age: 0,
-        writer: KeyWriter::Owner { short: key().short(&BOB), life },
+        writer: KeyWriter::Owner { short: key().short(&BOB), generation_tag },
         stamp: 300,
         deleted: false,
         ttl: None,
@@ -95,7 +95,7 @@ fn vector_key_history() {
 #[test]
 fn vector_wall_clock() {
     let vector = include_str!("../../../../tests/vectors/wall_clock.hex");
-    let clock = WallClock { millis: 1_700_000_000_000, asks: true, stamp: Reading(None) };
+    let clock = WallClock { millis: 1_700_000_000_000, asks: true, stamp: ClockReading(None) };
     check_put(vector, CLOCK, &clock, Message::Store(StoreMessage::Clock(clock)));
 }
 
@@ -180,8 +180,8 @@ fn vector_ack_with_keys() {
 #[test]
 fn vector_key_hashes() {
     let id = NodeId::from_u128(0);
-    let own = OwnWriter { id, short: key().short(&id), life: 1, name: ShortId(1) };
-    let mut store = Store::new(&Config::lan(), own, key(), Key::new(0, 0));
+    let own = OwnWriter { id, short: key().short(&id), generation_tag: 1, name: ShortId(1) };
+    let mut store = Store::new(&Config::lan(), own, key(), HashKey::new(0, 0));
     let bob = key().short(&BOB);
     let mut shares = Vec::new();
     let shared = KeyRecord { value: Value::Whole(b"{}"), ..key_without_value() };

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::journal::message::{Copy, OriginName};
+use crate::journal::message::{MessageCopy, OriginName};
 use crate::keys::message::{KeyRecord, More, Value as KeyValue};
 use crate::keys::store::sequence::KeyWriter;
 use crate::wire::kind::{COPY, HEADS, KEY};
@@ -15,12 +15,12 @@ fn keys_of_another_member_are_refused() {
     cluster.nodes[VICTIM].set_key(now, Scope::Own, b"role", b"primary", None).unwrap();
     cluster.run_for(2_000);
     let victim = cluster.id(VICTIM);
-    let life = cluster.nodes[VICTIM].base.state.table.local_tag();
+    let generation_tag = cluster.nodes[VICTIM].base.state.table.local_tag();
     let short = cluster.nodes[VICTIM].own_id();
     let record = KeyRecord {
         round: 0,
         age: 0,
-        writer: KeyWriter::Owner { short, life },
+        writer: KeyWriter::Owner { short, generation_tag },
         stamp: 1 << 62,
         deleted: false,
         ttl: None,
@@ -60,13 +60,14 @@ fn messages_of_another_member_are_refused() {
     let now = cluster.now;
     cluster.nodes[LIAR].publish(now, topic, b"false", Order::Fifo).unwrap();
     let (victim, liar, mut buf) = (&cluster.nodes[VICTIM], &cluster.nodes[LIAR], [0; 1_200]);
-    let origin = OriginName { short: victim.own_id(), life: victim.base.state.table.local_tag() };
+    let origin =
+        OriginName { short: victim.own_id(), generation_tag: victim.base.state.table.local_tag() };
     let proofs = liar.base.state.table.proofs.clone().unwrap();
     let sent = cluster.nodes[LIAR].poll_transmit(now, &mut buf).unwrap();
     let (_, messages) =
-        wire::open(sent.bytes, cluster.nodes[LIAR].base.state.transport.stamp).unwrap();
+        wire::open(sent.bytes, cluster.nodes[LIAR].base.state.transport.mark).unwrap();
     let (_, body) = wire::frames(messages).next().unwrap().unwrap();
-    let copy = Copy { origin, sequence: 100, ..Copy::read(body).unwrap() };
+    let copy = MessageCopy { origin, sequence: 100, ..MessageCopy::read(body).unwrap() };
     let signature = proofs.sign(Statement::Copy, &copy.signed(), copy.payload);
     for to in [VICTIM, WITNESS] {
         cluster.lie(to, COPY, &(copy, Rest(&signature)));
@@ -111,7 +112,7 @@ fn head_takes_the_signature_of_its_origin() {
     let last = Aged { sequence: 100, surplus: 0, age: 0 };
     for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {
         let head = Head {
-            author: victim.author.byline(),
+            author: victim.author.to_ref(),
             last,
             old: Aged::default(),
             is_dropped: true,

@@ -6,8 +6,8 @@ use std::{env, format};
 use super::certificates::certified;
 use super::*;
 use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
-use crate::journal::message::{Copy, Part, Range, Span};
-use crate::util::hash::Stamp;
+use crate::journal::message::{MessageCopy, Part, Range, Span};
+use crate::util::hash::ClusterMark;
 use crate::util::rng::Rng;
 use crate::wire::Reader;
 use crate::wire::kind::{COPY, HEADS};
@@ -57,11 +57,11 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             postcard::to_extend(&record, Vec::new()).ok()
         }
         COPY => {
-            let copy = Copy::take(&mut rest)?;
+            let copy = MessageCopy::take(&mut rest)?;
             let range = Range { first: ShortId(rng.next_u32()), last: ShortId(rng.next_u32()) };
             let part =
                 [copy.part, copy.part, Part::Leaf, Part::Span(Span::All(range))][rng.below(4)];
-            let copy = Copy { age: age(rng), hops: rng.next_u32() as u8, part, ..copy };
+            let copy = MessageCopy { age: age(rng), hops: rng.next_u32() as u8, part, ..copy };
             postcard::to_extend(&(copy, Rest(rest.0)), Vec::new()).ok()
         }
         HEADS => {
@@ -77,7 +77,7 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
 }
 
 /// Changes a datagram, and writes a right check.
-fn change(bytes: &mut Vec<u8>, stamp: Stamp, rng: &mut Rng) {
+fn change(bytes: &mut Vec<u8>, stamp: ClusterMark, rng: &mut Rng) {
     let (sender, messages) = wire::open(bytes, stamp).unwrap();
     let mut buf = [0; 1_400];
     let mut writer = Writer::datagram(&mut buf, 1_400, stamp, sender);
@@ -105,7 +105,7 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&seed.to_le_bytes());
     let [mut load, mut lies] = ["load", "lies"].map(|name| Rng::new(&entropy, name));
-    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].base.state.transport.stamp);
+    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].base.state.transport.mark);
     let loss = [0, 0, 1, 5][load.below(4)];
     let mut way = |from: usize, _to: usize, bytes: &mut Vec<u8>| {
         if lies.below(100) < loss {

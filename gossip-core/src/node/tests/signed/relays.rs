@@ -1,7 +1,7 @@
 //! A member that passes on lies about messages, and records in another form.
 
 use super::*;
-use crate::journal::message::Copy;
+use crate::journal::message::MessageCopy;
 use crate::wire::kind::{COPY, WIDE_RECORD};
 use crate::wire::{Bytes, Reader};
 use crate::{Epoch, Event, Order, Topic, TopicEvent, wire};
@@ -12,14 +12,14 @@ fn receives_message_in_spite_of_false_age(cluster: &mut Cluster) {
     let topic = Topic::new("news");
     cluster.nodes[WITNESS].subscribe(topic);
     let (now, stamp, mut buf) =
-        (cluster.now, cluster.nodes[VICTIM].base.state.transport.stamp, [0; 1_200]);
+        (cluster.now, cluster.nodes[VICTIM].base.state.transport.mark, [0; 1_200]);
     cluster.nodes[VICTIM].publish(now, topic, b"news", Order::Fifo).unwrap();
     let sent = cluster.nodes[VICTIM].clone().poll_transmit(now, &mut buf).unwrap();
     let (_, messages) = wire::open(sent.bytes, stamp).unwrap();
     let (_, body) = wire::frames(messages).map(Result::unwrap).find(|it| it.0 == COPY).unwrap();
     let mut signature = Reader(body);
-    let copy = Copy::take(&mut signature).unwrap();
-    cluster.lie(WITNESS, COPY, &(Copy { age: 600_000, ..copy }, Rest(signature.0)));
+    let copy = MessageCopy::take(&mut signature).unwrap();
+    cluster.lie(WITNESS, COPY, &(MessageCopy { age: 600_000, ..copy }, Rest(signature.0)));
     cluster.run_for(30_000);
     let reports: Vec<_> =
         cluster.events().into_iter().filter(|event| matches!(event, Event::Topic(_))).collect();

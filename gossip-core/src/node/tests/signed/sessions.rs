@@ -1,7 +1,7 @@
 //! Lies of a member with the key of the seal about the sessions of others.
 
 use super::*;
-use crate::wire::{Carrier, ENVELOPE, Envelope, SEALED};
+use crate::wire::{Channel, ENVELOPE, Envelope, SEALED};
 use crate::{SealKey, Suite};
 
 /// Returns the sessions in which `sender` has encrypted what the liar can read: its datagrams to the liar, and
@@ -10,17 +10,17 @@ fn sessions_heard(cluster: &mut Cluster, sender: usize, receiver: usize) -> Vec<
     let session = |sealed: &[u8]| sealed[ENVELOPE + 8..ENVELOPE + 22].to_vec();
     let (liar, witness) = (cluster.id(LIAR), cluster.nodes[receiver].own_id());
     let mut buf = [0; 1_200];
-    let envelope = cluster.nodes[sender].envelope(Some(liar), None, Carrier::Datagram);
+    let envelope = cluster.nodes[sender].envelope(Some(liar), None, Channel::Datagram);
     let (len, _) = Writer::datagram(&mut buf, 1_200, envelope, witness).finish();
     let mut heard = vec![session(&buf[..len])];
 
     let victim = cluster.id(sender);
     let liar = &mut cluster.nodes[LIAR];
-    let envelope = liar.envelope(Some(victim), None, Carrier::Datagram);
+    let envelope = liar.envelope(Some(victim), None, Channel::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, witness);
     assert!(writer.put(JOIN, &Join { nonce: 1 }));
     let (len, _) = writer.finish();
-    liar.close(&mut buf[..len], Carrier::Datagram);
+    liar.close(&mut buf[..len], Channel::Datagram);
     let victim = &mut cluster.nodes[sender];
     victim.handle_datagram(cluster.now, &(LIAR as u32), &mut buf[..len]).unwrap();
     while let Some(sent) = victim.poll_transmit(cluster.now, &mut buf) {
@@ -44,13 +44,13 @@ fn use_up_numbers(cluster: &mut Cluster, sender: usize, receiver: usize) {
     for session in sessions_heard(cluster, sender, receiver) {
         for to in (0..LIAR).filter(|to| *to != sender) {
             let (receiver, liar) = (cluster.id(to), &mut cluster.nodes[LIAR]);
-            let mut envelope = liar.envelope(Some(receiver), None, Carrier::Datagram);
+            let mut envelope = liar.envelope(Some(receiver), None, Channel::Datagram);
             let Envelope::Seal { marks, .. } = &mut envelope else { panic!("it seals") };
             marks[8..22].copy_from_slice(&session);
             marks[22..].copy_from_slice(&last[..6]);
             let mut buf = [0; 100];
             let (len, _) = Writer::datagram(&mut buf, 100, envelope, liar.own_id()).finish();
-            liar.close(&mut buf[..len], Carrier::Datagram);
+            liar.close(&mut buf[..len], Channel::Datagram);
             let node = &mut cluster.nodes[to];
             node.handle_datagram(cluster.now, &(LIAR as u32), &mut buf[..len]).unwrap();
         }
@@ -89,7 +89,7 @@ fn second_return_to_an_image_repeats_no_nonce() {
         let mut node = cluster.nodes[VICTIM].clone();
         node.set_wall_clock(cluster.now, wall_clock);
         node.reseed(&[5; 32]);
-        let Envelope::Seal { marks, .. } = node.envelope(None, None, Carrier::Datagram) else {
+        let Envelope::Seal { marks, .. } = node.envelope(None, None, Channel::Datagram) else {
             panic!("it seals")
         };
         marks

@@ -16,7 +16,7 @@ fn messages_from_before_the_start_are_not_reported() {
         let mut bench = Bench::new(3);
         let new = bench.copy(3);
         assert_eq!(bench.reports([new]), []);
-        let old = Copy { age: OLD, ..bench.copy(2) };
+        let old = MessageCopy { age: OLD, ..bench.copy(2) };
         assert_eq!(bench.take_of(sender, old), Taken::Here);
         assert_eq!(bench.take_reports(), [told(3)]);
         bench.pass(Duration::from_secs(60));
@@ -27,25 +27,25 @@ fn messages_from_before_the_start_are_not_reported() {
 #[test]
 fn nothing_is_waived_above_a_message_that_was_owed() {
     let mut bench = Bench::new(3);
-    let copies = [bench.copy(2), Copy { age: 5_000, ..bench.copy(3) }, bench.copy(5)];
+    let copies = [bench.copy(2), MessageCopy { age: 5_000, ..bench.copy(3) }, bench.copy(5)];
     assert_eq!(bench.reports(copies), []);
     bench.take_head(2, (5, 0), (4, 5_000));
     assert_eq!(bench.take_reports(), [told(2), told(3)]);
-    assert_eq!(bench.reports([Copy { age: 5_000, ..bench.copy(4) }]), [told(4), told(5)]);
+    assert_eq!(bench.reports([MessageCopy { age: 5_000, ..bench.copy(4) }]), [told(4), told(5)]);
 }
 
 #[test]
 fn sleep_counts_as_uptime() {
     let mut bench = Bench::new(3);
     bench.broadcast.journal.on_sleep(20_000);
-    assert_eq!(bench.reports([Copy { age: OLD, ..bench.copy(1) }]), [told(1)]);
+    assert_eq!(bench.reports([MessageCopy { age: OLD, ..bench.copy(1) }]), [told(1)]);
 }
 
 #[test]
 fn age_counts_for_a_window_only() {
     let mut bench = Bench::new(3);
     bench.pass(bench.world.config.broadcast.window);
-    let copy = Copy { age: u32::MAX, ..bench.copy(1) };
+    let copy = MessageCopy { age: u32::MAX, ..bench.copy(1) };
     assert_eq!(bench.take_from(2, copy), Taken::Here);
     assert_eq!(bench.take_reports(), [told(1)]);
 }
@@ -69,7 +69,7 @@ mod signed {
 
     fn signed(config: Config) -> Bench {
         let mut bench = Bench::with(config, 3);
-        let proofs = Proofs::new(Identity::new([0; 32]), Key::new(1, 2), Key::new(3, 4));
+        let proofs = Proofs::new(Identity::new([0; 32]), HashKey::new(1, 2), HashKey::new(3, 4));
         bench.world.table.proofs = Some(proofs.into());
         bench
     }
@@ -81,7 +81,7 @@ mod signed {
         let new = bench.copy(3);
         assert_eq!(bench.reports([new]), []);
         for sender in [Some(id(2)), Some(id(2)), None] {
-            let old = Copy { age: OLD, ..bench.copy(2) };
+            let old = MessageCopy { age: OLD, ..bench.copy(2) };
             assert_eq!(bench.take_of(sender, old), Taken::Refused);
         }
         bench.pass(Duration::ZERO);
@@ -93,14 +93,14 @@ mod signed {
     fn origin_has_time_to_confirm_an_age() {
         let mut bench = disputed(Config::wan());
         bench.pass(Duration::from_secs(5));
-        let old = Copy { age: OLD, ..bench.copy(2) };
+        let old = MessageCopy { age: OLD, ..bench.copy(2) };
         assert_eq!(bench.reports([old]), [told(3)]);
     }
 
     #[test]
     fn two_members_confirm_an_age() {
         let mut bench = disputed(Config::lan());
-        let old = Copy { age: OLD, ..bench.copy(2) };
+        let old = MessageCopy { age: OLD, ..bench.copy(2) };
         assert_eq!(bench.take_from(3, old), Taken::Here);
         assert_eq!(bench.take_reports(), [told(3)]);
     }

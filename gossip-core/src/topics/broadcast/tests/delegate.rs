@@ -28,8 +28,12 @@ fn publish(bench: &mut Bench, payload: &[u8]) -> Vec<Sent> {
 
 /// Lets a member acknowledge a message.
 fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
-    let receipt = Receipt { origin: bench.name(0).short, sequence: sequence as u32 };
-    bench.broadcast.on_received(&mut bench.world.cx(), (member, Load::NONE), [receipt].into_iter());
+    let copy_ack = CopyAck { origin: bench.name(0).short, sequence: sequence as u32 };
+    bench.broadcast.on_received(
+        &mut bench.world.cx(),
+        (member, Load::NONE),
+        [copy_ack].into_iter(),
+    );
 }
 
 /// Advances to the next copies, which no member expects: the silence of the last ones is over.
@@ -96,7 +100,7 @@ fn small_message_is_passed_on_for_two_spans_and_a_fragment_for_one() {
     let first = Fragment { distance: 0, index: 0, count: 2 };
     for (fragment, sent) in [(None, [PARTS, PARTS, 0]), (Some(first), [PARTS, 0, 0])] {
         let mut bench = Bench::new(30);
-        let copy = Copy { part, fragment, ..bench.copy(1) };
+        let copy = MessageCopy { part, fragment, ..bench.copy(1) };
         assert_eq!([(); 3].map(|()| copies(bench.after(copy)).len()), sent);
     }
 }
@@ -200,7 +204,7 @@ fn unacknowledged_copies_are_bounded() {
     let mut bench = Bench::new(30);
     let all = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
     for sequence in 1..=10_000 {
-        let copy = Copy { part: all, payload: b"", ..bench.copy(sequence) };
+        let copy = MessageCopy { part: all, payload: b"", ..bench.copy(sequence) };
         bench.after(copy);
     }
     assert_eq!(bench.broadcast.sender.len(), MAX_COPIES);

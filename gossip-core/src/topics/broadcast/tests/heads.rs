@@ -6,11 +6,11 @@ use super::*;
 use crate::id::ShortId;
 use crate::journal::message::heads::Message as JournalMessage;
 use crate::journal::message::{Ask, Asks};
-use crate::util::hash::Stamp;
+use crate::util::hash::ClusterMark;
 use crate::wire::{Items, Writer, frames, open};
 
 const WINDOW: u64 = 30_000;
-const STAMP: Stamp = Stamp { tag: [0; 4], key: Key::new(1, 2) };
+const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 /// Returns a node that has run for ten minutes.
 fn veteran(config: Config) -> Bench {
@@ -108,7 +108,7 @@ fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
     let mut bench = veteran(Config::lan());
     for sequence in 1..=200 {
         let age = if sequence <= 50 { 20_000 } else { 0 };
-        bench.take(Copy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
+        bench.take(MessageCopy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
     }
     assert_eq!(answer(&mut bench, &[(1, u16::MAX)], 10_000), (vec![(51, 114)], true, 115));
     assert_eq!(
@@ -133,7 +133,7 @@ fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
         if is_mixed {
             bench.downgrade(7);
         }
-        assert_eq!(bench.reports([Copy { recent: 0, ..bench.copy(5) }]), reports);
+        assert_eq!(bench.reports([MessageCopy { recent: 0, ..bench.copy(5) }]), reports);
     }
 }
 
@@ -141,7 +141,7 @@ fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
 fn node_that_runs_out_of_room_says_so_once() {
     let mut bench = veteran(Config::lan().with(|config| config.broadcast.max_origins = 4));
     let publish = |bench: &mut Bench, origin| {
-        bench.reports([Copy { origin: bench.name(origin), ..bench.copy(1) }])
+        bench.reports([MessageCopy { origin: bench.name(origin), ..bench.copy(1) }])
     };
     (1..=4).for_each(|origin| assert_eq!(publish(&mut bench, origin), [told(1)]));
     bench.pass(Duration::from_secs(60));
@@ -185,7 +185,7 @@ fn forged_generation_mutes_no_member() {
     let forged = Author { id: id(1), epoch: 1 << 40, nonce: 0, credentials: &[][..] };
     bench.take_head_of(2, forged, (1, 0), (0, 0));
     let origin = name_of(&bench.world.table, forged).unwrap();
-    assert_eq!(bench.reports([Copy { origin, ..bench.copy(1) }]), [told(1)]);
+    assert_eq!(bench.reports([MessageCopy { origin, ..bench.copy(1) }]), [told(1)]);
     bench.world.wait(1);
     assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
 }

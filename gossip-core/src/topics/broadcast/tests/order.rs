@@ -6,16 +6,16 @@ use super::*;
 use crate::journal::message::MAX_SEQUENCE;
 
 /// Returns a fragment of a payload that began `distance` messages before.
-fn fragment<'a>(copy: Copy<'a>, distance: u64, index: u32, count: u32) -> Copy<'a> {
+fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) -> MessageCopy<'a> {
     let fragment = Some(Fragment { distance, index, count });
     // All fragments name the message before the payload.
-    Copy { fragment, predecessor: 0, ..copy }
+    MessageCopy { fragment, predecessor: 0, ..copy }
 }
 
 /// Returns a copy before which, or with which, payloads took some numbers more than one each.
-fn behind(copy: Copy<'_>, surplus: u64) -> Copy<'_> {
+fn behind(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
     let recent = surplus;
-    Copy { surplus: Surplus { total: surplus, recent }, ..copy }
+    MessageCopy { surplus: Surplus { total: surplus, recent }, ..copy }
 }
 
 #[test]
@@ -31,15 +31,18 @@ fn message_waits_for_those_before_it() {
 fn unordered_message_waits_for_nothing() {
     let mut bench = Bench::new(3);
     let [one, two, three] =
-        [1, 2, 3].map(|number| Copy { order: Order::None, ..bench.copy(number) });
+        [1, 2, 3].map(|number| MessageCopy { order: Order::None, ..bench.copy(number) });
     assert_eq!(bench.reports([three, one, two]), [told(3), told(1), told(2)]);
 }
 
 #[test]
 fn waiting_message_is_found_behind_others() {
     let mut bench = Bench::new(3);
-    let elsewhere =
-        [3, 4, 5, 6, 7].map(|number| Copy { topic: OTHER, predecessor: 0, ..bench.copy(number) });
+    let elsewhere = [3, 4, 5, 6, 7].map(|number| MessageCopy {
+        topic: OTHER,
+        predecessor: 0,
+        ..bench.copy(number)
+    });
     let [one, two] = [1, 2].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two]), []);
     assert_eq!(bench.reports(elsewhere), []);
@@ -49,7 +52,7 @@ fn waiting_message_is_found_behind_others() {
 #[test]
 fn mixed_orders_keep_the_order_of_ordered_messages() {
     let mut bench = Bench::new(3);
-    let unordered = [2, 3].map(|number| Copy { order: Order::None, ..bench.copy(number) });
+    let unordered = [2, 3].map(|number| MessageCopy { order: Order::None, ..bench.copy(number) });
     let [one, four] = [1, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports(unordered), [told(2), told(3)]);
     assert_eq!(bench.reports([four]), []);
@@ -73,7 +76,7 @@ fn hole_is_told_once_after_its_hold() {
 fn hole_on_another_topic_is_no_gap() {
     let mut bench = Bench::new(3);
     let one = bench.copy(1);
-    let three = Copy { predecessor: 2, ..bench.copy(3) };
+    let three = MessageCopy { predecessor: 2, ..bench.copy(3) };
     assert_eq!(bench.reports([one, three]), [told(1), told(3)]);
     bench.pass(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), []);
@@ -85,7 +88,7 @@ fn fragments_are_put_together_in_any_order() {
     let mut bench = Bench::new(3);
     let fragments = [0, 1, 2].map(|index| fragment(bench.copy(1 + index), index, index as u32, 3));
     let [one, two, three] = fragments;
-    let four = Copy { predecessor: 1, ..bench.copy(4) };
+    let four = MessageCopy { predecessor: 1, ..bench.copy(4) };
     assert_eq!(bench.reports([four, three, one]), []);
     assert_eq!(bench.reports([two]), [Told(1, b"123".to_vec()), told(4)]);
 }
@@ -108,10 +111,10 @@ fn payload_that_left_the_window_is_one_gap() {
     let surplus = |total| Surplus { total, recent: 0 };
     assert_eq!(bench.reports([fragment(bench.copy(1), 0, 0, 3)]), []);
     bench.pass(window);
-    let late = Copy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
+    let late = MessageCopy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
     assert_eq!(bench.reports([late]), [Gap(1, 1)]);
     bench.pass(window);
-    let next = Copy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
+    let next = MessageCopy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
     assert_eq!(bench.reports([next]), [Told(2, b"4".to_vec())]);
 }
 
@@ -119,7 +122,7 @@ fn payload_that_left_the_window_is_one_gap() {
 fn others_may_come_between_fragments() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 2);
-    let between = Copy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
+    let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
     let last = fragment(bench.copy(3), 2, 1, 2);
     assert_eq!(bench.reports([last, between, first]), [Told(1, b"13".to_vec())]);
 }
@@ -143,8 +146,8 @@ fn payload_without_a_fragment_is_a_gap_of_one_message() {
         let mut bench = Bench::new(3);
         let fragments = [0, 1, 2]
             .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
-        let five = behind(Copy { predecessor: 2, ..bench.copy(5) }, 2);
-        let four = behind(Copy { topic: OTHER, predecessor: 0, ..bench.copy(4) }, 2);
+        let five = behind(MessageCopy { predecessor: 2, ..bench.copy(5) }, 2);
+        let four = behind(MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(4) }, 2);
         let rest = fragments.into_iter().filter(|copy| copy.sequence != lost);
         assert_eq!(bench.reports(rest.chain([four, five])), []);
         bench.pass(Duration::from_secs(3));
@@ -171,7 +174,7 @@ fn copy_without_its_surplus_gets_that_of_its_neighbour() {
     let payload = [0, 1, 2]
         .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
     let [four, six] = [4, 6].map(|number| behind(bench.copy(number), 2));
-    let four = Copy { predecessor: 1, ..four };
+    let four = MessageCopy { predecessor: 1, ..four };
     let five = bench.copy(5);
     let reports = bench.reports(payload.into_iter().chain([four, five, six]));
     let numbers = reports.into_iter().map(|report| match report {
@@ -185,17 +188,17 @@ fn copy_without_its_surplus_gets_that_of_its_neighbour() {
 fn message_that_ends_a_hole_finds_room() {
     let mut bench = Bench::new(3);
     let unordered =
-        |bench: &Bench, number| Copy { order: Order::None, recent: 0, ..bench.copy(number) };
+        |bench: &Bench, number| MessageCopy { order: Order::None, recent: 0, ..bench.copy(number) };
     let one = unordered(&bench, 1);
     assert_eq!(bench.reports([one]).len(), 1);
     for number in 0..1_024 {
-        let copy = Copy { recent: 98 + 2 * number, ..unordered(&bench, 100 + 2 * number) };
+        let copy = MessageCopy { recent: 98 + 2 * number, ..unordered(&bench, 100 + 2 * number) };
         assert_eq!(bench.take(copy), Taken::Here);
     }
     let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
-    assert_eq!(bench.take(Copy { recent: 38, ..refused }), Taken::Refused);
+    assert_eq!(bench.take(MessageCopy { recent: 38, ..refused }), Taken::Refused);
     // The origin still has number 50, and nothing before it.
-    let says = Copy { recent: 2_097, ..unordered(&bench, 2_147) };
+    let says = MessageCopy { recent: 2_097, ..unordered(&bench, 2_147) };
     assert_eq!(bench.take(says), Taken::Here);
     assert_eq!(bench.take(last), Taken::Here);
 }
@@ -212,10 +215,10 @@ fn false_count_hides_no_gap() {
 #[test]
 fn complete_payload_between_two_holes_is_reported() {
     let mut bench = Bench::new(3);
-    let first = Copy { predecessor: 1, ..fragment(bench.copy(2), 0, 0, 2) };
-    let last = Copy { predecessor: 2, ..fragment(bench.copy(3), 1, 1, 2) };
+    let first = MessageCopy { predecessor: 1, ..fragment(bench.copy(2), 0, 0, 2) };
+    let last = MessageCopy { predecessor: 2, ..fragment(bench.copy(3), 1, 1, 2) };
     // Nobody has anything up to number 4 any more.
-    let five = Copy { recent: 0, predecessor: 1, ..bench.copy(5) };
+    let five = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(5) };
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
     bench.take_head(2, (5, 0), (4, 0));
@@ -226,7 +229,7 @@ fn complete_payload_between_two_holes_is_reported() {
 fn payload_that_began_before_subscription_is_not_reported() {
     let mut bench = Bench::new(3);
     let [first, last] = [0, 1].map(|index| fragment(bench.copy(1 + index), index, index as u32, 2));
-    let three = Copy { predecessor: 1, ..bench.copy(3) };
+    let three = MessageCopy { predecessor: 1, ..bench.copy(3) };
     bench.broadcast.journal.unsubscribe(NEWS);
     assert_eq!(bench.reports([first]), []);
     bench.broadcast.journal.subscribe(NEWS);
@@ -237,8 +240,8 @@ fn payload_that_began_before_subscription_is_not_reported() {
 fn payload_without_a_beginning_holds_nothing_up() {
     let mut bench = Bench::new(3);
     // The first fragment is older than this node.
-    let last = Copy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
-    let three = Copy { recent: 0, predecessor: 1, ..bench.copy(3) };
+    let last = MessageCopy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
+    let three = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(3) };
     assert_eq!(bench.reports([last, three]), []);
     bench.take_head(2, (3, 0), (1, 5_000));
     assert_eq!(bench.take_reports(), [told(3)]);
@@ -260,8 +263,8 @@ fn lost_numbers_are_counted_without_overflow() {
     let mut bench = Bench::new(6);
     for origin in 1..=6 {
         let origin = bench.name(origin);
-        let one = Copy { origin, ..bench.copy(1) };
-        let last = Copy { origin, recent: 0, ..bench.copy(MAX_SEQUENCE) };
+        let one = MessageCopy { origin, ..bench.copy(1) };
+        let last = MessageCopy { origin, recent: 0, ..bench.copy(MAX_SEQUENCE) };
         let missing = Gap(2, MAX_SEQUENCE - 1);
         assert_eq!(bench.reports([one, last]), [told(1), missing, Told(1 << 62, vec![])]);
     }
@@ -292,8 +295,8 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
         let cx = &mut bench.world.cx();
         let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
         for member in 1..=3 {
-            let receipt = Receipt { origin: cx.table.local().short, sequence: sequence as u32 };
-            bench.broadcast.on_received(cx, (id(member), Load::NONE), [receipt].into_iter());
+            let copy_ack = CopyAck { origin: cx.table.local().short, sequence: sequence as u32 };
+            bench.broadcast.on_received(cx, (id(member), Load::NONE), [copy_ack].into_iter());
         }
         let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)

@@ -14,9 +14,9 @@ fn narrow() -> Config {
 const PAYLOAD: &[u8] = &[7; 288];
 
 /// Returns a copy of a message that waits for nothing.
-fn copy(bench: &Bench, origin: u32, sequence: u64) -> Copy<'static> {
+fn copy(bench: &Bench, origin: u32, sequence: u64) -> MessageCopy<'static> {
     let origin = bench.name(origin);
-    Copy { origin, predecessor: 0, payload: PAYLOAD, ..bench.copy(sequence) }
+    MessageCopy { origin, predecessor: 0, payload: PAYLOAD, ..bench.copy(sequence) }
 }
 
 /// Returns the numbers of an origin's messages that the node still has for others.
@@ -66,7 +66,7 @@ fn busy_origin_pushes_out_only_its_own_messages() {
 fn last_message_that_made_room_and_stays_away_is_a_gap() {
     let mut bench = Bench::with(narrow(), 3);
     for sequence in 2..=20 {
-        bench.take(Copy { predecessor: 1, ..copy(&bench, 1, sequence) });
+        bench.take(MessageCopy { predecessor: 1, ..copy(&bench, 1, sequence) });
     }
     bench.pass(Duration::from_secs(70));
     let reports = bench.take_reports();
@@ -92,7 +92,7 @@ fn old_messages_leave_nothing_behind() {
 fn message_that_came_late_is_not_passed_on_late() {
     let mut bench = Bench::new(3);
     bench.pass(Duration::from_secs(60));
-    let copy = Copy { age: 20_000, ..bench.copy(1) };
+    let copy = MessageCopy { age: 20_000, ..bench.copy(1) };
     assert_eq!(bench.reports([copy]), [told(1)]);
     bench.pass(Duration::from_millis(9_999));
     assert_eq!(kept(&mut bench, 1), [1]);

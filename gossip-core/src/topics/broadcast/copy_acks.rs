@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::Broadcast;
 use crate::congestion::RecentAcks;
-use crate::journal::message::{Receipt, Receipts};
+use crate::journal::message::{CopyAck, CopyAcks};
 use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::{Instant, NodeId};
@@ -23,7 +23,7 @@ const FULL: usize = 18;
 /// fragments.
 #[derive(Clone, Debug)]
 pub(super) struct Waiting {
-    members: Vec<(NodeId, Receipts)>,
+    members: Vec<(NodeId, CopyAcks)>,
     due: Option<Instant>,
     recent: RecentAcks<NodeId>,
 }
@@ -45,36 +45,36 @@ impl Broadcast {
         &mut self,
         cx: &mut Context<'_, A>,
         to: NodeId,
-        receipt: Receipt,
+        copy_ack: CopyAck,
         is_relayed: bool,
     ) {
-        let Waiting { members, due, recent } = &mut self.receipts;
+        let Waiting { members, due, recent } = &mut self.copy_acks;
         let mut is_sparse = false;
         let place = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
-            let mut earlier = Receipts::new();
+            let mut earlier = CopyAcks::new();
             for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
-                earlier.insert(0, Receipt { origin: id.origin, sequence: id.sequence });
+                earlier.insert(0, CopyAck { origin: id.origin, sequence: id.sequence });
             }
             is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE < cx.now);
             members.push((to, earlier));
             members.len() - 1
         });
-        recent.push(cx.now, to, receipt.id());
-        members[place].1.push(receipt);
+        recent.push(cx.now, to, copy_ack.id());
+        members[place].1.push(copy_ack);
         if members[place].1.len() < FULL && !(is_relayed && is_sparse) {
             due.get_or_insert(cx.now + DELAY);
         } else {
-            let (to, receipts) = members.swap_remove(place);
-            cx.send(to, BroadcastDraft::Received(receipts));
+            let (to, copy_acks) = members.swap_remove(place);
+            cx.send(to, BroadcastDraft::Received(copy_acks));
         }
     }
 
     /// Sends the receipts that have waited.
-    pub(super) fn send_receipts<A>(&mut self, cx: &mut Context<'_, A>) {
-        if self.receipts.due.is_some_and(|due| due <= cx.now) {
-            self.receipts.due = None;
-            for (to, receipts) in self.receipts.members.drain(..) {
-                cx.send(to, BroadcastDraft::Received(receipts));
+    pub(super) fn send_copy_acks<A>(&mut self, cx: &mut Context<'_, A>) {
+        if self.copy_acks.due.is_some_and(|due| due <= cx.now) {
+            self.copy_acks.due = None;
+            for (to, copy_acks) in self.copy_acks.members.drain(..) {
+                cx.send(to, BroadcastDraft::Received(copy_acks));
             }
         }
     }
