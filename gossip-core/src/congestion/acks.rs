@@ -6,7 +6,7 @@ use super::PacketId;
 use crate::Instant;
 
 /// Number of acks that are remembered, for all peers together.
-const REMEMBERED: usize = 32;
+const MAX_ACKS: usize = 32;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RecentAcks<P>(VecDeque<(P, PacketId, Instant)>);
@@ -20,7 +20,7 @@ impl<P: Copy + Eq> RecentAcks<P> {
     }
 
     pub(crate) fn push(&mut self, now: Instant, peer: P, id: PacketId) {
-        self.0.truncate(REMEMBERED - 1);
+        self.0.truncate(MAX_ACKS - 1);
         self.0.push_front((peer, id, now));
     }
 

@@ -32,7 +32,7 @@ const SHARES: usize = 8;
 pub(crate) struct Background<A, T> {
     pacer: Pacer,
     /// Bytes per second.
-    ceiling: u64,
+    max_rate: u64,
     /// Bytes that a destination gets per turn: a datagram.
     quantum: usize,
     /// Number of datagrams, or beginnings of several, that may wait.
@@ -52,14 +52,14 @@ struct Destination<A, T> {
     waiting: VecDeque<(T, usize)>,
     weight: usize,
     /// Bytes that it may still send in this turn. At the front of the queue they are positive.
-    credit: usize,
+    deficit: usize,
 }
 
 impl<A: PartialEq, T> Background<A, T> {
     pub(crate) fn new(bytes_per_second: u32, datagram_budget: usize, max_waiting: usize) -> Self {
         Self {
             pacer: Pacer::default(),
-            ceiling: bytes_per_second.into(),
+            max_rate: bytes_per_second.into(),
             quantum: datagram_budget,
             max_waiting,
             destinations: VecDeque::new(),
@@ -81,16 +81,16 @@ impl<A: PartialEq, T> Background<A, T> {
     /// Notes that `bytes` leave, perhaps on an uplink that is `congested` at some bytes per second. The turn of their
     /// destination may end with them.
     pub(crate) fn spend(&mut self, now: Instant, to: &A, bytes: usize, congested: Option<u64>) {
-        let rate = congested.map_or(self.ceiling, |rate| self.ceiling.min(rate / 4));
+        let rate = congested.map_or(self.max_rate, |rate| self.max_rate.min(rate / 4));
         self.pacer.spend(now, bytes as u64, rate);
         let Some(first) = self.destinations.front_mut().filter(|first| first.to == *to) else {
             return;
         };
-        if first.credit > bytes {
-            first.credit -= bytes;
+        if first.deficit > bytes {
+            first.deficit -= bytes;
         } else {
             // A datagram has at most `quantum` bytes, so one turn makes up for the excess.
-            first.credit = (first.credit + self.quantum).saturating_sub(bytes);
+            first.deficit = (first.deficit + self.quantum).saturating_sub(bytes);
             self.destinations.rotate_left(1);
         }
     }
@@ -108,8 +108,8 @@ impl<A: PartialEq, T> Background<A, T> {
     pub(crate) fn push(&mut self, to: A, datagram: T, weight: usize) {
         let index = self.destinations.iter().position(|destination| destination.to == to);
         let index = index.unwrap_or_else(|| {
-            let (waiting, credit) = (VecDeque::new(), self.quantum);
-            self.destinations.push_back(Destination { to, waiting, weight: 0, credit });
+            let (waiting, deficit) = (VecDeque::new(), self.quantum);
+            self.destinations.push_back(Destination { to, waiting, weight: 0, deficit });
             self.destinations.len() - 1
         });
         self.waiting += 1;

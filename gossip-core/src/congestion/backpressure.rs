@@ -4,9 +4,9 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::path::{Path, RECENT};
+use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
-use super::{Load, MILLISECOND, Micros, between};
+use super::{Load, MILLISECOND, Micros, micros_between};
 use crate::Instant;
 
 /// Bytes of own small messages that may wait for one peer, like the send buffer of a socket.
@@ -16,30 +16,30 @@ const SEND_BUFFER: u64 = 32 << 10;
 const BURST_TIME: Micros = 10 * MILLISECOND;
 
 /// Number of peers with a full send buffer that hold up a publisher, unless fewer are a majority.
-const CROWDED: usize = 3;
+const MAX_FULL_PEERS: usize = 3;
 
 /// Time for which a computed backlog is used.
-const BACKLOG_AGE: Micros = 5 * MILLISECOND;
+const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
 impl<P, T: Copy> Sender<P, T> {
     /// Returns whether a publisher may add a fragment. A few wait, so that the link never idles.
     pub(crate) fn has_room_for_bulk(&self) -> bool {
         let window = &self.uplink.window;
-        self.own_queued[1] < 4 * window.datagram + window.size / 4 && self.has_capacity()
+        self.own_queued[1] < 4 * window.datagram_size + window.size / 4 && self.has_capacity()
     }
 
     /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
     pub(crate) fn has_room_for_small(&self, now: Instant, peers: usize, burst: bool) -> bool {
-        let most = SEND_BUFFER >> u8::from(burst);
+        let limit = SEND_BUFFER >> u8::from(burst);
         let is_full = |path: &Path<T>| {
-            let stands =
-                path.queue.peek(false).is_some_and(|it| between(it.since, now) > BURST_TIME);
-            path.queue.own[0] >= if stands { most / 4 } else { most } && !path.is_silent()
+            let is_standing =
+                path.queue.peek(false).is_some_and(|it| micros_between(it.since, now) > BURST_TIME);
+            path.queue.own[0] >= if is_standing { limit / 4 } else { limit } && !path.is_silent()
         };
         let full = self.paths.iter().filter(|(_, path)| is_full(path));
-        let is_crowded =
-            self.own_queued[0] >= most / 4 && full.count() >= CROWDED.min(peers / 2 + 1);
-        !is_crowded && self.has_capacity()
+        let is_blocked =
+            self.own_queued[0] >= limit / 4 && full.count() >= MAX_FULL_PEERS.min(peers / 2 + 1);
+        !is_blocked && self.has_capacity()
     }
 
     fn has_capacity(&self) -> bool {
@@ -49,7 +49,10 @@ impl<P, T: Copy> Sender<P, T> {
     /// Finds the time until which most of the peers in use are overloaded.
     pub(super) fn update_overload(&mut self, now: Instant) {
         const SAMPLE: usize = 16;
-        let recent = self.paths.iter().filter(|(_, it)| between(it.window.acked_at, now) < RECENT);
+        let recent = self
+            .paths
+            .iter()
+            .filter(|(_, it)| micros_between(it.window.acked_at, now) < LOAD_LIFETIME);
         let mut ends: SmallVec<[Instant; SAMPLE]> = SmallVec::new();
         for (_, path) in recent.take(SAMPLE) {
             let end = path.overloaded_until();
@@ -60,10 +63,11 @@ impl<P, T: Copy> Sender<P, T> {
 
     /// Finds how long a new packet would wait. Peers that others have overtaken are slow themselves, and do not count.
     pub(super) fn update_backlog(&mut self, now: Instant) {
-        if self.open.len() == self.in_flight {
+        if self.outstanding.len() == self.in_flight {
             self.backlog.0 = 0;
-        } else if between(self.backlog.1, now) >= BACKLOG_AGE {
-            let keeps_up = |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.front);
+        } else if micros_between(self.backlog.1, now) >= BACKLOG_REFRESH {
+            let keeps_up =
+                |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.newest_served);
             let paths = self.paths.iter().map(|(_, path)| &**path).filter(keeps_up);
             let (bytes, window) =
                 (paths.map(|it| it.queue.bytes).sum::<u64>(), &self.uplink.window);
@@ -84,7 +88,7 @@ impl<P, T: Copy> Sender<P, T> {
     /// Returns the bytes per second of the uplink while packets queue for it.
     pub(crate) fn congested_rate(&self) -> Option<u64> {
         let is_congested =
-            !self.line.is_empty() && self.has_backlog() && !self.uplink.window.is_in_slow_start();
+            !self.ready.is_empty() && self.has_backlog() && !self.uplink.window.is_in_slow_start();
         self.uplink.rate().filter(|_| is_congested)
     }
 }

@@ -2,7 +2,7 @@
 //! that a black hole.
 
 /// Number of large packets that a peer must miss in a row, and ask for messages before each.
-const THRESHOLD: u8 = 16;
+const LOSS_THRESHOLD: u8 = 16;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct BlackHoleDetector {
@@ -10,16 +10,16 @@ pub(super) struct BlackHoleDetector {
     /// The size of the largest lost packet. Only the ack of one as large ends the row.
     lost_bytes: u64,
     /// Whether the peer has sent a request since the last loss.
-    has_asked: bool,
+    has_requested: bool,
 }
 
 impl BlackHoleDetector {
     pub(super) fn on_request(&mut self) {
-        self.has_asked = true;
+        self.has_requested = true;
     }
 
     pub(super) fn on_large_loss(&mut self, bytes: u64) {
-        if core::mem::take(&mut self.has_asked) {
+        if core::mem::take(&mut self.has_requested) {
             self.lost_bytes = self.lost_bytes.max(bytes);
             self.losses = self.losses.saturating_add(1);
         }
@@ -32,9 +32,9 @@ impl BlackHoleDetector {
     }
 
     /// Returns once whether there is a black hole.
-    pub(super) fn take_found(&mut self) -> bool {
-        let is_found = self.losses == THRESHOLD;
-        self.losses += u8::from(is_found);
-        is_found
+    pub(super) fn take_detected(&mut self) -> bool {
+        let is_detected = self.losses == LOSS_THRESHOLD;
+        self.losses += u8::from(is_detected);
+        is_detected
     }
 }

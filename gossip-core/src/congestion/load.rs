@@ -5,15 +5,15 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{MILLISECOND, Micros, SECOND, after, between};
+use super::{MILLISECOND, Micros, SECOND, after, micros_between};
 use crate::Instant;
 
 /// The unit of a reported backlog.
-const UNIT: Micros = 40 * MILLISECOND;
+const BACKLOG_UNIT: Micros = 40 * MILLISECOND;
 
 /// The flag of a relay that is behind, and the time for which it counts.
-const BEHIND: u8 = 0x80;
-const BEHIND_FOR: Micros = SECOND;
+const LAGGING: u8 = 0x80;
+const LAGGING_FOR: Micros = SECOND;
 
 /// The [lag](crate::journal::lag) from which on a relay is behind.
 const MAX_LAG: Duration = Duration::from_secs(3);
@@ -26,35 +26,38 @@ impl Load {
     pub(crate) const NONE: Self = Self(0);
 
     pub(super) fn new(backlog: Micros, lag: Duration) -> Self {
-        let units = (backlog / UNIT).min((BEHIND - 1).into()) as u8;
-        Self(units | if lag > MAX_LAG { BEHIND } else { 0 })
+        let units = (backlog / BACKLOG_UNIT).min((LAGGING - 1).into()) as u8;
+        Self(units | if lag > MAX_LAG { LAGGING } else { 0 })
     }
 }
 
 /// The last load of a peer, which fades with time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Reported {
+pub(super) struct ReportedLoad {
     backlog_until: Instant,
-    behind_until: Instant,
+    lagging_until: Instant,
 }
 
-impl Reported {
+impl ReportedLoad {
     pub(super) fn new(now: Instant, Load(byte): Load) -> Self {
-        let backlog_until = after(now, Micros::from(byte & !BEHIND) * UNIT);
-        Self { backlog_until, behind_until: after(now, if byte < BEHIND { 0 } else { BEHIND_FOR }) }
+        let backlog_until = after(now, Micros::from(byte & !LAGGING) * BACKLOG_UNIT);
+        Self {
+            backlog_until,
+            lagging_until: after(now, if byte < LAGGING { 0 } else { LAGGING_FOR }),
+        }
     }
 
     pub(super) fn backlog(&self, now: Instant) -> Micros {
-        between(now, self.backlog_until)
+        micros_between(now, self.backlog_until)
     }
 
-    pub(super) fn is_behind(&self, now: Instant) -> bool {
-        now < self.behind_until
+    pub(super) fn is_lagging(&self, now: Instant) -> bool {
+        now < self.lagging_until
     }
 
     /// Returns until when the peer is behind, or has more than a `tolerated` backlog.
     pub(super) fn overloaded_until(&self, tolerated: Micros) -> Instant {
-        self.backlog_until.saturating_sub(Duration::from_micros(tolerated)).max(self.behind_until)
+        self.backlog_until.saturating_sub(Duration::from_micros(tolerated)).max(self.lagging_until)
     }
 }
 
@@ -62,7 +65,7 @@ impl Reported {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cost {
     pub(crate) is_silent: bool,
-    pub(super) is_behind: bool,
+    pub(super) is_lagging: bool,
     /// The time that a packet would spend in queues, here and at the peer, in steps that hide noise.
     pub(super) delay: u64,
     /// Whether a packet would have to wait for the peer's window.

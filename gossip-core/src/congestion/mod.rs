@@ -13,7 +13,7 @@
 //! | `window` | one congestion window |
 //! | `uplink` | the window and the pacing for all peers together |
 //! | `path` | the window and the loss detection for one peer |
-//! | `queue`, `flight` | the packets that wait for one peer, and those in flight to it |
+//! | `queue`, `sent_packets` | the packets that wait for one peer, and those in flight to it |
 //! | `rtt` | the RTT of one peer, and its timeouts |
 //! | `black_hole` | the detection of a small path MTU |
 //! | `load` | what a relay reports in its acks |
@@ -25,13 +25,13 @@ mod acks;
 mod background;
 mod backpressure;
 mod black_hole;
-mod flight;
 mod load;
 mod pacer;
 mod path;
 mod queue;
 mod rtt;
 mod sender;
+mod sent_packets;
 mod uplink;
 mod window;
 
@@ -54,7 +54,7 @@ const MILLISECOND: Micros = 1_000;
 const SECOND: Micros = 1_000_000;
 
 /// Bytes that a packet counts besides its payload.
-const HEADERS: usize = 48;
+const HEADER_BYTES: usize = 48;
 
 /// Names a packet among those for one peer, as its ack does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -83,7 +83,7 @@ pub(crate) struct Packet<T> {
     pub(crate) has_duty: bool,
     bytes: u32,
     /// A hash of its payload's name, which is the same on all members.
-    rank: u32,
+    payload_hash: u32,
 }
 
 impl<T> Packet<T> {
@@ -98,8 +98,9 @@ impl<T> Packet<T> {
             is_bulk: base.is_some(),
             is_own: false,
             has_duty: false,
-            bytes: (len + HEADERS) as u32,
-            rank: base.map_or(0, |base| HashKey::new(id.origin.0.into(), base).hash(&[]) as u32),
+            bytes: (len + HEADER_BYTES) as u32,
+            payload_hash: base
+                .map_or(0, |base| HashKey::new(id.origin.0.into(), base).hash(&[]) as u32),
         }
     }
 
@@ -142,7 +143,7 @@ fn micros(time: Duration) -> Micros {
 }
 
 /// Returns the time from one instant to a later one.
-fn between(earlier: Instant, later: Instant) -> Micros {
+fn micros_between(earlier: Instant, later: Instant) -> Micros {
     later.as_micros().saturating_sub(earlier.as_micros())
 }
 

@@ -8,7 +8,7 @@ use crate::Instant;
 /// A token bucket, kept as the time at which all bytes so far would have left at an even rate.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Pacer {
-    paid_at: Instant,
+    drained_at: Instant,
     /// What the last division left over. At high rates a packet takes less than a microsecond.
     remainder: u64,
 }
@@ -17,7 +17,8 @@ impl Pacer {
     /// Counts bytes that leave at a rate in bytes per second.
     pub(crate) fn spend(&mut self, now: Instant, bytes: u64, rate: u64) {
         let (work, rate) = (bytes * SECOND + self.remainder.min(rate), rate.max(1));
-        (self.paid_at, self.remainder) = (after(self.paid_at.max(now), work / rate), work % rate);
+        (self.drained_at, self.remainder) =
+            (after(self.drained_at.max(now), work / rate), work % rate);
     }
 
     /// Spends bytes unless they come more than a `burst` ahead of the rate. Returns whether it did.
@@ -31,11 +32,11 @@ impl Pacer {
 
     /// Forgets the debt beyond a time. It was counted at a rate that has turned out to be too low.
     pub(super) fn cap(&mut self, latest: Instant) {
-        self.paid_at = self.paid_at.min(latest);
+        self.drained_at = self.drained_at.min(latest);
     }
 
     /// Returns when more may leave, for a sender that may be a `burst` ahead of its rate.
     pub(crate) fn ready_at(&self, burst: Duration) -> Instant {
-        self.paid_at.saturating_sub(burst)
+        self.drained_at.saturating_sub(burst)
     }
 }

@@ -6,11 +6,11 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::{Micros, Packet, SECOND, between};
+use super::{Micros, Packet, SECOND, micros_between};
 use crate::Instant;
 
 /// Time by which packets for other peers must have overtaken a fragment until it is late.
-const LATE: Micros = 5 * SECOND;
+const LATE_AFTER: Micros = 5 * SECOND;
 
 #[derive(Clone, Debug)]
 pub(super) struct Queue<T> {
@@ -33,10 +33,11 @@ impl<T: Copy> Queue<T> {
         self.small.len() + self.bulk.len() + self.late.len()
     }
 
-    /// Returns whether other peers are well ahead of this one: `front` is when their last fragment was queued.
-    pub(super) fn is_behind(&self, front: Instant) -> bool {
+    /// Returns whether other peers are well ahead of this one: `newest_served` is when their last fragment was queued.
+    pub(super) fn is_behind(&self, newest_served: Instant) -> bool {
         let mut heads = [self.small.front(), self.bulk.front()].into_iter().flatten();
-        !self.late.is_empty() || heads.any(|head| between(head.since, front) > LATE / 2)
+        !self.late.is_empty()
+            || heads.any(|head| micros_between(head.since, newest_served) > LATE_AFTER / 2)
     }
 
     /// Adds a packet. A retransmission goes first.
@@ -53,18 +54,23 @@ impl<T: Copy> Queue<T> {
     }
 
     /// Takes the next small packet, or the next fragment.
-    pub(super) fn pop(&mut self, is_bulk: bool, front: Instant) -> Option<Packet<T>> {
+    pub(super) fn pop(&mut self, is_bulk: bool, newest_served: Instant) -> Option<Packet<T>> {
         let packet = if is_bulk {
-            while self.bulk.front().is_some_and(|head| between(head.since, front) > LATE) {
+            while self
+                .bulk
+                .front()
+                .is_some_and(|head| micros_between(head.since, newest_served) > LATE_AFTER)
+            {
                 let packet = self.bulk.pop_front()?;
-                let place = self.late.partition_point(|other| other.rank <= packet.rank);
-                self.late.insert(place, packet);
+                let index =
+                    self.late.partition_point(|other| other.payload_hash <= packet.payload_hash);
+                self.late.insert(index, packet);
             }
             self.late.pop_front().or_else(|| self.bulk.pop_front())?
         } else {
             self.small.pop_front()?
         };
-        self.count_out(&packet);
+        self.subtract_bytes(&packet);
         Some(packet)
     }
 
@@ -75,11 +81,11 @@ impl<T: Copy> Queue<T> {
             taken.extend(queue.iter().filter(|packet| is_taken(packet)));
             queue.retain(|packet| !is_taken(packet));
         }
-        taken.iter().for_each(|packet| self.count_out(packet));
+        taken.iter().for_each(|packet| self.subtract_bytes(packet));
         taken
     }
 
-    fn count_out(&mut self, packet: &Packet<T>) {
+    fn subtract_bytes(&mut self, packet: &Packet<T>) {
         self.bytes -= packet.bytes();
         self.own[usize::from(packet.is_bulk)] -= packet.own_bytes();
     }

@@ -10,11 +10,11 @@ use core::time::Duration;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 
-use super::flight::Place;
-use super::load::Reported;
+use super::load::ReportedLoad;
 use super::path::Path;
-use super::uplink::{STALE, Uplink};
-use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, between, micros};
+use super::sent_packets::Slot;
+use super::uplink::{DELAY_LIFETIME, Uplink};
+use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros_between};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::queue;
@@ -28,9 +28,9 @@ const MAX_CAPACITY: usize = 1 << 15;
 
 /// What became of a packet that is neither acknowledged nor lost.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Open {
+pub(super) struct Outstanding {
     /// Its place on its path, once it is in flight.
-    place: Option<Place>,
+    slot: Option<Slot>,
     is_own: bool,
 }
 
@@ -42,17 +42,17 @@ pub(crate) struct Sender<P, T> {
     pub(super) capacity: usize,
     /// By peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
-    pub(super) open: HashMap<(P, PacketId), Open, HashKey>,
+    pub(super) outstanding: HashMap<(P, PacketId), Outstanding, HashKey>,
     /// The peers in line: small packets first, then the one that has waited longest.
-    pub(super) line: BinaryHeap<Reverse<(bool, Instant, P)>>,
+    pub(super) ready: BinaryHeap<Reverse<(bool, Instant, P)>>,
     timers: Deadlines<P>,
     /// Packets that silent peers have left to others.
     unsent: VecDeque<(P, Packet<T>)>,
     /// When the youngest packet that has had its turn was queued.
-    pub(super) front: Instant,
+    pub(super) newest_served: Instant,
     /// Number of packets in flight, and of open own ones.
     pub(super) in_flight: usize,
-    own: usize,
+    own_outstanding: usize,
     /// Bytes of own small messages and of own fragments that wait.
     pub(super) own_queued: [u64; 2],
     /// How long a new packet would wait, and when that was computed.
@@ -69,13 +69,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             uplink: Uplink::new(datagram_budget as u64),
             capacity: (window_bytes / BYTES_PER_PACKET).clamp(MIN_CAPACITY, MAX_CAPACITY),
             paths: Vec::new(),
-            open: HashMap::with_hasher(secret),
-            line: BinaryHeap::new(),
+            outstanding: HashMap::with_hasher(secret),
+            ready: BinaryHeap::new(),
             timers: Deadlines::new(secret),
             unsent: VecDeque::new(),
-            front: Instant::ORIGIN,
+            newest_served: Instant::ORIGIN,
             in_flight: 0,
-            own: 0,
+            own_outstanding: 0,
             own_queued: [0; 2],
             backlog: (0, Instant::ORIGIN),
             overloaded_until: None,
@@ -92,9 +92,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     }
 
     /// Returns the index of the path to a peer, which is created if need be.
-    fn use_path(&mut self, now: Instant, peer: P) -> usize {
+    fn path_or_insert(&mut self, now: Instant, peer: P) -> usize {
         let index = self.find(peer).unwrap_or_else(|index| {
-            self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram))));
+            self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram_size))));
             index
         });
         self.paths[index].1.used_at = now;
@@ -103,7 +103,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Returns whether half of the room for packets is taken.
     pub(crate) fn is_half_full(&self) -> bool {
-        self.open.len() >= self.capacity / 2
+        self.outstanding.len() >= self.capacity / 2
     }
 
     /// Queues a packet. Returns `false` if there is no room for it.
@@ -114,22 +114,22 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         packet: Packet<T>,
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
-        let index = self.use_path(now, peer);
+        let index = self.path_or_insert(now, peer);
         let path = &mut self.paths[index].1;
         // Slow peers leave half of the room to the others.
-        let room = self.capacity >> u8::from(path.queue.is_behind(self.front));
-        let is_full = self.open.len() >= room || path.queue.len() >= self.capacity / 4;
+        let room = self.capacity >> u8::from(path.queue.is_behind(self.newest_served));
+        let is_full = self.outstanding.len() >= room || path.queue.len() >= self.capacity / 4;
         if is_full || path.is_unreachable() && !path.is_empty() {
             return false;
         }
         if !path.is_established() {
-            path.estimate(estimate());
+            path.set_estimate(estimate());
         }
         path.queue.push(packet);
         self.own_queued[usize::from(packet.is_bulk)] += packet.own_bytes();
-        if let Entry::Vacant(entry) = self.open.entry((peer, packet.id)) {
-            entry.insert(Open { place: None, is_own: packet.is_own });
-            self.own += usize::from(packet.is_own);
+        if let Entry::Vacant(entry) = self.outstanding.entry((peer, packet.id)) {
+            entry.insert(Outstanding { slot: None, is_own: packet.is_own });
+            self.own_outstanding += usize::from(packet.is_own);
         }
         self.schedule(index);
         true
@@ -142,7 +142,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if let Some(head) = path.queue.peek(is_bulk)
                 && !core::mem::replace(&mut path.is_scheduled[usize::from(is_bulk)], true)
             {
-                self.line.push(Reverse((is_bulk, head.since, *peer)));
+                self.ready.push(Reverse((is_bulk, head.since, *peer)));
             }
         }
     }
@@ -156,26 +156,27 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         mut is_wanted: impl FnMut(P, &Packet<T>) -> bool,
     ) -> Option<(P, Packet<T>)> {
         self.uplink.paced_until = None;
-        while let Some(&Reverse((is_bulk, _, peer))) = self.line.peek() {
+        while let Some(&Reverse((is_bulk, _, peer))) = self.ready.peek() {
             let Ok(index) = self.find(peer) else {
-                self.line.pop();
+                self.ready.pop();
                 continue;
             };
             let path = &mut self.paths[index].1;
-            let is_ready = path.queue.peek(is_bulk).is_some() && path.admits(now, is_bulk);
-            if is_ready && !self.uplink.admits(now, is_bulk) {
+            let is_ready = path.queue.peek(is_bulk).is_some() && path.can_send(now, is_bulk);
+            if is_ready && !self.uplink.can_send(now, is_bulk) {
                 break;
             }
             // A path that waits for its own window comes back in line with an ack or a loss.
-            self.line.pop();
+            self.ready.pop();
             path.is_scheduled[usize::from(is_bulk)] = false;
-            let Some(mut packet) = is_ready.then(|| path.queue.pop(is_bulk, self.front)).flatten()
+            let Some(mut packet) =
+                is_ready.then(|| path.queue.pop(is_bulk, self.newest_served)).flatten()
             else {
                 continue;
             };
             self.own_queued[usize::from(is_bulk)] -= packet.own_bytes();
-            if is_bulk || self.line.is_empty() {
-                self.front = self.front.max(packet.since);
+            if is_bulk || self.ready.is_empty() {
+                self.newest_served = self.newest_served.max(packet.since);
             }
             let is_sent = is_wanted(peer, &packet) && self.send(now, index, &mut packet);
             self.schedule(index);
@@ -191,19 +192,19 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Puts a packet in flight, unless the ack of an earlier try has come meanwhile.
     fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
         let (peer, path) = &mut self.paths[index];
-        let open = match self.open.entry((*peer, packet.id)) {
+        let outstanding = match self.outstanding.entry((*peer, packet.id)) {
             Entry::Occupied(entry) => entry.into_mut(),
             // The ack was for the same message without this duty.
             Entry::Vacant(entry) if packet.has_duty && packet.tries == 0 => {
-                self.own += usize::from(packet.is_own);
-                entry.insert(Open { place: None, is_own: packet.is_own })
+                self.own_outstanding += usize::from(packet.is_own);
+                entry.insert(Outstanding { slot: None, is_own: packet.is_own })
             }
             Entry::Vacant(_) => return false,
         };
         packet.tries = packet.tries.saturating_add(1);
         // The same message may be in flight with another duty. One ack stands for both, and shows no RTT.
-        packet.tries = packet.tries.max(2 * u8::from(open.place.is_some()));
-        match open.place.replace(path.on_sent(now, *packet, &mut self.uplink)) {
+        packet.tries = packet.tries.max(2 * u8::from(outstanding.slot.is_some()));
+        match outstanding.slot.replace(path.on_sent(now, *packet, &mut self.uplink)) {
             Some(former) => _ = path.remove(former, &mut self.uplink),
             None => self.in_flight += 1,
         }
@@ -215,17 +216,17 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Forgets a packet that was taken out of its queue, and does not leave.
     fn drop_queued(&mut self, peer: P, id: PacketId) {
-        if self.open.get(&(peer, id)).is_some_and(|open| open.place.is_none()) {
-            self.close(peer, id);
+        if self.outstanding.get(&(peer, id)).is_some_and(|outstanding| outstanding.slot.is_none()) {
+            self.remove_outstanding(peer, id);
         }
     }
 
     /// Forgets a packet. Returns its place if it was in flight.
-    fn close(&mut self, peer: P, id: PacketId) -> Option<Place> {
-        let Open { place, is_own } = self.open.remove(&(peer, id))?;
-        self.own -= usize::from(is_own);
-        self.in_flight -= usize::from(place.is_some());
-        place
+    fn remove_outstanding(&mut self, peer: P, id: PacketId) -> Option<Slot> {
+        let Outstanding { slot, is_own } = self.outstanding.remove(&(peer, id))?;
+        self.own_outstanding -= usize::from(is_own);
+        self.in_flight -= usize::from(slot.is_some());
+        slot
     }
 
     /// Brings the loss detection timer of a path forward, or stops it.
@@ -254,20 +255,20 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         path.on_heard();
         rtt.into_iter().for_each(|rtt| path.on_rtt(micros(rtt)));
         for (index_in_message, id) in ids.enumerate() {
-            let place = self.close(peer, id);
+            let slot = self.remove_outstanding(peer, id);
             let path = &mut self.paths[index].1;
-            let Some(sent) = place.and_then(|it| path.remove(it, &mut self.uplink)) else {
+            let Some(sent) = slot.and_then(|it| path.remove(it, &mut self.uplink)) else {
                 continue;
             };
             on_acked(&sent.packet);
             if index_in_message == 0 && rtt.is_none() && sent.packet.tries == 1 {
                 path.on_rtt(micros(*rtt.insert(now.saturating_duration_since(sent.at))));
             }
-            if let Some(foreign) = path.on_ack(now, &sent, &mut self.uplink) {
-                self.rebase(now, foreign);
+            if let Some(external_delay) = path.on_ack(now, &sent, &mut self.uplink) {
+                self.raise_min_rtts(now, external_delay);
             }
         }
-        self.paths[index].1.load = Reported::new(now, load);
+        self.paths[index].1.load = ReportedLoad::new(now, load);
         if load != Load::NONE || self.overloaded_until.is_some() {
             self.update_overload(now);
         }
@@ -277,9 +278,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     }
 
     /// Counts a queueing delay that is not this member's as part of all routes in use.
-    fn rebase(&mut self, now: Instant, delay: Micros) {
+    fn raise_min_rtts(&mut self, now: Instant, delay: Micros) {
         for (_, path) in &mut self.paths {
-            if between(path.window.acked_at, now) < STALE {
+            if micros_between(path.window.acked_at, now) < DELAY_LIFETIME {
                 path.rtt.raise_min(delay);
                 path.window.resume_slow_start();
             }
@@ -308,9 +309,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     }
 
     /// Notes that the host no longer talks to a peer. The duties that wait for it return.
-    pub(crate) fn on_gone(&mut self, peer: P) {
+    pub(crate) fn on_peer_removed(&mut self, peer: P) {
         if let Ok(index) = self.find(peer) {
-            self.take_back(index, &|_| true);
+            self.reclaim_queued(index, &|_| true);
         }
     }
 
@@ -327,25 +328,25 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             path.timer = None;
             let before = (path.is_silent(), path.is_unreachable());
             let is_due = path.loss_time(&self.uplink).is_some_and(|due| due <= now);
-            let lost = is_due.then(|| path.lose(now, &mut self.uplink)).flatten();
+            let lost = is_due.then(|| path.declare_oldest_lost(now, &mut self.uplink)).flatten();
             match (path.is_silent(), path.is_unreachable()) {
                 after if after == before => {}
-                (_, true) => self.take_back(index, &|_| true),
-                (_, false) => self.take_back(index, &|packet| packet.has_duty),
+                (_, true) => self.reclaim_queued(index, &|_| true),
+                (_, false) => self.reclaim_queued(index, &|packet| packet.has_duty),
             }
             self.set_timer(index);
             self.schedule(index);
             if let Some((mut packet, loss)) = lost {
-                self.close(peer, packet.id);
+                self.remove_outstanding(peer, packet.id);
                 // It has had its turn, and is not late for having waited for an ack.
-                packet.since = packet.since.max(self.front);
+                packet.since = packet.since.max(self.newest_served);
                 return Some((peer, packet, loss));
             }
         }
     }
 
     /// Takes some of the packets that wait for a peer. Those with a duty return to the host.
-    fn take_back(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
+    fn reclaim_queued(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
         let peer = self.paths[index].0;
         for packet in self.paths[index].1.queue.take(is_taken) {
             self.own_queued[usize::from(packet.is_bulk)] -= packet.own_bytes();
@@ -361,13 +362,17 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
         self.swept_at = now;
         for index in 0..self.paths.len() {
-            self.take_back(index, &|packet| packet.since + lifetime <= now);
+            self.reclaim_queued(index, &|packet| packet.since + lifetime <= now);
         }
         self.unsent.retain(|(_, packet)| packet.since + lifetime > now);
         self.paths.retain(|(_, path)| !path.is_empty() || now < path.used_at + lifetime / 2);
         if self.paths.is_empty() {
-            let datagram = self.uplink.window.datagram as usize;
-            *self = Self::new(datagram, self.capacity * BYTES_PER_PACKET, *self.open.hasher());
+            let datagram_size = self.uplink.window.datagram_size as usize;
+            *self = Self::new(
+                datagram_size,
+                self.capacity * BYTES_PER_PACKET,
+                *self.outstanding.hasher(),
+            );
         }
     }
 
@@ -384,13 +389,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     }
 
     /// Returns whether a packet waits for a peer, or is in flight.
-    pub(crate) fn is_open(&self, peer: P, id: PacketId) -> bool {
-        self.open.contains_key(&(peer, id))
+    pub(crate) fn is_outstanding(&self, peer: P, id: PacketId) -> bool {
+        self.outstanding.contains_key(&(peer, id))
     }
 
     /// Returns whether own packets wait or are in flight.
     pub(crate) fn has_own(&self) -> bool {
-        self.own > 0
+        self.own_outstanding > 0
     }
 
     /// Returns whether a peer has missed two timeouts in a row.
@@ -424,7 +429,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Returns once whether a peer asks for messages, and loses all large packets.
     pub(crate) fn take_black_hole(&mut self, peer: P) -> bool {
-        self.find(peer).is_ok_and(|index| self.paths[index].1.black_hole.take_found())
+        self.find(peer).is_ok_and(|index| self.paths[index].1.black_hole.take_detected())
     }
 
     pub(crate) fn cost(&self, now: Instant, peer: P) -> Cost {
@@ -440,21 +445,21 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         (packet, rate): (Packet<T>, u32),
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
-        let index = self.use_path(now, peer);
+        let index = self.path_or_insert(now, peer);
         self.paths[index].1.black_hole.on_request();
-        self.is_open(peer, packet.id)
+        self.is_outstanding(peer, packet.id)
             || self.paths[index].1.admit_answer(now, packet.bytes(), rate)
                 && self.push(now, peer, packet, estimate)
     }
 
     /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.
     pub(crate) fn admit_answer(&mut self, now: Instant, peer: P, bytes: u64, rate: u32) -> bool {
-        let index = self.use_path(now, peer);
+        let index = self.path_or_insert(now, peer);
         self.paths[index].1.admit_answer(now, bytes, rate)
     }
 
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
-        self.open.len()
+        self.outstanding.len()
     }
 }

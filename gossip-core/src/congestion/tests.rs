@@ -39,7 +39,7 @@ impl Bench {
             is_own: true,
             has_duty: true,
             bytes,
-            rank: 0,
+            payload_hash: 0,
         }
     }
 
@@ -104,7 +104,7 @@ fn packet_is_lost_once_a_later_one_is_acknowledged() {
     assert_eq!(bench.ack(0, Load::NONE, &[3, 1]), Some(Duration::from_millis(40)));
     let acked_at = bench.now;
     assert_eq!(bench.lost(), [(2, Loss::Dropped)]);
-    assert!(between(acked_at, bench.now) < 40 * MILLISECOND);
+    assert!(micros_between(acked_at, bench.now) < 40 * MILLISECOND);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn small_packets_for_a_silent_peer_do_not_wait_for_each_other() {
 
 /// A short RTT that never was would look like a standing queue from then on.
 #[test]
-fn ack_that_may_be_for_an_earlier_packet_shows_no_rtt() {
+fn ambiguous_ack_gives_no_rtt_sample() {
     let mut bench = Bench::new();
     let [twice, repeated] = [false; 2].map(|is_bulk| bench.packet(is_bulk));
     bench.push(0, twice);
@@ -208,7 +208,7 @@ fn send_buffer_takes_a_burst_and_no_standing_queue() {
 
 proptest! {
     #[test]
-    fn nothing_stays_behind(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {
+    fn no_packet_or_path_leaks(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {
         let mut bench = Bench::new();
         for (step, peer, number) in steps {
             match step {
@@ -218,7 +218,7 @@ proptest! {
                 }
                 2 => _ = bench.ack(peer, Load(number as u8 * 4), &[number, number / 2]),
                 3 => bench.wait(u64::from(number * number)),
-                4 => bench.sender.on_gone(peer),
+                4 => bench.sender.on_peer_removed(peer),
                 _ => while bench.sender.poll_lost(bench.now).is_some() {},
             }
             bench.sent();

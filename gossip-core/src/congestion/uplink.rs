@@ -4,24 +4,24 @@
 
 use core::time::Duration;
 
-use super::window::{INITIAL, Sample, Window};
-use super::{MILLISECOND, Micros, Pacer, SECOND, after, between};
+use super::window::{CongestionWindow, INITIAL_WINDOW, Sample};
+use super::{MILLISECOND, Micros, Pacer, SECOND, after, micros_between};
 use crate::Instant;
 
 /// The queueing delay at which the window aims.
-const TARGET: Micros = 10 * MILLISECOND;
+const TARGET_DELAY: Micros = 10 * MILLISECOND;
 
 /// Queueing delay that this member's own window cannot explain for long.
 pub(super) const LONG_DELAY: Micros = 40 * MILLISECOND;
 
 /// Time with such a delay after which the sender drains its packets and measures the RTT.
-const PROBE_AFTER: Micros = SECOND;
+const PROBE_RTT_AFTER: Micros = SECOND;
 
 /// Time without an ack after which earlier delays say nothing.
-pub(super) const STALE: Micros = 2 * SECOND;
+pub(super) const DELAY_LIFETIME: Micros = 2 * SECOND;
 
 /// Time within which a second foreign queue shows a loss-based flow, and the time of competing with it.
-const RECURS_WITHIN: Micros = 15 * SECOND;
+const CROSS_TRAFFIC_WINDOW: Micros = 15 * SECOND;
 const COMPETE_FOR: Micros = 30 * SECOND;
 
 /// Time by which a timer may be late. The pacer makes up for that.
@@ -29,7 +29,7 @@ const GRANULARITY: Micros = 2 * MILLISECOND;
 
 /// The measurement of the RTT without own packets in the queue (BBR's ProbeRTT).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Probe {
+enum ProbeRtt {
     Idle,
     Draining,
     /// The packet with this number left alone.
@@ -38,36 +38,36 @@ enum Probe {
 
 #[derive(Clone, Debug)]
 pub(super) struct Uplink {
-    pub(super) window: Window,
+    pub(super) window: CongestionWindow,
     /// Packet numbers count from 1, over all peers.
     pub(super) next_number: u64,
     pacer: Pacer,
     /// When the pacer lets the next packet go, if one waits for that.
     pub(super) paced_until: Option<Instant>,
-    probe: Probe,
+    probe_rtt: ProbeRtt,
     /// When the queueing delay was last short, or a probe began.
-    short_at: Instant,
+    low_delay_at: Instant,
     /// When a probe last found a foreign queue.
-    foreign_at: Option<Instant>,
-    competes_until: Instant,
+    cross_traffic_at: Option<Instant>,
+    competing_until: Instant,
 }
 
 impl Uplink {
-    pub(super) fn new(datagram: u64) -> Self {
+    pub(super) fn new(datagram_size: u64) -> Self {
         Self {
-            window: Window::new(datagram),
+            window: CongestionWindow::new(datagram_size),
             next_number: 1,
             pacer: Pacer::default(),
             paced_until: None,
-            probe: Probe::Idle,
-            short_at: Instant::ORIGIN,
-            foreign_at: None,
-            competes_until: Instant::ORIGIN,
+            probe_rtt: ProbeRtt::Idle,
+            low_delay_at: Instant::ORIGIN,
+            cross_traffic_at: None,
+            competing_until: Instant::ORIGIN,
         }
     }
 
-    pub(super) fn competes(&self, now: Instant) -> bool {
-        now < self.competes_until
+    pub(super) fn is_competing(&self, now: Instant) -> bool {
+        now < self.competing_until
     }
 
     /// Returns the bytes per second of one window in each RTT, once that is measured.
@@ -81,25 +81,27 @@ impl Uplink {
     }
 
     /// Returns whether a packet may leave now. A small one has room beside a full window of fragments.
-    pub(super) fn admits(&mut self, now: Instant, is_bulk: bool) -> bool {
-        let Window { datagram, size, in_flight, rtt, .. } = self.window;
-        if self.probe == Probe::Draining {
-            if in_flight > 0 && between(self.short_at, now) < 2 * rtt {
-                self.paced_until = Some(after(self.short_at, 2 * rtt));
+    pub(super) fn can_send(&mut self, now: Instant, is_bulk: bool) -> bool {
+        let CongestionWindow { datagram_size, size, in_flight, rtt, .. } = self.window;
+        if self.probe_rtt == ProbeRtt::Draining {
+            if in_flight > 0 && micros_between(self.low_delay_at, now) < 2 * rtt {
+                self.paced_until = Some(after(self.low_delay_at, 2 * rtt));
                 return false;
             }
-            self.probe = if in_flight == 0 { Probe::Sent(self.next_number) } else { Probe::Idle };
+            self.probe_rtt =
+                if in_flight == 0 { ProbeRtt::Sent(self.next_number) } else { ProbeRtt::Idle };
         }
-        let spare = match (is_bulk, self.window.is_in_slow_start()) {
+        let headroom = match (is_bulk, self.window.is_in_slow_start()) {
             (true, _) => 0,
-            (false, true) => INITIAL * datagram,
-            (false, false) => datagram,
+            (false, true) => INITIAL_WINDOW * datagram_size,
+            (false, false) => datagram_size,
         };
         // An RTT that has measured a pause must not stall what follows. No burst is as long as this.
-        self.pacer.cap(after(now, rtt * (2 * INITIAL + 1) * datagram / size + GRANULARITY));
-        let burst = rtt * (INITIAL * datagram + spare) / size + GRANULARITY;
+        self.pacer
+            .cap(after(now, rtt * (2 * INITIAL_WINDOW + 1) * datagram_size / size + GRANULARITY));
+        let burst = rtt * (INITIAL_WINDOW * datagram_size + headroom) / size + GRANULARITY;
         let ready_at = self.pacer.ready_at(Duration::from_micros(burst));
-        let has_room = in_flight < size + spare;
+        let has_room = in_flight < size + headroom;
         if has_room && ready_at <= now {
             return true;
         }
@@ -122,23 +124,27 @@ impl Uplink {
     /// others fill the queue.
     pub(super) fn on_ack(&mut self, sample: &Sample) -> bool {
         let (now, is_long) = (sample.now, sample.queueing_delay > LONG_DELAY);
-        let was_idle = between(self.window.acked_at, now) > STALE;
-        self.window.on_ack(sample, TARGET);
-        let is_probe = self.probe == Probe::Sent(sample.number);
+        let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;
+        self.window.on_ack(sample, TARGET_DELAY);
+        let is_probe = self.probe_rtt == ProbeRtt::Sent(sample.number);
         if is_probe {
-            self.probe = Probe::Idle;
+            self.probe_rtt = ProbeRtt::Idle;
         }
         if is_probe && is_long {
-            if self.foreign_at.replace(now).is_some_and(|at| between(at, now) < RECURS_WITHIN) {
-                self.competes_until = after(now, COMPETE_FOR);
+            if self
+                .cross_traffic_at
+                .replace(now)
+                .is_some_and(|at| micros_between(at, now) < CROSS_TRAFFIC_WINDOW)
+            {
+                self.competing_until = after(now, COMPETE_FOR);
             }
             self.window.resume_slow_start();
         }
-        let is_due = between(self.short_at, now) > PROBE_AFTER + 4 * self.window.rtt;
+        let is_due = micros_between(self.low_delay_at, now) > PROBE_RTT_AFTER + 4 * self.window.rtt;
         if !is_long || was_idle {
-            self.short_at = now;
-        } else if is_due && !self.competes(after(now, STALE)) {
-            (self.probe, self.short_at) = (Probe::Draining, now);
+            self.low_delay_at = now;
+        } else if is_due && !self.is_competing(after(now, DELAY_LIFETIME)) {
+            (self.probe_rtt, self.low_delay_at) = (ProbeRtt::Draining, now);
         }
         is_probe && is_long
     }

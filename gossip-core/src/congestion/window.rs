@@ -7,31 +7,31 @@ use super::Micros;
 use crate::Instant;
 
 /// Datagrams in the initial window and in the smallest one.
-pub(super) const INITIAL: u64 = 10;
-pub(super) const MINIMUM: u64 = 2;
+pub(super) const INITIAL_WINDOW: u64 = 10;
+pub(super) const MINIMUM_WINDOW: u64 = 2;
 
 /// Bytes in the largest window.
-const MAXIMUM: u64 = 8 << 20;
+const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
 /// Number of acks in the shortest round.
 const MIN_SAMPLES: u64 = 4;
 
 /// Number of rounds in a row without a queue after which slow start resumes.
-const CALM_ROUNDS: u8 = 3;
+const UNCONGESTED_ROUNDS: u8 = 3;
 
 /// The loss rate that stands for all packets.
-const ALL: u64 = 1 << 16;
+const LOSS_SCALE: u64 = 1 << 16;
 
 /// Loss rate that suggests a queue too shallow for the target, and the one that only congestion explains.
-const SOME_LOSS: u64 = ALL * 3 / 100;
-const HEAVY_LOSS: u64 = ALL / 3;
+const SOME_LOSS: u64 = LOSS_SCALE * 3 / 100;
+const HEAVY_LOSS: u64 = LOSS_SCALE / 3;
 
 /// Bytes that the target delay may stand for. More overflow the buffers of sockets.
 const MAX_QUEUED: u64 = 32 << 10;
 
 /// Queueing delay that jitter and delayed acks leave in the least of a round's samples. On a fast link it would stand for
 /// more bytes than may queue.
-const NOISE: Micros = 300;
+const DELAY_NOISE: Micros = 300;
 
 /// Bytes of a window above which slow start adds only an eighth in each round (as in RFC 3742). The first sign of a
 /// queue comes a round late, and twice this overflows a socket.
@@ -48,13 +48,13 @@ pub(super) struct Sample {
     pub(super) rtt: Micros,
     pub(super) queueing_delay: Micros,
     /// Whether loss-based flows fill the queue, so that only a loss shrinks the window.
-    pub(super) competes: bool,
+    pub(super) is_competing: bool,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Window {
+pub(super) struct CongestionWindow {
     /// Bytes of a full datagram.
-    pub(super) datagram: u64,
+    pub(super) datagram_size: u64,
     pub(super) size: u64,
     pub(super) in_flight: u64,
     /// The mean RTT and the least queueing delay of the last round.
@@ -62,8 +62,8 @@ pub(super) struct Window {
     pub(super) queueing_delay: Micros,
     pub(super) largest_acked: u64,
     pub(super) acked_at: Instant,
-    calm_rounds: u8,
-    /// The moving share of lost packets, of [`ALL`].
+    uncongested_rounds: u8,
+    /// The moving share of lost packets, of [`LOSS_SCALE`].
     loss_rate: u64,
     round: Round,
 }
@@ -75,36 +75,36 @@ struct Round {
     last: u64,
     samples: u64,
     rtt_sum: Micros,
-    least_delay: Option<Micros>,
+    min_delay: Option<Micros>,
     /// The most bytes in flight.
-    peak: u64,
+    max_in_flight: u64,
     /// Whether a packet has waited for the window. One that is not full proves nothing, and does not grow.
     is_limited: bool,
     has_lost: bool,
 }
 
-impl Window {
-    pub(super) fn new(datagram: u64) -> Self {
+impl CongestionWindow {
+    pub(super) fn new(datagram_size: u64) -> Self {
         Self {
-            datagram,
-            size: INITIAL * datagram,
+            datagram_size,
+            size: INITIAL_WINDOW * datagram_size,
             in_flight: 0,
             rtt: 0,
             queueing_delay: 0,
             largest_acked: 0,
             acked_at: Instant::ORIGIN,
-            calm_rounds: CALM_ROUNDS,
+            uncongested_rounds: UNCONGESTED_ROUNDS,
             loss_rate: 0,
             round: Round::default(),
         }
     }
 
     pub(super) fn is_in_slow_start(&self) -> bool {
-        self.calm_rounds == CALM_ROUNDS
+        self.uncongested_rounds == UNCONGESTED_ROUNDS
     }
 
     pub(super) fn resume_slow_start(&mut self) {
-        self.calm_rounds = CALM_ROUNDS;
+        self.uncongested_rounds = UNCONGESTED_ROUNDS;
     }
 
     /// Notes that a packet waits for this window.
@@ -114,12 +114,12 @@ impl Window {
 
     pub(super) fn on_sent(&mut self, bytes: u64) {
         self.in_flight += bytes;
-        self.round.peak = self.round.peak.max(self.in_flight);
+        self.round.max_in_flight = self.round.max_in_flight.max(self.in_flight);
     }
 
     /// Notes that a packet was lost while others arrived.
     pub(super) fn on_loss(&mut self) {
-        self.loss_rate += (ALL - self.loss_rate) / 64;
+        self.loss_rate += (LOSS_SCALE - self.loss_rate) / 64;
         self.round.has_lost = true;
     }
 
@@ -131,42 +131,49 @@ impl Window {
         if self.rtt == 0 {
             (self.rtt, self.round.last) = (rtt.max(1), next_number);
         }
-        let is_calm = queueing_delay < target && self.loss_rate < HEAVY_LOSS;
-        if self.is_in_slow_start() && self.round.is_limited && is_calm {
+        let is_uncongested = queueing_delay < target && self.loss_rate < HEAVY_LOSS;
+        if self.is_in_slow_start() && self.round.is_limited && is_uncongested {
             let growth = sample.bytes / if self.size > LIMITED_SLOW_START { 8 } else { 1 };
-            self.size = MAXIMUM.min(self.size + growth);
+            self.size = MAX_WINDOW_BYTES.min(self.size + growth);
         }
         let round = &mut self.round;
         (round.samples, round.rtt_sum) = (round.samples + 1, round.rtt_sum + rtt);
-        let least = queueing_delay.min(round.least_delay.unwrap_or(Micros::MAX));
-        round.least_delay = Some(least);
+        let least = queueing_delay.min(round.min_delay.unwrap_or(Micros::MAX));
+        round.min_delay = Some(least);
         if number >= round.last && round.samples >= MIN_SAMPLES {
             (self.rtt, self.queueing_delay) = ((round.rtt_sum / round.samples).max(1), least);
-            self.resize(target, sample.competes);
-            self.round = Round { last: next_number, peak: self.in_flight, ..Round::default() };
+            self.resize(target, sample.is_competing);
+            self.round =
+                Round { last: next_number, max_in_flight: self.in_flight, ..Round::default() };
         }
     }
 
     /// Sets the size at the end of a round.
-    fn resize(&mut self, target: Micros, competes: bool) {
-        let Round { peak, is_limited, has_lost, .. } = self.round;
-        let used = peak.clamp(self.size / 2, self.size);
-        let queued = used * self.queueing_delay.saturating_sub(NOISE).min(self.rtt) / self.rtt;
+    fn resize(&mut self, target: Micros, is_competing: bool) {
+        let Round { max_in_flight, is_limited, has_lost, .. } = self.round;
+        let used = max_in_flight.clamp(self.size / 2, self.size);
+        let queued =
+            used * self.queueing_delay.saturating_sub(DELAY_NOISE).min(self.rtt) / self.rtt;
         let delay = if self.loss_rate > SOME_LOSS { target / 4 } else { target };
-        let allowed = (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM * self.datagram;
+        let allowed =
+            (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM_WINDOW * self.datagram_size;
         let is_lossy = self.loss_rate > HEAVY_LOSS;
         let size = match queued.checked_sub(allowed) {
-            Some(_) if competes && has_lost => used * 7 / 10,
+            Some(_) if is_competing && has_lost => used * 7 / 10,
             _ if !is_limited => self.size,
             _ if is_lossy => used * 7 / 10,
-            Some(_) if competes => self.size + self.datagram,
+            Some(_) if is_competing => self.size + self.datagram_size,
             Some(excess) => used - excess / 2,
             None => self.size + (allowed - queued) / 2,
         };
-        self.size = size.clamp(MINIMUM * self.datagram, MAXIMUM);
+        self.size = size.clamp(MINIMUM_WINDOW * self.datagram_size, MAX_WINDOW_BYTES);
         if is_limited || queued > allowed {
-            let is_calm = queued < allowed / 2 && !is_lossy;
-            self.calm_rounds = if is_calm { CALM_ROUNDS.min(self.calm_rounds + 1) } else { 0 };
+            let is_uncongested = queued < allowed / 2 && !is_lossy;
+            self.uncongested_rounds = if is_uncongested {
+                UNCONGESTED_ROUNDS.min(self.uncongested_rounds + 1)
+            } else {
+                0
+            };
         }
     }
 }

@@ -9,7 +9,9 @@ use super::fields::Fields;
 use crate::journal::legacy::Summary;
 use crate::journal::message::OriginName;
 use crate::swarm::wire;
-use crate::swarm::wire::{Ack, CopyAck, Help, Message, NatInfo, Parcel, Peer, Ping, Tail};
+use crate::swarm::wire::{
+    Ack, AckFeedback, CopyAck, CopyMessage, Help, Message, NatInfo, PeerInfo, Ping,
+};
 
 pub(super) fn name(kind: u8) -> Option<&'static str> {
     Some(match kind {
@@ -41,7 +43,8 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             nat.into_iter().for_each(|nat| nat_info(fields, nat));
         }
         Message::Bye { has_left } => fields.flag("left", has_left),
-        Message::Referral(Peer { name, address }) | Message::Punch(Peer { name, address }) => {
+        Message::Referral(PeerInfo { name, address })
+        | Message::Punch(PeerInfo { name, address }) => {
             member(fields, "member", name);
             fields.address(address, false);
         }
@@ -49,13 +52,13 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             member(fields, "sender", from);
             member(fields, "target", to);
         }
-        Message::Copy(it) => parcel(fields, it),
-        Message::CopyAck(CopyAck { echo, level, origin: name, sequence, tail }) => {
+        Message::Copy(it) => copy_message(fields, it),
+        Message::CopyAck(CopyAck { echo, level, origin: name, sequence, feedback }) => {
             token(fields, "echo", echo.0);
             fields.fixed("level", 1, level);
             origin(fields, name);
             fields.varint("sequence number", sequence);
-            ack_tail(fields, tail);
+            ack_feedback(fields, feedback);
         }
         Message::Have { level, have: it } => {
             fields.fixed("level", 1, level);
@@ -99,19 +102,19 @@ fn ack(fields: &mut Fields<'_>, Ack { from, echo, interest, is_walk, token: own 
 
 fn nat_info(
     fields: &mut Fields<'_>,
-    NatInfo { is_leaf, is_hub, is_contact, seen, cookie }: NatInfo,
+    NatInfo { is_leaf, is_hub, is_peer, observed, cookie }: NatInfo,
 ) {
-    fields.fixed("flags", 1, format_args!("leaf: {is_leaf}, hub: {is_hub}, peer: {is_contact}"));
-    fields.fixed("fingerprint of the receiver's address", 2, format_args!("{:04x}", seen.0));
+    fields.fixed("flags", 1, format_args!("leaf: {is_leaf}, hub: {is_hub}, peer: {is_peer}"));
+    fields.fixed("fingerprint of the receiver's address", 2, format_args!("{:04x}", observed.0));
     fields.fixed("migration cookie", 4, format_args!("{:08x}", u32::from_le_bytes(cookie)));
 }
 
-fn parcel(fields: &mut Fields<'_>, parcel: Parcel<'_>) {
-    let Parcel { token: own, level, to_ref, copy: it, signature: _ } = parcel;
+fn copy_message(fields: &mut Fields<'_>, message: CopyMessage<'_>) {
+    let CopyMessage { token: own, level, author, copy: it, signature: _ } = message;
     token(fields, "token", own.0);
     fields.fixed("level", 1, level);
-    fields.id("id of the origin", &to_ref.id);
-    credentials(fields, to_ref);
+    fields.id("id of the origin", &author.id);
+    credentials(fields, author);
     copy(fields, it, origin);
 }
 
@@ -132,9 +135,12 @@ fn origin(fields: &mut Fields<'_>, name: OriginName) {
     member(fields, "origin", name);
 }
 
-fn ack_tail(fields: &mut Fields<'_>, Tail { is_alone, load, earlier }: Tail) {
+fn ack_feedback(
+    fields: &mut Fields<'_>,
+    AckFeedback { cannot_forward, load, earlier }: AckFeedback,
+) {
     if !fields.rest().is_empty() {
-        fields.fixed("no contact within the duty", 1, is_alone);
+        fields.fixed("no contact within the duty", 1, cannot_forward);
     }
     if !fields.rest().is_empty() {
         fields.fixed("load", 1, load.0);

@@ -31,14 +31,14 @@ pub(super) fn overhead(author: &Author) -> usize {
 }
 
 /// Reads the byline of a copy.
-pub(super) fn take<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
+pub(super) fn read<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
     let (id, nonce) = (NodeId(reader.array()?), reader.fixed32()?);
     let len = reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIALS.contains(len))?;
     Some(Author { id, epoch: 0, nonce, credentials: reader.slice(len)? })
 }
 
 /// Returns the byline of a copy for the wire.
-pub(super) fn write(author: AuthorRef<'_>) -> impl Serialize {
+pub(super) fn to_wire(author: AuthorRef<'_>) -> impl Serialize {
     (author.id, author.nonce.to_le_bytes(), Bytes(author.credentials))
 }
 
@@ -50,16 +50,17 @@ pub(super) fn has_signed(
     digest: &[u8; 32],
     signature: &Signature,
 ) -> bool {
-    let is_valid =
-        |key| proofs.is_signed_with(&key, Statement::SwarmCopy, &signed(copy), digest, signature);
+    let is_valid = |key| {
+        proofs.is_signed_with(&key, Statement::SwarmCopy, &signed_fields(copy), digest, signature)
+    };
     author.key().is_some_and(is_valid)
 }
 
 pub(super) fn sign(proofs: &Proofs, copy: &MessageCopy<'_>) -> Box<Signature> {
-    Box::new(proofs.sign(Statement::SwarmCopy, &signed(copy), copy.payload))
+    Box::new(proofs.sign(Statement::SwarmCopy, &signed_fields(copy), copy.payload))
 }
 
 /// Returns the fields that the origin signs with the payload.
-fn signed(copy: &MessageCopy<'_>) -> impl Serialize {
+fn signed_fields(copy: &MessageCopy<'_>) -> impl Serialize {
     (copy.origin.short, copy.signed(), copy.surplus)
 }

@@ -127,7 +127,7 @@ impl Config {
     }
 
     /// Returns the bytes per second that a member publishes at most.
-    pub(super) fn pace(&self) -> u32 {
+    pub(super) fn publish_rate(&self) -> u32 {
         let repairable = self.broadcast.window_bytes as u64 / 4;
         let accepted = self.origin_rate().min(self.peer_rate());
         u64::from(self.bytes_per_second).min(repairable).min(accepted) as u32

@@ -39,11 +39,11 @@
 
 mod author;
 mod config;
-mod contacts;
 mod event;
 mod input;
 mod messages;
 mod output;
+mod peers;
 mod seal;
 mod state;
 mod stats;
@@ -55,21 +55,21 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
 pub use config::{Config, Local};
-use contacts::attempts::Attempts;
-use contacts::bans::Bans;
-pub use contacts::contact::Contact;
-use contacts::nat::Nat;
-use contacts::search::Search;
-use contacts::table::Table;
-use contacts::upkeep::Upkeep;
 pub use event::{ContactEvent, Event, Message, Parting, Ticket};
-use messages::check::Checks;
-use messages::delegate::{Pins, Route};
+use messages::announce::Announcements;
+use messages::delegate::{PinnedPeers, Route};
 use messages::limits::PeerRates;
 pub use messages::publish::PublishError;
 use messages::publish::Publisher;
 pub use messages::verdict::Verdict;
 use output::{Draft, Outgoing};
+use peers::attempts::Attempts;
+use peers::bans::Bans;
+pub use peers::contact::Contact;
+use peers::discovery::Discovery;
+use peers::maintenance::Maintenance;
+use peers::nat::Nat;
+use peers::table::RoutingTable;
 use state::State;
 pub use stats::{ContactStats, DatagramStats, ScreeningStats, Stats};
 use subtree::Name;
@@ -100,18 +100,18 @@ pub struct Swarm<A = core::net::SocketAddr> {
     rng: Rng,
     seal: Option<Box<Seal>>,
     proofs: Option<Box<Proofs>>,
-    table: Table<A>,
+    table: RoutingTable<A>,
     nat: Nat,
-    search: Search<A>,
+    discovery: Discovery<A>,
     attempts: Attempts<A>,
-    upkeep: Upkeep<A>,
+    maintenance: Maintenance<A>,
     bans: Bans,
     journal: Journal<Name>,
     publisher: Publisher,
     sender: Sender<Name, Route>,
-    pins: Pins,
+    pinned_peers: PinnedPeers,
     acks: RecentAcks<Name>,
-    checks: Checks,
+    announcements: Announcements,
     peer_rates: PeerRates,
     outbox: VecDeque<Outgoing<A>>,
     phase: Phase,
@@ -148,15 +148,16 @@ impl<A: Address> Swarm<A> {
         let now = now.min(Instant::LAST);
         let mut rng = Rng::new(&seed, "swarm");
         // Others see choices of `rng`, so no key comes from it.
-        let mut keys = Rng::new(&seed, "keys");
-        let [secret, tables] = [(); 2].map(|()| HashKey::new(keys.next_u64(), keys.next_u64()));
+        let mut secrets = Rng::new(&seed, "keys");
+        let [secret, table_key] =
+            [(); 2].map(|()| HashKey::new(secrets.next_u64(), secrets.next_u64()));
         let cluster = HashKey::of_signed_cluster(&local.name);
         let proofs =
-            local.identity.map(|identity| Proofs::new(identity, cluster, tables)).map(Box::new);
+            local.identity.map(|identity| Proofs::new(identity, cluster, table_key)).map(Box::new);
         if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
             return Err(ConfigError::NotAdmitted);
         }
-        let author = Author::new(local.id, (0, keys.next_u32()), proofs.as_deref());
+        let author = Author::new(local.id, (0, secrets.next_u32()), proofs.as_deref());
         let name = author::name(author.to_ref());
         let format = (Format::new(wire::HEADS, wire::ASK, config.datagram_budget), wire::TOPIC);
         let swarm = HashKey::of_swarm(&local.name, proofs.is_some());
@@ -166,22 +167,22 @@ impl<A: Address> Swarm<A> {
             name,
             mark: swarm.mark(),
             secret,
-            seal: seal::of(local.key_ring, &seed, &process, tables)?,
+            seal: seal::from_keyring(local.key_ring, &seed, &process, table_key)?,
             proofs,
-            table: Table::new(name, config.max_leaves),
+            table: RoutingTable::new(name, config.max_leaves),
             nat: Nat::new(now),
-            search: Search::new(now),
+            discovery: Discovery::new(now),
             attempts: Attempts::new(),
-            upkeep: Upkeep::new(now, &config, &mut rng),
+            maintenance: Maintenance::new(now, &config, &mut rng),
             bans: Bans::default(),
             rng,
-            journal: Journal::new(now, name, format, config.broadcast.window, tables),
+            journal: Journal::new(now, name, format, config.broadcast.window, table_key),
             publisher: Publisher::default(),
-            sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, tables),
-            pins: Pins::new(),
+            sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, table_key),
+            pinned_peers: PinnedPeers::new(),
             acks: RecentAcks::new(),
-            checks: Checks::new(tables),
-            peer_rates: PeerRates::with_hasher(tables),
+            announcements: Announcements::new(table_key),
+            peer_rates: PeerRates::with_hasher(table_key),
             outbox: VecDeque::new(),
             phase: Phase::Running,
             state: State::new(now, config, author),
@@ -234,26 +235,26 @@ impl<A: Address> Swarm<A> {
     /// messages, says goodbye to them, reports [`Event::Left`] and stops. [`is_heard`](Self::is_heard) tells whether
     /// the time was enough.
     pub fn leave(&mut self, now: Instant) {
-        self.advance(now);
+        self.advance_clock(now);
         if self.phase == Phase::Running {
             self.phase = Phase::Leaving(self.state.now + self.state.config.leave_timeout);
-            self.go_on();
+            self.make_progress();
         }
     }
 
     /// Does what is due. A call that comes too early does no harm.
     #[inline(never)]
     pub fn handle_timeout(&mut self, now: Instant) {
-        self.advance(now);
+        self.advance_clock(now);
         if self.is_stopped() {
             return;
         }
-        self.keep_up();
-        self.repeat_attempts();
+        self.run_maintenance();
+        self.retry_attempts();
         self.retransmit();
-        self.send_names();
+        self.send_announcements();
         self.send_requests();
-        self.go_on();
+        self.make_progress();
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout) if no other input comes first, or `None` once the
@@ -265,11 +266,11 @@ impl<A: Address> Swarm<A> {
         }
         time::earliest([
             self.stops_at(),
-            Some(self.upkeep.next_round),
+            Some(self.maintenance.next_round),
             self.attempts.next_timeout(),
             self.publisher.next_timeout,
             self.sender.next_timeout(),
-            self.checks.next(),
+            self.announcements.next(),
             self.journal.wants.next(),
         ])
     }
@@ -280,14 +281,14 @@ impl<A: Address> Swarm<A> {
         self.state.events.pop()
     }
 
-    fn advance(&mut self, now: Instant) {
+    fn advance_clock(&mut self, now: Instant) {
         self.state.now = now.clamp(self.state.now, Instant::LAST);
     }
 
     /// Does what an input may have made room for.
-    fn go_on(&mut self) {
+    fn make_progress(&mut self) {
         self.transmit();
-        self.go_on_publishing();
+        self.resume_publishing();
         if self.stops_at().is_some_and(|end| end <= self.state.now) {
             self.stop();
         }
@@ -296,13 +297,13 @@ impl<A: Address> Swarm<A> {
     /// Returns when this member stops, if it is leaving and nothing else happens.
     fn stops_at(&self) -> Option<Instant> {
         let Phase::Leaving(limit) = self.phase else { return None };
-        time::earliest([Some(limit), self.dispensable_at()])
+        time::earliest([Some(limit), self.drained_at()])
     }
 
     fn stop(&mut self) {
         self.phase = Phase::Stopped;
-        for contact in self.table.take_all() {
-            self.send_to(contact.peer(), Draft::Bye { has_left: true });
+        for peer in self.table.take_all() {
+            self.send_to(peer.info(), Draft::Bye { has_left: true });
         }
         self.state.emit(Event::Left);
     }

@@ -17,7 +17,7 @@ use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId
 const MAX_SESSIONS: usize = 1_024;
 
 /// Returns the seal of a key ring, if that has keys. `process` is as in [`Seal::new`].
-pub(super) fn of(
+pub(super) fn from_keyring(
     ring: KeyRing,
     entropy: &[u8; 32],
     process: &[u8],
@@ -97,7 +97,7 @@ impl<A: Address> Swarm<A> {
         let marks = self.seal.as_mut().and_then(|seal| {
             let receiver = Receiver {
                 member: name.map(|name| (name.short, name.generation_tag)),
-                place: token::hash(self.secret, token::SESSION, to),
+                place: token::hash(self.secret, token::SESSION_DOMAIN, to),
                 announced: None,
                 is_manual: false,
                 // Members announce no keys, so each is taken to have the primary one.

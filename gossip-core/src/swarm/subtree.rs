@@ -42,7 +42,7 @@ impl Subtree {
 impl Name {
     /// Returns the number of first digits that two names have in common.
     #[inline]
-    pub(super) fn kinship(self, other: Self) -> u8 {
+    pub(super) fn common_prefix_len(self, other: Self) -> u8 {
         ((self.position() ^ other.position()).leading_zeros() / 2) as u8
     }
 
@@ -55,7 +55,7 @@ impl Name {
     /// Returns the subtree in which this member sees another one.
     #[inline]
     pub(super) fn subtree_of(self, other: Self) -> Subtree {
-        let level = self.kinship(other).min(LEVELS - 1);
+        let level = self.common_prefix_len(other).min(LEVELS - 1);
         let digit = (self.position() ^ other.position()) << (2 * level) >> 62;
         Subtree(3 * level + digit as u8 - 1)
     }
@@ -64,19 +64,19 @@ impl Name {
     #[inline]
     pub(super) fn span(self, subtree: Subtree) -> RangeInclusive<u64> {
         let digit = u64::from(subtree.0 % 3 + 1) << 62 >> (2 * subtree.level());
-        around(self.position() ^ digit, subtree.depth())
+        prefix_span(self.position() ^ digit, subtree.depth())
     }
 
     /// Returns the positions in all subtrees of this member from a level on.
     #[inline]
     pub(super) fn below(self, level: u8) -> RangeInclusive<u64> {
-        around(self.position(), level)
+        prefix_span(self.position(), level)
     }
 }
 
 /// Returns the positions that begin with the same digits as one.
 #[inline]
-fn around(position: u64, digits: u8) -> RangeInclusive<u64> {
+fn prefix_span(position: u64, digits: u8) -> RangeInclusive<u64> {
     let free = u64::MAX.checked_shr(2 * u32::from(digits)).unwrap_or(0);
     position & !free..=position | free
 }

@@ -11,9 +11,9 @@ use crate::{Address, Instant, MAX_ADDRESS};
 const LIFETIME: Duration = Duration::from_secs(10);
 
 /// Numbers for the other [hashes](hash) of an address. No time is so large.
-pub(super) const SESSION: u64 = u64::MAX;
-const BAN: u64 = u64::MAX - 1;
-pub(super) const MIGRATION: u64 = u64::MAX - 2;
+pub(super) const SESSION_DOMAIN: u64 = u64::MAX;
+const BAN_DOMAIN: u64 = u64::MAX - 1;
+pub(super) const MIGRATION_DOMAIN: u64 = u64::MAX - 2;
 
 /// A secret hash of an address. Unlike the address it fits into a [`Ticket`](super::Ticket).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -21,7 +21,7 @@ pub(crate) struct AddressHash(u64);
 
 impl AddressHash {
     pub(super) fn new(secret: HashKey, address: &impl Address) -> Self {
-        Self(hash(secret, BAN, address))
+        Self(hash(secret, BAN_DOMAIN, address))
     }
 }
 
@@ -36,7 +36,7 @@ impl Token {
     }
 
     /// Returns the time since this token was made, if it was made for this address, and lately.
-    pub(super) fn round_trip(
+    pub(super) fn verify(
         self,
         secret: HashKey,
         now: Instant,

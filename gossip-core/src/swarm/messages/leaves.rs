@@ -1,11 +1,11 @@
 //! Messages for leaves, which are outside the tree. One hub pushes each message to a leaf, and the others announce it
 //! a little later, in case that one has failed.
 
-use super::delegate::{Delegation, packet_id, single};
+use super::delegate::{Delegation, direct_packet, packet_id};
 use crate::Address;
 use crate::swarm::Swarm;
-use crate::swarm::contacts::contact::{Contact, Role};
 use crate::swarm::output::Draft;
+use crate::swarm::peers::contact::{Contact, Role};
 use crate::swarm::subtree::{LEVELS, Name, Subtree};
 
 /// The level of a copy for a leaf. It is the deepest one that is no answer to a request.
@@ -13,10 +13,10 @@ pub(super) const LEAF_LEVEL: u8 = LEVELS - 1;
 
 impl<A: Address> Swarm<A> {
     /// Passes on a new message that came `from` a contact, or from this member.
-    pub(super) fn serve_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
+    pub(super) fn push_to_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
         let now = self.state.now;
         let kept = self.table.leaves().first().and_then(|_| self.kept(origin, sequence));
-        let Some(mut packet) = kept.map(|kept| single(now, origin, kept)) else { return };
+        let Some(mut packet) = kept.map(|kept| direct_packet(now, origin, kept)) else { return };
         packet.id.level = LEAF_LEVEL;
         let is_served =
             |leaf: &&Contact<A>| leaf.role == Role::Leaf && ![origin, from].contains(&leaf.name);
@@ -25,8 +25,8 @@ impl<A: Address> Swarm<A> {
             let leaves = self.table.leaves().iter().filter(is_served).map(|leaf| leaf.name);
             leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk))
         });
-        for place in 0..self.table.leaves().len() {
-            let Some(to) = Some(&self.table.leaves()[place]).filter(is_served).map(|it| it.name)
+        for index in 0..self.table.leaves().len() {
+            let Some(to) = Some(&self.table.leaves()[index]).filter(is_served).map(|it| it.name)
             else {
                 continue;
             };
@@ -36,22 +36,22 @@ impl<A: Address> Swarm<A> {
             self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);
         }
         let delegation = Delegation { origin, sequence, subtree: Subtree::LEAVES };
-        self.plan(delegation, Some(from), now + self.reorder_delay());
+        self.schedule_announcement(delegation, Some(from), now + self.reorder_delay());
     }
 
     /// Announces a message to the leaves that should have it from other hubs.
     pub(super) fn announce_to_leaves(&mut self, origin: Name, sequence: u64) {
-        for place in 0..self.table.leaves().len() {
-            let leaf = &self.table.leaves()[place];
+        for index in 0..self.table.leaves().len() {
+            let leaf = &self.table.leaves()[index];
             if leaf.role == Role::Standby && leaf.name != origin {
-                self.send_to(leaf.peer(), Draft::Have { origin, sequence, level: LEVELS });
+                self.send_to(leaf.info(), Draft::Have { origin, sequence, level: LEVELS });
             }
         }
     }
 
     /// Returns whether a leaf has yet to acknowledge a message.
-    pub(super) fn is_owed_to_leaf(&self, origin: Name, sequence: u64) -> bool {
+    pub(super) fn awaits_leaf_ack(&self, origin: Name, sequence: u64) -> bool {
         let id = packet_id(origin, sequence, LEAF_LEVEL);
-        self.table.leaves().iter().any(|leaf| self.sender.is_open(leaf.name, id))
+        self.table.leaves().iter().any(|leaf| self.sender.is_outstanding(leaf.name, id))
     }
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use hashbrown::HashMap;
 
-use super::publish::TOLL;
+use super::publish::DATAGRAM_COST;
 use crate::Address;
 use crate::congestion::Pacer;
 use crate::journal::kept::Kept;
@@ -21,7 +21,7 @@ pub(crate) type PeerRates = HashMap<Name, Pacer, HashKey>;
 
 /// Returns the bytes for which a copy counts, as in the rate limit of its publisher.
 fn cost(copy: &MessageCopy<'_>) -> u64 {
-    (copy.payload.len() + TOLL) as u64
+    (copy.payload.len() + DATAGRAM_COST) as u64
 }
 
 impl<A: Address> Swarm<A> {

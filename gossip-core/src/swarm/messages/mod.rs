@@ -7,7 +7,7 @@
 //!   another contact there. Whoever lacks it asks, and names it further down.
 
 mod ack;
-pub(super) mod check;
+pub(super) mod announce;
 pub(super) mod delegate;
 mod leaves;
 pub(super) mod limits;

@@ -24,9 +24,10 @@ impl<A: Address> Swarm<A> {
     /// Members that never get a message take it for lost. So later ordered ones of its origin wait there for
     /// [`hold`](crate::BroadcastConfig::hold), and then follow a gap.
     pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
-        self.advance(now);
+        self.advance_clock(now);
         let Ticket { origin, base, from, source, digest } = ticket;
-        if self.is_stopped() || self.pending(origin, base).is_none_or(|(valid, _)| valid != digest)
+        if self.is_stopped()
+            || self.pending_message(origin, base).is_none_or(|(valid, _)| valid != digest)
         {
             return false;
         }
@@ -39,14 +40,16 @@ impl<A: Address> Swarm<A> {
         let Some(parts) = parts.flatten() else { return false };
         match verdict {
             Verdict::Accept => {
-                parts.into_iter().for_each(|sequence| self.let_through(origin, sequence, from));
+                parts
+                    .into_iter()
+                    .for_each(|sequence| self.forward_accepted(origin, sequence, from));
             }
             Verdict::Ignore => self.state.stats.screening.ignored += 1,
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
                 // An honest contact may have completed the false fragments of another one.
                 if let Some(source) = source.filter(|_| !is_fragmented) {
-                    self.strike(source);
+                    self.add_strike(source);
                 }
             }
         }
@@ -55,30 +58,30 @@ impl<A: Address> Swarm<A> {
         true
     }
 
-    fn let_through(&mut self, origin: Name, sequence: u64, from: Name) {
+    fn forward_accepted(&mut self, origin: Name, sequence: u64, from: Name) {
         let kept = self.journal.window.get_mut(&origin).and_then(|origin| origin.get_mut(sequence));
         if let Some(duty) = kept.map(|kept| kept.duty.lift()) {
-            self.carry_out(origin, sequence, duty);
-            self.serve_leaves(origin, sequence, from);
+            self.perform_duty(origin, sequence, duty);
+            self.push_to_leaves(origin, sequence, from);
         }
     }
 
     /// Asks the application for its verdict on a message, if that is whole now.
-    pub(super) fn submit(&mut self, from: Name, origin: Name, base: u64) {
+    pub(super) fn request_verdict(&mut self, from: Name, origin: Name, base: u64) {
         if let Some(origin) = self.journal.window.get_mut(&origin) {
             origin.note_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);
         }
-        if let Some((digest, message)) = self.pending(origin, base) {
+        if let Some((digest, message)) = self.pending_message(origin, base) {
             let ticket = Ticket { origin, base, from, source: self.source_of(from), digest };
             self.state.emit(Event::Pending { ticket, message });
         }
     }
 
     /// Returns a pending message, and the digest of its payload.
-    fn pending(&self, origin: Name, base: u64) -> Option<(u64, Message)> {
+    fn pending_message(&self, origin: Name, base: u64) -> Option<(u64, Message)> {
         let known = self.journal.window.get(&origin)?;
         let whole = known.pending(self.state.now, base)?;
         let digest = self.secret.hash(&whole.payload);
-        Some((digest, state::message(&known.author, whole)))
+        Some((digest, state::to_message(&known.author, whole)))
     }
 }

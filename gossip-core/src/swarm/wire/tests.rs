@@ -14,7 +14,7 @@ use crate::wire::{CHECK, ENVELOPE, Items, frames};
 use crate::{Instant, NodeId, Order};
 
 const SWARM: &str = "vectors";
-const LIFE: u32 = 0xa4a3_a2a1;
+const GENERATION: u32 = 0xa4a3_a2a1;
 const TOKEN: Token = Token(0x8877_6655_4433_2211);
 const SALT: u8 = 0x2a;
 const COOKIE: [u8; 4] = [0xb1, 0xb2, 0xb3, 0xb4];
@@ -26,21 +26,23 @@ macro_rules! vector {
 }
 
 fn alice() -> Author {
-    Author::new(NodeId(*b"alice's 16 bytes"), (0, LIFE), None)
+    Author::new(NodeId(*b"alice's 16 bytes"), (0, GENERATION), None)
 }
 
 fn bob() -> Author {
-    Author::new(NodeId(*b"bob, 16 bytes..."), (0, LIFE), None)
+    Author::new(NodeId(*b"bob, 16 bytes..."), (0, GENERATION), None)
 }
 
-fn bob_as_seen() -> Fingerprint {
+fn observed_bob() -> Fingerprint {
     Fingerprint::of(&"192.0.2.2:7946".parse::<SocketAddr>().unwrap())
 }
 
 /// Asserts that a body is written as the vector, and that the vector reads as `message`.
 fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, SocketAddr>) {
-    let is_signed =
-        matches!(message, Message::Copy(Parcel { signature: Some(_), .. }) | Message::Heads(_));
+    let is_signed = matches!(
+        message,
+        Message::Copy(CopyMessage { signature: Some(_), .. }) | Message::Heads(_)
+    );
     let (mark, sender) = (HashKey::of_swarm(SWARM, is_signed).mark(), name(alice().to_ref()).short);
     let bytes = check_written(vector, mark, sender, |writer| assert!(writer.put(kind, body)));
     let read = frames(&bytes).flatten().map(|(kind, body)| Message::read(kind, body).ok());
@@ -55,8 +57,8 @@ fn vector_ping() {
     let nat = NatInfo {
         is_leaf: true,
         is_hub: false,
-        is_contact: true,
-        seen: bob_as_seen(),
+        is_peer: true,
+        observed: observed_bob(),
         cookie: COOKIE,
     };
     check(vector!("ping_nat"), PING, &(ping, nat), Message::Ping(ping, Some(nat)));
@@ -70,8 +72,8 @@ fn vector_ack() {
     let nat = NatInfo {
         is_leaf: false,
         is_hub: true,
-        is_contact: false,
-        seen: bob_as_seen(),
+        is_peer: false,
+        observed: observed_bob(),
         cookie: COOKIE,
     };
     check(vector!("ack_nat"), ACK, &(ack, nat), Message::Ack(ack, Some(nat)));
@@ -84,7 +86,7 @@ fn vector_bye() {
 
 #[test]
 fn vector_referral_and_punch() {
-    let peer = Peer { name: name(bob().to_ref()), address: "192.0.2.2:7946".parse().unwrap() };
+    let peer = PeerInfo { name: name(bob().to_ref()), address: "192.0.2.2:7946".parse().unwrap() };
     check(vector!("referral"), REFERRAL, &peer, Message::Referral(peer.clone()));
     check(vector!("punch"), PUNCH, &peer, Message::Punch(peer.clone()));
 }
@@ -113,24 +115,27 @@ fn copy(author: &Author) -> MessageCopy<'static> {
 }
 
 /// Checks a copy as a member passes it on.
-fn check_copy(vector: &str, parcel: Parcel<'_>) {
-    let Parcel { token, level, to_ref, copy, signature } = parcel;
+fn check_copy(vector: &str, message: CopyMessage<'_>) {
+    let CopyMessage { token, level, author, copy, signature } = message;
     let signature = signature.copied().map(Into::into);
     let kept = Kept { hops: copy.hops - 1, signature, ..Kept::of(&copy, Instant::ORIGIN) };
     let body = (
         token,
         level,
-        author::write(to_ref),
+        author::to_wire(author),
         kept.signed_copy(copy.origin, Instant::ORIGIN, copy.part),
     );
-    check(vector, COPY, &body, Message::Copy(parcel));
+    check(vector, COPY, &body, Message::Copy(message));
 }
 
 #[test]
 fn vector_copy() {
     let bob = bob();
-    let (to_ref, copy) = (bob.to_ref(), copy(&bob));
-    check_copy(vector!("copy"), Parcel { token: TOKEN, level: 2, to_ref, copy, signature: None });
+    let (author, copy) = (bob.to_ref(), copy(&bob));
+    check_copy(
+        vector!("copy"),
+        CopyMessage { token: TOKEN, level: 2, author, copy, signature: None },
+    );
 }
 
 #[cfg(feature = "signed")]
@@ -146,7 +151,7 @@ fn vectors_of_signed_copy_and_head() {
     let local = Local::new(id).name(SWARM).signed(identity.certified(authority.certify(SWARM, id)));
     let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
     let proofs = member.proofs.unwrap();
-    let origin = Author::new(id, (0, LIFE), Some(&proofs));
+    let origin = Author::new(id, (0, GENERATION), Some(&proofs));
     let copy = MessageCopy {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
@@ -155,39 +160,42 @@ fn vectors_of_signed_copy_and_head() {
         ..copy(&origin)
     };
     let signature = author::sign(&proofs, &copy);
-    let (to_ref, signature) = (origin.to_ref(), Some(&*signature));
-    check_copy(vector!("signed_copy"), Parcel { token: TOKEN, level: 0, to_ref, copy, signature });
+    let (author, signature) = (origin.to_ref(), Some(&*signature));
+    check_copy(
+        vector!("signed_copy"),
+        CopyMessage { token: TOKEN, level: 0, author, copy, signature },
+    );
 
     let kept =
         Kept { signature: signature.copied().map(Into::into), ..Kept::of(&copy, Instant::ORIGIN) };
     let last = Aged { sequence: 300, surplus: 10, age: 1_500 };
     let old = Aged { sequence: 259, surplus: 2, age: 31_000 };
     let head =
-        Head { author: to_ref, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
+        Head { author: author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = JournalMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));
     let (copy, digest, signature) = head.signed(copy.origin).unwrap();
-    assert!(author::has_signed(to_ref, &proofs, &copy, digest, &signature));
+    assert!(author::has_signed(author, &proofs, &copy, digest, &signature));
 }
 
 #[test]
-fn vector_receipt() {
-    let (origin, tail) = (name(bob().to_ref()), Tail::default());
-    let copy_ack = CopyAck { echo: TOKEN, level: 2, origin, sequence: 300, tail };
+fn vector_copy_ack() {
+    let (origin, feedback) = (name(bob().to_ref()), AckFeedback::default());
+    let copy_ack = CopyAck { echo: TOKEN, level: 2, origin, sequence: 300, feedback };
     check(vector!("receipt"), COPY_ACK, &copy_ack, Message::CopyAck(copy_ack));
 }
 
 #[test]
-fn tail_of_a_receipt_ends_before_its_zeros() {
-    let tails = [
-        (Tail::default(), &[][..]),
-        (Tail { is_alone: true, ..Tail::default() }, &[1]),
-        (Tail { load: Load(0x85), ..Tail::default() }, &[0, 0x85]),
-        (Tail { earlier: [4, -1], ..Tail::default() }, &[0, 0, 8, 1]),
+fn ack_feedback_omits_trailing_zeros() {
+    let cases = [
+        (AckFeedback::default(), &[][..]),
+        (AckFeedback { cannot_forward: true, ..AckFeedback::default() }, &[1]),
+        (AckFeedback { load: Load(0x85), ..AckFeedback::default() }, &[0, 0x85]),
+        (AckFeedback { earlier: [4, -1], ..AckFeedback::default() }, &[0, 0, 8, 1]),
     ];
-    for (tail, bytes) in tails {
+    for (feedback, bytes) in cases {
         let copy_ack =
-            CopyAck { echo: TOKEN, level: 2, origin: name(bob().to_ref()), sequence: 9, tail };
+            CopyAck { echo: TOKEN, level: 2, origin: name(bob().to_ref()), sequence: 9, feedback };
         let body = postcard::to_extend(&copy_ack, alloc::vec::Vec::new()).unwrap();
         assert_eq!(body[8 + 1 + 8 + 1..], *bytes);
         assert_eq!(CopyAck::read(&body), Some(copy_ack));
@@ -254,11 +262,11 @@ fn fields_beyond_their_bounds_are_malformed() {
         ("upper byte of the count", vector!("have"), 18, 1),
         ("subtree", vector!("help"), 0, 95),
     ];
-    for (field, vector, place, max) in bounds {
+    for (field, vector, index, max) in bounds {
         let bytes = parse(vector);
         let (kind, body) = frames(&bytes[ENVELOPE..bytes.len() - CHECK]).next().unwrap().unwrap();
         for value in [max, max + 1] {
-            let body = [&body[..place], &[value], &body[place + 1..]].concat();
+            let body = [&body[..index], &[value], &body[index + 1..]].concat();
             assert_eq!(Message::<SocketAddr>::read(kind, &body).is_ok(), value == max, "{field}");
         }
     }

@@ -16,8 +16,8 @@ use crate::congestion::RecentAcks;
 use crate::swarm::Swarm;
 use crate::swarm::config::Config;
 use crate::swarm::event::Parting;
-use crate::swarm::messages::delegate::Pins;
-use crate::swarm::output::{Draft, Errand};
+use crate::swarm::messages::delegate::PinnedPeers;
+use crate::swarm::output::{Draft, PingKind};
 use crate::swarm::state::State;
 use crate::swarm::subtree::Name;
 use crate::util::rng::Rng;
@@ -25,57 +25,57 @@ use crate::{Address, Instant};
 
 /// Number of pings without an answer after which a contact is dropped. At 20 % loss that befalls a live one once in
 /// 3,500 probes.
-pub(super) const MAX_PINGS: u8 = 8;
+pub(super) const MAX_UNANSWERED_PINGS: u8 = 8;
 
 /// Number of rounds for which a member is active after its start, a new head, or a change among its peers.
-const ALERT_ROUNDS: u8 = 16;
+const ACTIVE_ROUNDS: u8 = 16;
 
 /// Number of contacts that an idle public member pings within a `keep_alive` at most.
-const IDLE_PINGS: u32 = 5;
+const MAX_IDLE_PINGS: u32 = 5;
 
 /// The rounds between two calls to contacts that may have missed a message that is still kept.
-const EAGER_RECONNECT: u32 = 4;
+const EAGER_RECONNECT_ROUNDS: u32 = 4;
 
 /// Number of lost contacts that a member calls, and for how long.
 const MAX_LOST: usize = 8;
-const MOURNING: Duration = Duration::from_secs(24 * 3_600);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 /// Number of messages for which the outbox of an idle member has room.
-const IDLE_OUTBOX: usize = 8;
+const IDLE_OUTBOX_CAPACITY: usize = 8;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Upkeep<A> {
+pub(crate) struct Maintenance<A> {
     pub(crate) next_round: Instant,
     next_reconnect: Instant,
     last_reconnect: Instant,
     /// When a datagram last came from a contact.
     pub(crate) last_heard: Instant,
     /// When an idle member next checks a contact that needs no keep-alive.
-    next_check: Instant,
+    next_idle_ping: Instant,
     /// The number of rounds for which the member is active in any case.
-    alert_rounds: u8,
+    active_rounds: u8,
     /// The sum of the heads in the last round. A change is passed on even if no message is kept.
-    sum: u64,
+    heads_sum: u64,
     /// The last addresses that fell silent, the latest first, each with the time at which it did.
     lost: Vec<(A, Instant)>,
 }
 
-impl<A: Address> Upkeep<A> {
+impl<A: Address> Maintenance<A> {
     pub(crate) fn new(now: Instant, config: &Config, rng: &mut Rng) -> Self {
         Self {
             next_round: now + rng.within(config.ping_interval),
             next_reconnect: now + rng.within(config.reconnect_interval),
             last_reconnect: now,
             last_heard: now,
-            next_check: now,
-            alert_rounds: ALERT_ROUNDS,
-            sum: 0,
+            next_idle_ping: now,
+            active_rounds: ACTIVE_ROUNDS,
+            heads_sum: 0,
             lost: Vec::new(),
         }
     }
 
-    pub(super) fn alert(&mut self) {
-        self.alert_rounds = ALERT_ROUNDS;
+    pub(super) fn stay_active(&mut self) {
+        self.active_rounds = ACTIVE_ROUNDS;
     }
 
     pub(super) fn on_lost(&mut self, now: Instant, address: A) {
@@ -87,7 +87,7 @@ impl<A: Address> Upkeep<A> {
     /// pings at the active rate find the other side sooner.
     pub(super) fn on_new_peer(&mut self) {
         if !self.lost.is_empty() {
-            self.alert();
+            self.stay_active();
         }
     }
 
@@ -98,17 +98,17 @@ impl<A: Address> Upkeep<A> {
 
 impl<A: Address> Swarm<A> {
     /// Does a round, if one is due.
-    pub(crate) fn keep_up(&mut self) {
+    pub(crate) fn run_maintenance(&mut self) {
         let now = self.state.now;
-        if self.upkeep.next_round > now {
+        if self.maintenance.next_round > now {
             return;
         }
         let interval = self.state.config.ping_interval;
-        let due = core::mem::replace(&mut self.upkeep.next_round, now + interval);
-        self.upkeep.alert_rounds = self.upkeep.alert_rounds.saturating_sub(1);
-        let sum = self.journal.window.sum;
-        if core::mem::replace(&mut self.upkeep.sum, sum) != sum {
-            self.upkeep.alert();
+        let due = core::mem::replace(&mut self.maintenance.next_round, now + interval);
+        self.maintenance.active_rounds = self.maintenance.active_rounds.saturating_sub(1);
+        let heads_sum = self.journal.window.sum;
+        if core::mem::replace(&mut self.maintenance.heads_sum, heads_sum) != heads_sum {
+            self.maintenance.stay_active();
         }
         self.bans.expire(now);
         self.sender.sweep(now, self.journal.window.time);
@@ -117,15 +117,15 @@ impl<A: Address> Swarm<A> {
             self.free_memory();
         }
         self.drop_silent();
-        if now >= due + interval * MAX_PINGS.into() {
+        if now >= due + interval * MAX_UNANSWERED_PINGS.into() {
             // This member was suspended for long enough to be dropped, and may be elsewhere by now.
-            self.revalidate();
+            self.revalidate_peers();
         } else {
-            self.ping_contacts();
+            self.ping_peers();
         }
-        self.review_nat();
-        self.find_patience();
-        self.search();
+        self.update_nat();
+        self.update_ack_timeout();
+        self.discover_peers();
         self.reconnect();
     }
 
@@ -133,132 +133,138 @@ impl<A: Address> Swarm<A> {
     pub(super) fn is_active(&self) -> bool {
         !self.journal.window.is_empty()
             || self.journal.wants.next().is_some()
-            || self.upkeep.alert_rounds > 0
-            || self.search.restless > 0
+            || self.maintenance.active_rounds > 0
+            || self.discovery.eager_rounds > 0
     }
 
     /// Gives back what the last burst has taken.
     fn free_memory(&mut self) {
-        self.outbox.shrink_to(IDLE_OUTBOX);
+        self.outbox.shrink_to(IDLE_OUTBOX_CAPACITY);
         self.state.events.shrink();
         self.journal.window.shrink();
-        (self.pins, self.acks) = (Pins::new(), RecentAcks::new());
-        self.checks.shrink();
+        (self.pinned_peers, self.acks) = (PinnedPeers::new(), RecentAcks::new());
+        self.announcements.shrink();
         self.peer_rates.retain(|_, rate| rate.ready_at(Duration::ZERO) > self.state.now);
         self.peer_rates.shrink_to_fit();
         self.journal.wants.shrink();
     }
 
     fn drop_silent(&mut self) {
-        while let Some(silent) = self.table.all().iter().find(|contact| contact.pings >= MAX_PINGS)
+        while let Some(silent) =
+            self.table.all().iter().find(|peer| peer.unanswered_pings >= MAX_UNANSWERED_PINGS)
         {
             self.state.stats.contacts.lost += 1;
-            self.part(silent.name, Parting::Silent);
+            self.remove_peer(silent.name, Parting::Silent);
         }
     }
 
     /// Pings the contacts that owe an answer or need a keep-alive, and perhaps the one that has been quiet for longest.
-    fn ping_contacts(&mut self) {
+    fn ping_peers(&mut self) {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
-        let silent = self.table.tree().iter().filter(|contact| contact.is_silent()).count();
+        let silent = self.table.tree().iter().filter(|peer| peer.is_silent()).count();
         if silent > 0 {
-            self.upkeep.alert();
+            self.maintenance.stay_active();
         }
         // Where several fall silent together, many more are gone.
-        let is_alarmed = silent >= 3;
-        for place in 0..self.table.all().len() {
-            let contact = &mut self.table.all_mut()[place];
-            contact.quiet_rounds = contact.quiet_rounds.saturating_add(1);
-            let contact = &self.table.all()[place];
+        let is_mass_failure = silent >= 3;
+        for index in 0..self.table.all().len() {
+            let peer = &mut self.table.all_mut()[index];
+            peer.idle_rounds = peer.idle_rounds.saturating_add(1);
+            let peer = &self.table.all()[index];
             // A leaf sends keep-alives itself.
-            let is_doubted = is_alarmed && contact.quiet_rounds > (2 * MAX_PINGS).into()
-                || contact.is_leaf()
-                    && ping_interval * contact.quiet_rounds.into() > 2 * keep_alive;
-            if contact.pings > 0 || contact.missed_copies > 0 || contact.is_stale || is_doubted {
-                self.ping(place, Errand::Probe);
-            } else if self.is_overdue(contact) && !self.nat.is_public_to(contact) {
-                let errand = self.next_errand();
-                self.ping(place, errand);
+            let is_suspect = is_mass_failure
+                && peer.idle_rounds > (2 * MAX_UNANSWERED_PINGS).into()
+                || peer.is_leaf() && ping_interval * peer.idle_rounds.into() > 2 * keep_alive;
+            if peer.unanswered_pings > 0 || peer.missed_copies > 0 || peer.is_stale || is_suspect {
+                self.ping(index, PingKind::Probe);
+            } else if self.needs_keep_alive(peer) && !self.nat.is_public_to(peer) {
+                let kind = self.next_ping_kind();
+                self.ping(index, kind);
             }
         }
-        let Some((place, quietest)) = self.quietest(|_| true) else { return };
-        let (now, is_active, is_hub) = (self.state.now, self.is_active(), quietest.is_hub());
-        if is_active || self.is_overdue(quietest) && self.upkeep.next_check <= now {
-            self.upkeep.next_check = now + keep_alive / IDLE_PINGS;
-            let errand = self.next_errand();
-            self.ping(place, errand);
+        let Some((index, longest_idle)) = self.longest_idle(|_| true) else { return };
+        let (now, is_active, is_hub) = (self.state.now, self.is_active(), longest_idle.is_hub());
+        if is_active
+            || self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now
+        {
+            self.maintenance.next_idle_ping = now + keep_alive / MAX_IDLE_PINGS;
+            let kind = self.next_ping_kind();
+            self.ping(index, kind);
         }
         // A member that hears nothing may have a new address, which gets through no NAT.
-        let is_deaf = self.upkeep.last_heard + ping_interval / 2 < now;
+        let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
         if is_active
-            && is_deaf
+            && hears_nothing
             && !is_hub
-            && let Some((place, _)) = self.quietest(Contact::is_hub)
+            && let Some((index, _)) = self.longest_idle(Contact::is_hub)
         {
-            self.ping(place, Errand::Probe);
+            self.ping(index, PingKind::Probe);
         }
     }
 
     /// Returns, with its place, the contact of some kind that owes no answer and has been quiet for longest.
-    fn quietest(&self, is_of_kind: impl Fn(&Contact<A>) -> bool) -> Option<(usize, &Contact<A>)> {
-        let contacts = self.table.all().iter().enumerate();
-        let candidates = contacts.filter(|(_, contact)| contact.pings == 0 && is_of_kind(contact));
-        candidates.max_by_key(|(_, contact)| contact.quiet_rounds)
+    fn longest_idle(
+        &self,
+        predicate: impl Fn(&Contact<A>) -> bool,
+    ) -> Option<(usize, &Contact<A>)> {
+        let peers = self.table.all().iter().enumerate();
+        let candidates = peers.filter(|(_, peer)| peer.unanswered_pings == 0 && predicate(peer));
+        candidates.max_by_key(|(_, peer)| peer.idle_rounds)
     }
 
     /// Returns whether a contact has been quiet for a `keep_alive`. One of the two is early, so that their pings do not
     /// cross.
-    fn is_overdue(&self, contact: &Contact<A>) -> bool {
+    fn needs_keep_alive(&self, peer: &Contact<A>) -> bool {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
-        let lead = keep_alive / 16 * u32::from(self.name.position() < contact.position());
-        ping_interval * contact.quiet_rounds.into() + lead >= keep_alive
+        let lead = keep_alive / 16 * u32::from(self.name.position() < peer.position());
+        ping_interval * peer.idle_rounds.into() + lead >= keep_alive
     }
 
     /// Pings a contact between two rounds. Only rounds bring it closer to being dropped.
-    pub(super) fn ping_out_of_turn(&mut self, place: usize, errand: Errand) {
-        let contact = &mut self.table.all_mut()[place];
-        contact.pings = contact.pings.saturating_sub(1);
-        self.ping(place, errand);
+    pub(super) fn ping_now(&mut self, index: usize, kind: PingKind) {
+        let peer = &mut self.table.all_mut()[index];
+        peer.unanswered_pings = peer.unanswered_pings.saturating_sub(1);
+        self.ping(index, kind);
     }
 
-    fn ping(&mut self, place: usize, errand: Errand) {
-        let contact = &mut self.table.all_mut()[place];
-        contact.pings = contact.pings.saturating_add(1);
-        let peer = contact.peer();
-        self.send_to(peer, Draft::Ping(errand));
+    fn ping(&mut self, index: usize, kind: PingKind) {
+        let peer = &mut self.table.all_mut()[index];
+        peer.unanswered_pings = peer.unanswered_pings.saturating_add(1);
+        let to = peer.info();
+        self.send_to(to, Draft::Ping(kind));
     }
 
     /// Notes the round trip to a contact. A newcomer does not wait for its next round to go by it.
-    pub(crate) fn measure(&mut self, name: Name, round_trip: Duration) {
-        if let Some(contact) = self.table.get_mut(name) {
-            contact.on_round_trip(round_trip);
+    pub(crate) fn record_rtt(&mut self, name: Name, rtt: Duration) {
+        if let Some(peer) = self.table.get_mut(name) {
+            peer.on_rtt_sample(rtt);
         }
         if self.table.all().len() <= WANTED {
-            self.find_patience();
+            self.update_ack_timeout();
         }
     }
 
     /// Takes the median of a sample of the contacts.
-    fn find_patience(&mut self) {
+    fn update_ack_timeout(&mut self) {
         const SAMPLE: usize = 16;
         let sample = self.table.all().iter().step_by(self.table.all().len() / SAMPLE + 1);
-        let mut waits: SmallVec<[Duration; SAMPLE]> = sample.map(Contact::patience).collect();
-        waits.sort_unstable();
-        if let Some(median) = waits.get(waits.len() / 2) {
-            self.state.patience = *median;
+        let mut timeouts: SmallVec<[Duration; SAMPLE]> = sample.map(Contact::ack_timeout).collect();
+        timeouts.sort_unstable();
+        if let Some(median) = timeouts.get(timeouts.len() / 2) {
+            self.state.ack_timeout = *median;
         }
     }
 
     /// Begins a walk at one of the lost contacts, which may be in the other part of a split swarm.
     fn reconnect(&mut self) {
         let State { now, ref config, .. } = self.state;
-        let Upkeep { lost, next_reconnect, last_reconnect, .. } = &mut self.upkeep;
+        let Maintenance { lost, next_reconnect, last_reconnect, .. } = &mut self.maintenance;
         let mut candidates = 0;
         if *next_reconnect <= now {
             *next_reconnect = now + config.reconnect_interval;
-            lost.retain(|(_, since)| now < *since + MOURNING);
+            lost.retain(|(_, since)| now < *since + RECONNECT_TIMEOUT);
             candidates = lost.len();
-        } else if *last_reconnect + config.ping_interval * EAGER_RECONNECT <= now
+        } else if *last_reconnect + config.ping_interval * EAGER_RECONNECT_ROUNDS <= now
             && !self.journal.window.is_empty()
         {
             // An idle member does not notice a short outage, or that it was dropped.

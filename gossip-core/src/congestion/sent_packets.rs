@@ -13,19 +13,19 @@ pub(super) struct Sent<T> {
     pub(super) at: Instant,
 }
 
-/// Finds a packet in its [`Flight`].
+/// Finds a packet in its [`SentPackets`].
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place(u32);
+pub(super) struct Slot(u32);
 
 #[derive(Clone, Debug)]
-pub(super) struct Flight<T> {
+pub(super) struct SentPackets<T> {
     /// A packet leaves a `None` if it is acknowledged before earlier ones. The first entry is never one.
     sent: VecDeque<Option<Sent<T>>>,
     /// The place of the first entry. Places count on from there.
     first: u32,
 }
 
-impl<T> Flight<T> {
+impl<T> SentPackets<T> {
     pub(super) const fn new() -> Self {
         Self { sent: VecDeque::new(), first: 0 }
     }
@@ -35,17 +35,17 @@ impl<T> Flight<T> {
         self.sent.len()
     }
 
-    pub(super) fn oldest(&self) -> Option<(Place, &Sent<T>)> {
-        Some((Place(self.first), self.sent.front()?.as_ref()?))
+    pub(super) fn oldest(&self) -> Option<(Slot, &Sent<T>)> {
+        Some((Slot(self.first), self.sent.front()?.as_ref()?))
     }
 
-    pub(super) fn push(&mut self, sent: Sent<T>) -> Place {
+    pub(super) fn push(&mut self, sent: Sent<T>) -> Slot {
         self.sent.push_back(Some(sent));
-        Place(self.first.wrapping_add(self.sent.len() as u32 - 1))
+        Slot(self.first.wrapping_add(self.sent.len() as u32 - 1))
     }
 
-    pub(super) fn remove(&mut self, Place(place): Place) -> Option<Sent<T>> {
-        let sent = self.sent.get_mut(place.wrapping_sub(self.first) as usize)?.take();
+    pub(super) fn remove(&mut self, Slot(slot): Slot) -> Option<Sent<T>> {
+        let sent = self.sent.get_mut(slot.wrapping_sub(self.first) as usize)?.take();
         while self.sent.front().is_some_and(Option::is_none) {
             self.sent.pop_front();
             self.first = self.first.wrapping_add(1);

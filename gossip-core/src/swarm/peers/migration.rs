@@ -4,17 +4,17 @@
 //! address, and it stays a contact: that takes one and a half RTTs, as the migration of a QUIC connection does.
 
 use super::contact::NatState;
-use super::upkeep::MAX_PINGS;
+use super::maintenance::MAX_UNANSWERED_PINGS;
 use crate::id::ShortId;
 use crate::swarm::Swarm;
 use crate::swarm::event::{ContactEvent, Event, Parting};
-use crate::swarm::output::{Draft, Errand};
+use crate::swarm::output::{Draft, PingKind};
 use crate::swarm::subtree::Name;
-use crate::swarm::wire::{NatInfo, Peer};
+use crate::swarm::wire::{NatInfo, PeerInfo};
 use crate::{Address, Instant};
 
 /// Bytes of a datagram with a ping to a stranger, at most.
-const PING_BYTES: usize = 96;
+const MAX_CHALLENGE_BYTES: usize = 96;
 
 impl<A: Address> Swarm<A> {
     /// Tells this member that its address may have changed, as from Wi-Fi to a mobile network. It pings its peers at
@@ -23,71 +23,72 @@ impl<A: Address> Swarm<A> {
     /// Without this hint it finds out by its next ping: within a second or so while it keeps messages, and within a
     /// [`keep_alive`](crate::swarm::Config::keep_alive) while the swarm is idle.
     pub fn network_changed(&mut self, now: Instant) {
-        self.advance(now);
+        self.advance_clock(now);
         if !self.is_stopped() {
-            self.revalidate();
-            self.walk();
+            self.revalidate_peers();
+            self.start_walk();
         }
     }
 
     /// Pings all contacts in the tree. Those behind a NAT will not answer at a new address, so it asks the others for
     /// referrals to them, which lead to hole punching.
-    pub(super) fn revalidate(&mut self) {
-        let rounds = self.state.config.ping_interval * (2 * MAX_PINGS).into();
+    pub(super) fn revalidate_peers(&mut self) {
+        let rounds = self.state.config.ping_interval * (2 * MAX_UNANSWERED_PINGS).into();
         (self.nat.next_revalidation, self.nat.dropped_by) = (self.state.now + rounds, None);
-        self.nat.ask_anew();
+        self.nat.restart_detection();
         self.attempts.reset();
-        self.upkeep.alert();
-        self.restart_search();
-        for place in 0..self.table.tree().len() {
-            let contact = &mut self.table.all_mut()[place];
+        self.maintenance.stay_active();
+        self.restart_discovery();
+        for index in 0..self.table.tree().len() {
+            let peer = &mut self.table.all_mut()[index];
             // Pings from an address that has gone do not count against it.
-            if !core::mem::replace(&mut contact.is_stale, true) {
-                contact.pings = 0;
+            if !core::mem::replace(&mut peer.is_stale, true) {
+                peer.unanswered_pings = 0;
             }
-            self.ping_out_of_turn(place, Errand::Search);
+            self.ping_now(index, PingKind::Discover);
         }
     }
 
     /// Notes what a ping or a valid ack of a contact says about NAT.
     pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
-        let Some(contact) = self.table.get_mut(name) else { return };
-        let (known, was_stale) = (contact.nat, core::mem::take(&mut contact.is_stale));
-        let (could_drop, is_leaf) = (contact.quiet_rounds >= MAX_PINGS.into(), contact.is_leaf());
-        contact.on_exchange();
-        if let Some(nat @ NatInfo { is_hub, seen, .. }) = nat {
+        let Some(peer) = self.table.get_mut(name) else { return };
+        let (known, was_stale) = (peer.nat, core::mem::take(&mut peer.is_stale));
+        let (could_drop, is_leaf) =
+            (peer.idle_rounds >= MAX_UNANSWERED_PINGS.into(), peer.is_leaf());
+        peer.on_exchange();
+        if let Some(nat @ NatInfo { is_hub, observed, .. }) = nat {
             // Anybody can forge the source of a ping.
             let cookie = if is_ack { Some(nat.cookie) } else { known.map(|known| known.cookie) };
-            contact.nat = cookie.map(|cookie| NatState { is_hub, seen, cookie });
-            let has_moved = known.is_some_and(|known| known.seen != seen);
+            peer.nat = cookie.map(|cookie| NatState { is_hub, observed, cookie });
+            let has_moved = known.is_some_and(|known| known.observed != observed);
             if has_moved {
                 self.sender.on_new_route(name);
             }
             // A contact whose ping arrives has dropped this member for reasons of its own.
-            let is_dropped = is_ack && could_drop && !nat.is_contact;
+            let is_dropped = is_ack && could_drop && !nat.is_peer;
             if (has_moved || is_dropped) && !is_leaf {
-                self.on_trouble(name, was_stale, has_moved);
+                self.on_dropped_or_moved(name, was_stale, has_moved);
             }
         }
         self.update_leaf_status(false);
     }
 
     /// Handles a contact that has dropped this member, or sees that it `has_moved`.
-    fn on_trouble(&mut self, name: Name, was_stale: bool, has_moved: bool) {
+    fn on_dropped_or_moved(&mut self, name: Name, was_stale: bool, has_moved: bool) {
         if !was_stale && self.nat.next_revalidation <= self.state.now {
-            self.revalidate();
+            self.revalidate_peers();
             self.nat.dropped_by = (!has_moved).then_some(name);
         } else if !has_moved && self.nat.dropped_by.take_if(|first| *first != name).is_some() {
-            self.nat.doubt(self.state.now);
+            self.nat.revoke_public_address(self.state.now);
         }
     }
 
     /// Moves a contact to the address from which it has sent a valid ack, if that has its cookie.
-    pub(super) fn migrate(&mut self, peer: &Peer<A>, nat: Option<NatInfo>) {
-        let Some(contact) = self.table.get_mut(peer.name).filter(|it| it.is_proven_by(nat)) else {
+    pub(super) fn migrate(&mut self, peer: &PeerInfo<A>, nat: Option<NatInfo>) {
+        let Some(known) = self.table.get_mut(peer.name).filter(|it| it.matches_cookie(nat)) else {
             return;
         };
-        let address = contact.move_to(peer.address.clone());
+        let address = known.move_to(peer.address.clone());
         self.state.stats.contacts.moved += 1;
         self.state.emit(Event::Contact(ContactEvent::Down { address, why: Parting::Moved }));
         self.state.emit(Event::Contact(ContactEvent::Up { address: peer.address.clone() }));
@@ -96,16 +97,16 @@ impl<A: Address> Swarm<A> {
 
     /// Pings a stranger that has sent something else than a ping in the name of a contact, if that earns so many
     /// bytes. The contact may not know that it has moved.
-    pub(crate) fn challenge(&mut self, short: ShortId, address: A, allowance: usize) {
-        if allowance >= PING_BYTES
-            && self.may_meet(&address)
-            && let Some(contact) = self.table.sender(short, None)
-            && contact.nat.is_some()
-            && contact.pings == 0
+    pub(crate) fn challenge_address(&mut self, short: ShortId, address: A, reply_budget: usize) {
+        if reply_budget >= MAX_CHALLENGE_BYTES
+            && self.is_allowed_address(&address)
+            && let Some(peer) = self.table.find_sender(short, None)
+            && peer.nat.is_some()
+            && peer.unanswered_pings == 0
         {
-            contact.pings = 1;
-            let name = contact.name;
-            self.send_to(Peer { name, address }, Draft::Ping(Errand::Probe));
+            peer.unanswered_pings = 1;
+            let name = peer.name;
+            self.send_to(PeerInfo { name, address }, Draft::Ping(PingKind::Probe));
         }
     }
 }

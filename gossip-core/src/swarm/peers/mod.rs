@@ -6,10 +6,10 @@
 pub(super) mod attempts;
 pub(super) mod bans;
 pub(super) mod contact;
+pub(super) mod discovery;
 mod handshake;
+pub(super) mod maintenance;
 mod migration;
 pub(super) mod nat;
 mod referrals;
-pub(super) mod search;
 pub(super) mod table;
-pub(super) mod upkeep;

@@ -9,7 +9,7 @@ use super::contact::{Contact, Role};
 use crate::Address;
 use crate::id::ShortId;
 use crate::swarm::subtree::{Name, Subtree};
-use crate::swarm::wire::{Interest, Peer};
+use crate::swarm::wire::{Interest, PeerInfo};
 use crate::util::rng::Rng;
 
 /// Numbers of contacts in a subtree that a member needs, wants and accepts.
@@ -21,66 +21,66 @@ const ACCEPTED: usize = 6;
 pub(super) const HUBS: usize = 3;
 
 /// Number of contacts in a subtree that may share a subnet, where there are others.
-const PER_SUBNET: usize = 2;
+const MAX_PER_SUBNET: usize = 2;
 
 /// Number of guests in a subtree. The only member of a subtree is needed by all in the next one, which has this many
 /// less than once in a million.
-const MAX_GUESTS: usize = 24;
+const MAX_OVERFLOW: usize = 24;
 
 /// Number of contacts in the tree from which on a member takes no guest.
-const CROWDED: usize = 256;
+const OVERFLOW_CUTOFF: usize = 256;
 
 /// Number of contacts by which the memory grows.
-const STEP: usize = 4;
+const GROWTH_STEP: usize = 4;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Table<A> {
+pub(crate) struct RoutingTable<A> {
     own: Name,
     /// Whether this member is a leaf. Then its contacts in the tree are its hubs.
     pub(crate) is_leaf: bool,
     /// The rounds for which a leaf still trades its hubs for closer ones.
-    pub(super) choosing_rounds: u8,
+    pub(super) hub_selection_rounds: u8,
     max_leaves: usize,
     /// Those in the tree by position, and then the leaves by position.
-    contacts: Vec<Contact<A>>,
+    peers: Vec<Contact<A>>,
     in_tree: usize,
 }
 
-impl<A: Address> Table<A> {
+impl<A: Address> RoutingTable<A> {
     pub(crate) fn new(own: Name, max_leaves: usize) -> Self {
         Self {
             own,
             is_leaf: false,
-            choosing_rounds: 0,
+            hub_selection_rounds: 0,
             max_leaves,
-            contacts: Vec::new(),
+            peers: Vec::new(),
             in_tree: 0,
         }
     }
 
     pub(crate) fn all(&self) -> &[Contact<A>] {
-        &self.contacts
+        &self.peers
     }
 
     pub(super) fn all_mut(&mut self) -> &mut [Contact<A>] {
-        &mut self.contacts
+        &mut self.peers
     }
 
     /// Returns the contacts that take duties.
     pub(crate) fn tree(&self) -> &[Contact<A>] {
-        &self.contacts[..self.in_tree]
+        &self.peers[..self.in_tree]
     }
 
     pub(crate) fn leaves(&self) -> &[Contact<A>] {
-        &self.contacts[self.in_tree..]
+        &self.peers[self.in_tree..]
     }
 
     pub(crate) fn by_position(&self) -> impl ExactSizeIterator<Item = &Contact<A>> {
         let mut parts = [self.tree(), self.leaves()];
-        (0..self.contacts.len()).map(move |_| {
+        (0..self.peers.len()).map(move |_| {
             let rests = parts.iter_mut().filter(|part| !part.is_empty());
             let next = rests.min_by_key(|part| part[0].position());
-            next.and_then(|part| part.split_off_first()).expect("the parts hold all contacts")
+            next.and_then(|part| part.split_off_first()).expect("the parts hold all peers")
         })
     }
 
@@ -88,62 +88,63 @@ impl<A: Address> Table<A> {
     fn find(
         &self,
         span: RangeInclusive<u64>,
-        is_right: impl Fn(&Contact<A>) -> bool,
+        predicate: impl Fn(&Contact<A>) -> bool,
     ) -> Option<usize> {
         [(0, self.tree()), (self.in_tree, self.leaves())].into_iter().find_map(|(start, part)| {
-            let first = part.partition_point(|contact| contact.position() < *span.start());
+            let first = part.partition_point(|peer| peer.position() < *span.start());
             let mut within = part[first..].iter().take_while(|it| it.position() <= *span.end());
-            Some(start + first + within.position(&is_right)?)
+            Some(start + first + within.position(&predicate)?)
         })
     }
 
-    fn place(&self, name: Name) -> Option<usize> {
+    fn index_of(&self, name: Name) -> Option<usize> {
         self.find(name.position()..=name.position(), |_| true)
     }
 
     pub(crate) fn get(&self, name: Name) -> Option<&Contact<A>> {
-        self.place(name).map(|place| &self.contacts[place])
+        self.index_of(name).map(|index| &self.peers[index])
     }
 
     pub(crate) fn get_mut(&mut self, name: Name) -> Option<&mut Contact<A>> {
-        self.place(name).map(|place| &mut self.contacts[place])
+        self.index_of(name).map(|index| &mut self.peers[index])
     }
 
     /// Returns the name of the contact at an address.
-    pub(super) fn at(&self, address: &A) -> Option<Name> {
-        self.contacts
-            .iter()
-            .find(|contact| contact.address() == address)
-            .map(|contact| contact.name)
+    pub(super) fn name_at(&self, address: &A) -> Option<Name> {
+        self.peers.iter().find(|peer| peer.address() == address).map(|peer| peer.name)
     }
 
     /// Returns a contact with the short id of a datagram: the one at an address, or any.
-    pub(crate) fn sender(&mut self, short: ShortId, at: Option<&A>) -> Option<&mut Contact<A>> {
+    pub(crate) fn find_sender(
+        &mut self,
+        short: ShortId,
+        at: Option<&A>,
+    ) -> Option<&mut Contact<A>> {
         let [first, last] =
             [0, u32::MAX].map(|generation_tag| Name { short, generation_tag }.position());
-        let place = self.find(first..=last, |it| at.is_none_or(|at| it.address() == at))?;
-        Some(&mut self.contacts[place])
+        let index = self.find(first..=last, |it| at.is_none_or(|at| it.address() == at))?;
+        Some(&mut self.peers[index])
     }
 
-    fn between(&self, span: RangeInclusive<u64>) -> &[Contact<A>] {
-        let first = self.tree().partition_point(|contact| contact.position() < *span.start());
+    fn in_span(&self, span: RangeInclusive<u64>) -> &[Contact<A>] {
+        let first = self.tree().partition_point(|peer| peer.position() < *span.start());
         let rest = &self.tree()[first..];
-        &rest[..rest.partition_point(|contact| contact.position() <= *span.end())]
+        &rest[..rest.partition_point(|peer| peer.position() <= *span.end())]
     }
 
-    pub(crate) fn within(&self, subtree: Subtree) -> &[Contact<A>] {
-        self.between(self.own.span(subtree))
+    pub(crate) fn in_subtree(&self, subtree: Subtree) -> &[Contact<A>] {
+        self.in_span(self.own.span(subtree))
     }
 
     /// Returns the contacts in all subtrees from a level on.
     pub(crate) fn below(&self, level: u8) -> &[Contact<A>] {
-        self.between(self.own.below(level))
+        self.in_span(self.own.below(level))
     }
 
     /// Returns the subtrees with contacts from a level on, the largest first.
     pub(crate) fn subtrees(&self, level: u8) -> impl Iterator<Item = Subtree> + use<A> {
-        let bit = |contact: &Contact<A>| 1 << self.own.subtree_of(contact.name).0;
-        let mut rest = self.below(level).iter().fold(0_u128, |set, contact| set | bit(contact));
+        let bit = |peer: &Contact<A>| 1 << self.own.subtree_of(peer.name).0;
+        let mut rest = self.below(level).iter().fold(0_u128, |set, peer| set | bit(peer));
         core::iter::from_fn(move || {
             let first = Subtree(rest.trailing_zeros() as u8);
             rest &= rest.checked_sub(1)?;
@@ -152,12 +153,10 @@ impl<A: Address> Table<A> {
     }
 
     /// Returns the set of subtrees with at least so many contacts that are neither silent nor stale.
-    pub(super) fn filled(&self, least: usize) -> u64 {
+    pub(super) fn filled_subtrees(&self, least: usize) -> u64 {
         let (mut filled, mut last, mut count) = (0, Subtree::ALL, 0);
-        for contact in
-            self.tree().iter().filter(|contact| !contact.is_silent() && !contact.is_stale)
-        {
-            let subtree = self.own.subtree_of(contact.name);
+        for peer in self.tree().iter().filter(|peer| !peer.is_silent() && !peer.is_stale) {
+            let subtree = self.own.subtree_of(peer.name);
             (last, count) = (subtree, if subtree == last { count + 1 } else { 1 });
             filled |= if count == least { subtree.bit() } else { 0 };
         }
@@ -165,15 +164,15 @@ impl<A: Address> Table<A> {
     }
 
     /// Returns a random contact from a level on: one that owes no answer, if there is any.
-    pub(crate) fn draw(&self, rng: &mut Rng, level: u8) -> Option<Name> {
-        let contacts = self.below(level);
-        let (before, behind) = contacts.split_at(rng.below(contacts.len()));
-        let reliable = behind.iter().chain(before).find(|contact| contact.debts() == 0);
-        reliable.or(behind.first()).map(|contact| contact.name)
+    pub(crate) fn choose_random(&self, rng: &mut Rng, level: u8) -> Option<Name> {
+        let peers = self.below(level);
+        let (before, after) = peers.split_at(rng.below(peers.len()));
+        let reliable = after.iter().chain(before).find(|peer| peer.missed_acks() == 0);
+        reliable.or(after.first()).map(|peer| peer.name)
     }
 
     /// Returns the hub that pushes messages to this member, if it is a leaf: its closest relative that answers.
-    pub(super) fn primary(&self) -> Option<Name> {
+    pub(super) fn primary_hub(&self) -> Option<Name> {
         let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         hubs.map(|hub| hub.name).min_by_key(|hub| self.own.distance(*hub))
     }
@@ -183,7 +182,7 @@ impl<A: Address> Table<A> {
     }
 
     /// Returns how much this member wants another one, which may be a leaf.
-    pub(super) fn interest(&self, peer: &Peer<A>, is_leaf: bool) -> Interest {
+    pub(super) fn interest(&self, peer: &PeerInfo<A>, is_leaf: bool) -> Interest {
         match (is_leaf, self.is_leaf) {
             (true, _) => self.interest_in_leaf(peer.name),
             (false, true) => self.interest_in_hub(peer),
@@ -209,13 +208,13 @@ impl<A: Address> Table<A> {
 
     /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free
     /// places.
-    fn interest_in_hub(&self, peer: &Peer<A>) -> Interest {
+    fn interest_in_hub(&self, peer: &PeerInfo<A>) -> Interest {
         let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         let distance = self.own.distance(peer.name);
         let closer = hubs.clone().filter(|hub| self.own.distance(hub.name) < distance);
-        let is_late = self.choosing_rounds == 0 && self.get(peer.name).is_none();
-        match count_rivals(closer, &peer.address, HUBS) {
-            _ if is_late && count_rivals(hubs, &peer.address, HUBS) >= HUBS => Interest::Refuses,
+        let is_late = self.hub_selection_rounds == 0 && self.get(peer.name).is_none();
+        match count_competing(closer, &peer.address, HUBS) {
+            _ if is_late && count_competing(hubs, &peer.address, HUBS) >= HUBS => Interest::Refuses,
             0 => Interest::Needs,
             1..HUBS => Interest::Wants,
             _ => Interest::Refuses,
@@ -223,57 +222,57 @@ impl<A: Address> Table<A> {
     }
 
     /// Goes by the other contacts in the subtree.
-    fn interest_in_tree(&self, peer: &Peer<A>) -> Interest {
-        let others = self.within(self.own.subtree_of(peer.name)).iter();
-        let others = others.filter(|contact| contact.name != peer.name);
-        let guests = others.clone().filter(|contact| contact.role == Role::Guest).count();
-        let regulars = others.filter(|contact| contact.role == Role::Regular);
-        match count_rivals(regulars, &peer.address, WANTED) {
+    fn interest_in_tree(&self, peer: &PeerInfo<A>) -> Interest {
+        let others = self.in_subtree(self.own.subtree_of(peer.name)).iter();
+        let others = others.filter(|other| other.name != peer.name);
+        let overflow = others.clone().filter(|peer| peer.role == Role::Overflow).count();
+        let regulars = others.filter(|peer| peer.role == Role::Regular);
+        match count_competing(regulars, &peer.address, WANTED) {
             ..NEEDED => Interest::Needs,
             NEEDED..WANTED => Interest::Wants,
             WANTED..ACCEPTED => Interest::Accepts,
-            _ if guests < MAX_GUESTS && self.in_tree < CROWDED => Interest::Tolerates,
+            _ if overflow < MAX_OVERFLOW && self.in_tree < OVERFLOW_CUTOFF => Interest::Tolerates,
             _ => Interest::Refuses,
         }
     }
 
-    pub(super) fn insert(&mut self, contact: Contact<A>) {
+    pub(super) fn insert(&mut self, peer: Contact<A>) {
         let (start, part) =
-            if contact.is_leaf() { (self.in_tree, self.leaves()) } else { (0, self.tree()) };
-        let place = start + part.partition_point(|other| other.position() < contact.position());
-        if self.contacts.len() == self.contacts.capacity() {
-            self.contacts.reserve_exact(STEP);
+            if peer.is_leaf() { (self.in_tree, self.leaves()) } else { (0, self.tree()) };
+        let index = start + part.partition_point(|other| other.position() < peer.position());
+        if self.peers.len() == self.peers.capacity() {
+            self.peers.reserve_exact(GROWTH_STEP);
         }
-        self.in_tree += usize::from(!contact.is_leaf());
-        self.contacts.insert(place, contact);
+        self.in_tree += usize::from(!peer.is_leaf());
+        self.peers.insert(index, peer);
     }
 
     pub(super) fn remove(&mut self, name: Name) -> Option<Contact<A>> {
-        let contact = self.contacts.remove(self.place(name)?);
-        self.in_tree -= usize::from(!contact.is_leaf());
-        if self.contacts.capacity() > self.contacts.len() + STEP {
-            self.contacts.shrink_to_fit();
+        let peer = self.peers.remove(self.index_of(name)?);
+        self.in_tree -= usize::from(!peer.is_leaf());
+        if self.peers.capacity() > self.peers.len() + GROWTH_STEP {
+            self.peers.shrink_to_fit();
         }
-        Some(contact)
+        Some(peer)
     }
 
     /// Gives a contact a role. Returns whether it has entered or left the tree by that.
     pub(super) fn set_role(&mut self, name: Name, role: Role) -> bool {
-        let Some(place) = self.place(name) else { return false };
-        self.contacts[place].role = role;
-        let was_in_tree = place < self.in_tree;
-        let has_changed = self.contacts[place].is_leaf() == was_in_tree;
+        let Some(index) = self.index_of(name) else { return false };
+        self.peers[index].role = role;
+        let was_in_tree = index < self.in_tree;
+        let has_changed = self.peers[index].is_leaf() == was_in_tree;
         if has_changed {
-            let contact = self.contacts.remove(place);
+            let peer = self.peers.remove(index);
             self.in_tree -= usize::from(was_in_tree);
-            self.insert(contact);
+            self.insert(peer);
         }
         has_changed
     }
 
     pub(crate) fn take_all(&mut self) -> Vec<Contact<A>> {
         self.in_tree = 0;
-        core::mem::take(&mut self.contacts)
+        core::mem::take(&mut self.peers)
     }
 }
 
@@ -281,17 +280,18 @@ impl<A: Address> Table<A> {
 ///
 /// Of each subnet only a few count against a member from elsewhere. One from a full subnet gets a place only while the
 /// others are too few.
-fn count_rivals<'a, A: Address + 'a>(
-    contacts: impl Iterator<Item = &'a Contact<A>>,
+fn count_competing<'a, A: Address + 'a>(
+    peers: impl Iterator<Item = &'a Contact<A>>,
     address: &A,
     wanted: usize,
 ) -> usize {
     // The subnets of the contacts that count as independent.
     let (mut subnets, mut all) = (SmallVec::<[Option<u64>; 16]>::new(), 0);
     let has_room = |subnets: &[_], subnet: Option<u64>| {
-        subnet.is_none() || subnets.iter().filter(|known| **known == subnet).count() < PER_SUBNET
+        subnet.is_none()
+            || subnets.iter().filter(|known| **known == subnet).count() < MAX_PER_SUBNET
     };
-    for subnet in contacts.map(|contact| contact.address().subnet()) {
+    for subnet in peers.map(|peer| peer.address().subnet()) {
         all += 1;
         subnets.extend(has_room(&subnets, subnet).then_some(subnet));
     }

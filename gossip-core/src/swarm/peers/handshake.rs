@@ -10,49 +10,49 @@ use super::table::{HUBS, WANTED};
 use crate::Address;
 use crate::swarm::Swarm;
 use crate::swarm::event::{ContactEvent, Event, Parting};
-use crate::swarm::output::{Answer, Draft, Errand};
+use crate::swarm::output::{AckDraft, Draft, PingKind};
 use crate::swarm::subtree::Name;
 use crate::swarm::token::Token;
-use crate::swarm::wire::{ACK, Ack, Interest, NatInfo, PING, Peer, Ping};
+use crate::swarm::wire::{ACK, Ack, Interest, NatInfo, PING, PeerInfo, Ping};
 use crate::wire::Writer;
 
 /// Bytes of the ping of a walk, which earn an answer with many referrals.
-const WALK_BYTES: usize = 160;
+const PADDED_WALK_BYTES: usize = 160;
 
 impl<A: Address> Swarm<A> {
-    /// Answers a ping: that of a stranger with at most `allowance` bytes.
+    /// Answers a ping: that of a stranger with at most `reply_budget` bytes.
     pub(crate) fn on_ping(
         &mut self,
-        peer: Peer<A>,
+        peer: PeerInfo<A>,
         (ping, nat): (Ping, Option<NatInfo>),
-        allowance: Option<usize>,
+        reply_budget: Option<usize>,
     ) {
         // A list of seeds may include this member.
         if peer.name == self.name {
             return;
         }
-        let is_contact = allowance.is_none();
-        let interest = self.agree(&peer, ping.interest, nat);
-        if is_contact {
-            self.review(peer.name, role(interest, ping.interest, nat));
-        } else if let Some(namesake) = self.table.get_mut(peer.name) {
+        let is_peer = reply_budget.is_none();
+        let interest = self.negotiate(&peer, ping.interest, nat);
+        if is_peer {
+            self.update_role(peer.name, agreed_role(interest, ping.interest, nat));
+        } else if let Some(known) = self.table.get_mut(peer.name) {
             // It may have moved, so the next round pings its old address.
-            namesake.pings = namesake.pings.max(1);
+            known.unanswered_pings = known.unanswered_pings.max(1);
         } else if let Some(nat) = nat {
-            self.nat.on_stranger(self.state.now, &peer.address, nat);
+            self.nat.on_unsolicited_ping(self.state.now, &peer.address, nat);
         }
         let name = peer.name;
-        let answer = Answer {
+        let ack = AckDraft {
             echo: ping.token,
             interest,
             is_walk: ping.is_walk,
-            has_token: !is_contact && interest != Interest::Refuses,
+            has_token: !is_peer && interest != Interest::Refuses,
             filled: ping.filled,
             is_for_leaf: nat.is_some_and(|nat| nat.is_leaf),
-            allowance: allowance.map(|bytes| bytes.try_into().unwrap_or(u16::MAX)),
+            reply_budget: reply_budget.map(|bytes| bytes.try_into().unwrap_or(u16::MAX)),
         };
-        self.send_to(peer, Draft::Ack(answer));
-        if is_contact {
+        self.send_to(peer, Draft::Ack(ack));
+        if is_peer {
             self.on_nat_info(name, nat, false);
         }
     }
@@ -60,123 +60,123 @@ impl<A: Address> Swarm<A> {
     /// Handles an ack that has proved its source. Returns whether its sender is a contact now.
     pub(crate) fn on_ack(
         &mut self,
-        peer: Peer<A>,
+        peer: PeerInfo<A>,
         (ack, nat): (Ack, Option<NatInfo>),
-        round_trip: Duration,
+        rtt: Duration,
     ) -> bool {
         let name = peer.name;
-        if !self.is_contact(&peer) {
-            if let Some(former) = self.table.at(&peer.address) {
-                self.part(former, Parting::Left);
+        if !self.is_peer(&peer) {
+            if let Some(former) = self.table.name_at(&peer.address) {
+                self.remove_peer(former, Parting::Left);
             }
             self.migrate(&peer, nat);
         }
-        let was_contact = self.is_contact(&peer);
-        let interest = self.agree(&peer, ack.interest, nat);
-        let is_contact = interest != Interest::Refuses;
+        let was_peer = self.is_peer(&peer);
+        let interest = self.negotiate(&peer, ack.interest, nat);
+        let is_peer = interest != Interest::Refuses;
         let is_step = ack.is_walk && !self.table.is_leaf;
-        self.end_attempt(&peer, ack.is_walk, is_contact || is_step);
-        let is_alone = !is_contact && self.table.all().is_empty();
+        self.end_attempt(&peer, ack.is_walk, is_peer || is_step);
+        let is_alone = !is_peer && self.table.all().is_empty();
         let is_full = is_alone && self.table.is_leaf && nat.is_some();
         if is_full {
-            self.search.is_refused = true;
+            self.discovery.is_refused = true;
             self.state.emit(Event::Contact(ContactEvent::Full { address: peer.address.clone() }));
         }
         if is_full || !is_alone {
-            self.upkeep.on_answer(&peer.address);
+            self.maintenance.on_answer(&peer.address);
         }
         match ack.token {
-            Some(echo) if is_contact => {
-                self.send_to(peer.clone(), Draft::Ack(Answer::to_token(echo, interest)));
+            Some(echo) if is_peer => {
+                self.send_to(peer.clone(), Draft::Ack(AckDraft::confirming(echo, interest)));
             }
             // The other one counts on this member.
-            None if !is_contact && ack.interest != Interest::Refuses => {
+            None if !is_peer && ack.interest != Interest::Refuses => {
                 self.send_to(peer.clone(), Draft::Bye { has_left: false });
             }
             _ => {}
         }
-        match role(interest, ack.interest, nat) {
-            role if was_contact => self.review(name, role),
-            Some(role) => self.welcome(Contact::new(peer, role)),
+        match agreed_role(interest, ack.interest, nat) {
+            role if was_peer => self.update_role(name, role),
+            Some(role) => self.add_peer(Contact::new(peer, role)),
             None => {}
         }
-        if is_contact {
-            self.measure(name, round_trip);
+        if is_peer {
+            self.record_rtt(name, rtt);
             self.sender.on_ping_ack(name);
             self.on_nat_info(name, nat, true);
         }
-        is_contact
+        is_peer
     }
 
-    fn is_contact(&self, peer: &Peer<A>) -> bool {
+    fn is_peer(&self, peer: &PeerInfo<A>) -> bool {
         self.table.get(peer.name).is_some_and(|known| *known.address() == peer.address)
     }
 
     /// Handles an ack that proves nothing. A seed with several addresses may answer from another one, so a member
     /// without contacts tries there.
-    pub(crate) fn on_stray_ack(&mut self, peer: Peer<A>) {
+    pub(crate) fn on_invalid_ack(&mut self, peer: PeerInfo<A>) {
         if self.table.all().is_empty() {
-            self.send_to(peer, Draft::Ping(Errand::Search));
+            self.send_to(peer, Draft::Ping(PingKind::Discover));
         }
     }
 
     /// Returns this member's interest in another one if the two are to be contacts, and else `Refuses`.
-    fn agree(&self, peer: &Peer<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
+    fn negotiate(&self, peer: &PeerInfo<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
         // Anybody can claim a name. If a member has moved without its cookie, its old address falls silent first.
-        let is_impostor = self
+        let is_name_taken = self
             .table
             .get(peer.name)
-            .is_some_and(|known| *known.address() != peer.address && !known.is_proven_by(nat));
+            .is_some_and(|known| *known.address() != peer.address && !known.matches_cookie(nat));
         let ours = self.table.interest(peer, nat.is_some_and(|nat| nat.is_leaf));
-        let is_agreed = ours.meets(theirs) && peer.name != self.name && !is_impostor;
+        let is_agreed = ours.agrees_with(theirs) && peer.name != self.name && !is_name_taken;
         if is_agreed { ours } else { Interest::Refuses }
     }
 
     /// Applies to a contact what the two have agreed.
-    fn review(&mut self, name: Name, role: Option<Role>) {
+    fn update_role(&mut self, name: Name, role: Option<Role>) {
         match role {
-            None => self.part(name, Parting::Spare),
+            None => self.remove_peer(name, Parting::Spare),
             Some(role) if !self.table.set_role(name, role) => {}
-            Some(Role::Leaf | Role::Standby) => self.replace(self.name.subtree_of(name)),
-            Some(Role::Regular | Role::Guest) => self.introduce(name),
+            Some(Role::Leaf | Role::Standby) => self.refill_subtree(self.name.subtree_of(name)),
+            Some(Role::Regular | Role::Overflow) => self.introduce_peer(name),
         }
     }
 
-    fn welcome(&mut self, contact: Contact<A>) {
+    fn add_peer(&mut self, peer: Contact<A>) {
         self.state.stats.contacts.gained += 1;
-        self.state.emit(Event::Contact(ContactEvent::Up { address: contact.address().clone() }));
+        self.state.emit(Event::Contact(ContactEvent::Up { address: peer.address().clone() }));
         if self.table.all().is_empty() && self.state.stats.contacts.gained > 1 {
             self.state.emit(Event::Reconnected);
         }
-        let (name, is_leaf) = (contact.name, contact.is_leaf());
-        self.search.is_refused = false;
+        let (name, is_leaf) = (peer.name, peer.is_leaf());
+        self.discovery.is_refused = false;
         self.attempts.on_success(self.state.now);
-        self.table.insert(contact);
+        self.table.insert(peer);
         if !is_leaf {
-            self.upkeep.on_new_peer();
-            self.introduce(name);
+            self.maintenance.on_new_peer();
+            self.introduce_peer(name);
         }
     }
 
     /// Drops a contact. Nobody else is told.
-    pub(crate) fn part(&mut self, name: Name, why: Parting) {
-        let Some(contact) = self.table.remove(name) else { return };
+    pub(crate) fn remove_peer(&mut self, name: Name, why: Parting) {
+        let Some(peer) = self.table.remove(name) else { return };
         if let Some(seal) = &mut self.seal {
             seal.datagrams.unpin(name.position());
         }
-        self.sender.on_gone(name);
+        self.sender.on_peer_removed(name);
         self.peer_rates.remove(&name);
-        let address = contact.address().clone();
+        let address = peer.address().clone();
         // Older releases refuse a member that has moved, until they find its old address silent.
         if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {
-            self.upkeep.on_lost(self.state.now, address.clone());
+            self.maintenance.on_lost(self.state.now, address.clone());
         }
         self.state.emit(Event::Contact(ContactEvent::Down { address, why }));
         if self.table.all().is_empty() {
             self.state.emit(Event::Isolated);
         }
-        if !contact.is_leaf() && (!self.table.is_leaf || self.table.tree().len() < HUBS) {
-            self.replace(self.name.subtree_of(name));
+        if !peer.is_leaf() && (!self.table.is_leaf || self.table.tree().len() < HUBS) {
+            self.refill_subtree(self.name.subtree_of(name));
         }
     }
 
@@ -186,29 +186,29 @@ impl<A: Address> Swarm<A> {
         writer: &mut Writer<'_>,
         (address, name): (&A, Option<Name>),
         token: Token,
-        errand: Errand,
+        kind: PingKind,
     ) -> bool {
-        let to = name.map(|name| Peer { name, address: address.clone() });
+        let to = name.map(|name| PeerInfo { name, address: address.clone() });
         // Where a seed belongs shows only in its answer.
         let interest = to.as_ref().map_or(Interest::Needs, |to| {
             self.table.interest(to, self.table.get(to.name).is_some_and(Contact::is_leaf))
         });
-        let filled = match (errand, self.table.is_leaf) {
-            (Errand::Probe, false) => self.table.filled(1),
-            (_, false) => self.table.filled(WANTED),
+        let filled = match (kind, self.table.is_leaf) {
+            (PingKind::Probe, false) => self.table.filled_subtrees(1),
+            (_, false) => self.table.filled_subtrees(WANTED),
             // A single hub cannot show that a leaf has to be one.
-            (Errand::Search, true) if self.table.tree().len() < 2 => 0,
+            (PingKind::Discover, true) if self.table.tree().len() < 2 => 0,
             (_, true) => u64::MAX,
         };
-        let (is_walk, contact) = (errand == Errand::Walk, to.filter(|to| self.is_contact(to)));
-        let nat = self.nat_info(address, contact.is_some());
-        self.nat.on_pinged(nat.seen);
+        let (is_walk, peer) = (kind == PingKind::Walk, to.filter(|to| self.is_peer(to)));
+        let nat = self.nat_info(address, peer.is_some());
+        self.nat.on_pinged(nat.observed);
         let ping = Ping { from: self.name, token, interest, is_walk, filled };
         let fits = writer.put(PING, &(ping, nat));
-        if let Some(to) = contact {
+        if let Some(to) = peer {
             self.write_summary(to.name, true, writer);
         } else if is_walk {
-            writer.pad(WALK_BYTES);
+            writer.pad(PADDED_WALK_BYTES);
         }
         fits
     }
@@ -216,32 +216,32 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn write_ack(
         &mut self,
         writer: &mut Writer<'_>,
-        to: &Peer<A>,
+        to: &PeerInfo<A>,
         token: Option<Token>,
-        answer: Answer,
+        ack: AckDraft,
     ) -> bool {
-        let Answer { echo, interest, is_walk, allowance, .. } = answer;
-        if let Some(bytes) = allowance {
+        let AckDraft { echo, interest, is_walk, reply_budget, .. } = ack;
+        if let Some(bytes) = reply_budget {
             writer.limit(bytes.into());
         }
-        let nat = self.nat_info(&to.address, self.is_contact(to));
+        let nat = self.nat_info(&to.address, self.is_peer(to));
         let fits = writer.put(ACK, &(Ack { from: self.name, echo, interest, is_walk, token }, nat));
         // A member with few contacts is heard too often to be pinged, and may have a message that nobody else has.
-        if allowance.is_none() && interest != Interest::Refuses {
+        if reply_budget.is_none() && interest != Interest::Refuses {
             self.write_summary(to.name, false, writer);
         }
-        self.write_referrals(writer, to.name, answer);
+        self.write_referrals(writer, to.name, ack);
         fits
     }
 }
 
 /// Returns the role of a contact by what the two have agreed, or `None` if they are to be no contacts.
-fn role(ours: Interest, theirs: Interest, nat: Option<NatInfo>) -> Option<Role> {
+fn agreed_role(ours: Interest, theirs: Interest, nat: Option<NatInfo>) -> Option<Role> {
     Some(match (ours, nat.is_some_and(|nat| nat.is_leaf)) {
         (Interest::Refuses, _) => return None,
         (_, true) if theirs == Interest::Needs => Role::Leaf,
         (_, true) => Role::Standby,
-        (Interest::Tolerates, false) => Role::Guest,
+        (Interest::Tolerates, false) => Role::Overflow,
         (_, false) => Role::Regular,
     })
 }

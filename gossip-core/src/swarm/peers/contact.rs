@@ -3,19 +3,19 @@
 use core::time::Duration;
 
 use crate::swarm::subtree::Name;
-use crate::swarm::wire::{Fingerprint, NatInfo, Peer};
+use crate::swarm::wire::{Fingerprint, NatInfo, PeerInfo};
 use crate::util::rtt::PackedRtt;
 
 /// Bounds of the wait for an answer.
-pub(crate) const MIN_PATIENCE: Duration = Duration::from_millis(10);
-const MAX_PATIENCE: Duration = Duration::from_secs(3);
+pub(crate) const MIN_ACK_TIMEOUT: Duration = Duration::from_millis(10);
+const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a contact is to this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Regular,
     /// It is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.
-    Guest,
+    Overflow,
     /// A leaf that gets all messages from this member.
     Leaf,
     /// A leaf that gets them from another hub, and only announcements from this one.
@@ -26,7 +26,7 @@ pub(crate) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NatState {
     pub(super) is_hub: bool,
-    pub(super) seen: Fingerprint,
+    pub(super) observed: Fingerprint,
     pub(super) cookie: [u8; 4],
 }
 
@@ -37,9 +37,9 @@ pub struct Contact<A> {
     address: A,
     rtt: PackedRtt,
     /// Rounds of upkeep since datagrams last went both ways.
-    pub(super) quiet_rounds: u16,
+    pub(super) idle_rounds: u16,
     /// Pings and overdue copies since it was last heard.
-    pub(super) pings: u8,
+    pub(super) unanswered_pings: u8,
     pub(crate) missed_copies: u8,
     pub(crate) role: Role,
     /// What it last said about NAT, unless it is of an older release.
@@ -51,14 +51,14 @@ pub struct Contact<A> {
 }
 
 impl<A: Clone> Contact<A> {
-    pub(super) fn new(Peer { name, address }: Peer<A>, role: Role) -> Self {
+    pub(super) fn new(PeerInfo { name, address }: PeerInfo<A>, role: Role) -> Self {
         let rtt = PackedRtt::default();
         Self {
             name,
             address,
             rtt,
-            quiet_rounds: 0,
-            pings: 0,
+            idle_rounds: 0,
+            unanswered_pings: 0,
             missed_copies: 0,
             role,
             nat: None,
@@ -92,46 +92,46 @@ impl<A: Clone> Contact<A> {
         self.nat.is_some_and(|nat| nat.is_hub)
     }
 
-    pub(crate) fn peer(&self) -> Peer<A> {
-        Peer { name: self.name, address: self.address.clone() }
+    pub(crate) fn info(&self) -> PeerInfo<A> {
+        PeerInfo { name: self.name, address: self.address.clone() }
     }
 
     /// Returns how long to wait for its answer.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn ack_timeout(&self) -> Duration {
         let timeout = self.rtt.get().timeout().unwrap_or_default();
-        timeout.max(self.round_trip() * 3 / 2).clamp(MIN_PATIENCE, MAX_PATIENCE)
+        timeout.max(self.round_trip() * 3 / 2).clamp(MIN_ACK_TIMEOUT, MAX_ACK_TIMEOUT)
     }
 
     /// Returns the number of answers that it owes. The last ping may be on its way.
-    pub(crate) fn debts(&self) -> u8 {
-        self.missed_copies.saturating_add(self.pings.saturating_sub(1))
+    pub(crate) fn missed_acks(&self) -> u8 {
+        self.missed_copies.saturating_add(self.unanswered_pings.saturating_sub(1))
     }
 
     /// Returns whether it is probably gone.
     pub(crate) fn is_silent(&self) -> bool {
-        self.pings > 3
+        self.unanswered_pings > 3
     }
 
     /// Returns whether a ping or an ack has the cookie that it gave this member.
-    pub(super) fn is_proven_by(&self, nat: Option<NatInfo>) -> bool {
+    pub(super) fn matches_cookie(&self, nat: Option<NatInfo>) -> bool {
         self.nat.zip(nat).is_some_and(|(known, shown)| known.cookie == shown.cookie)
     }
 
     /// Notes a round trip. One that is far shorter than the mean shows that this has measured a pause.
-    pub(super) fn on_round_trip(&mut self, round_trip: Duration) {
-        if self.round_trip() > 16 * round_trip.max(MIN_PATIENCE) {
+    pub(super) fn on_rtt_sample(&mut self, rtt: Duration) {
+        if self.round_trip() > 16 * rtt.max(MIN_ACK_TIMEOUT) {
             self.rtt = PackedRtt::default();
         }
-        self.rtt.sample(round_trip);
+        self.rtt.sample(rtt);
     }
 
     pub(crate) fn on_heard(&mut self) {
-        (self.pings, self.missed_copies) = (0, 0);
+        (self.unanswered_pings, self.missed_copies) = (0, 0);
     }
 
     /// Notes a question or an answer. Only outgoing datagrams keep a NAT's mapping, so other ones do not count.
     pub(crate) fn on_exchange(&mut self) {
-        self.quiet_rounds = 0;
+        self.idle_rounds = 0;
     }
 
     /// Moves it to a new address, and returns the old one.

@@ -14,9 +14,9 @@ use crate::{Address, Instant};
 
 /// Number of bad messages after which an address is banned, the numbers of strikes and bans that are remembered, and
 /// the time of both.
-const STRIKES: usize = 3;
-const REMEMBERED: usize = 64;
-const BAN: Duration = Duration::from_secs(600);
+const MAX_STRIKES: usize = 3;
+const MAX_ENTRIES: usize = 64;
+const BAN_DURATION: Duration = Duration::from_secs(600);
 
 /// Addresses with the times at which their entries expire, the latest first.
 #[derive(Clone, Debug, Default)]
@@ -37,16 +37,16 @@ impl Bans {
     }
 
     /// Counts a bad message. Returns whether its source is banned from now on.
-    fn strike(&mut self, now: Instant, source: AddressHash) -> bool {
+    fn add_strike(&mut self, now: Instant, source: AddressHash) -> bool {
         let add = |list: &mut Vec<_>| {
-            list.truncate(REMEMBERED - 1);
-            list.insert(0, (source, now + BAN));
+            list.truncate(MAX_ENTRIES - 1);
+            list.insert(0, (source, now + BAN_DURATION));
         };
         if self.contains(source) {
             return false;
         }
         add(&mut self.strikes);
-        let is_banned = self.strikes.iter().filter(|(it, _)| *it == source).count() >= STRIKES;
+        let is_banned = self.strikes.iter().filter(|(it, _)| *it == source).count() >= MAX_STRIKES;
         if is_banned {
             add(&mut self.banned);
         }
@@ -55,31 +55,31 @@ impl Bans {
 }
 
 impl<A: Address> Swarm<A> {
-    fn hash_of(&self, address: &A) -> AddressHash {
+    fn hash_address(&self, address: &A) -> AddressHash {
         AddressHash::new(self.secret, address)
     }
 
     /// Returns what a strike needs to know of a peer.
-    pub(crate) fn source_of(&self, peer: Name) -> Option<AddressHash> {
-        self.table.get(peer).map(|contact| self.hash_of(contact.address()))
+    pub(crate) fn source_of(&self, name: Name) -> Option<AddressHash> {
+        self.table.get(name).map(|peer| self.hash_address(peer.address()))
     }
 
     /// Counts a bad message against the address that it came from.
-    pub(crate) fn strike(&mut self, source: AddressHash) {
-        if !self.bans.strike(self.state.now, source) {
+    pub(crate) fn add_strike(&mut self, source: AddressHash) {
+        if !self.bans.add_strike(self.state.now, source) {
             return;
         }
         self.state.stats.contacts.banned += 1;
-        let peer = self.table.all().iter().find(|it| self.hash_of(it.address()) == source);
-        if let Some(name) = peer.map(|contact| contact.name) {
+        let banned = self.table.all().iter().find(|it| self.hash_address(it.address()) == source);
+        if let Some(name) = banned.map(|peer| peer.name) {
             self.send(name, Draft::Bye { has_left: false });
-            self.part(name, Parting::Banned);
+            self.remove_peer(name, Parting::Banned);
         }
     }
 
     /// Returns whether a contact could be at an address.
-    pub(crate) fn may_meet(&self, address: &A) -> bool {
+    pub(crate) fn is_allowed_address(&self, address: &A) -> bool {
         address.is_assignable()
-            && (self.bans.banned.is_empty() || !self.bans.contains(self.hash_of(address)))
+            && (self.bans.banned.is_empty() || !self.bans.contains(self.hash_address(address)))
     }
 }

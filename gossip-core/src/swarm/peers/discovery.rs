@@ -1,0 +1,171 @@
+//! How a member finds contacts: by seeds, referrals and walks.
+//!
+//! An ack refers to contacts of its sender that the receiver lacks. A *walk* follows these referrals to ever closer
+//! relatives, in log4 n steps. Members that start together can miss their relatives, so walks are repeated, at growing
+//! intervals and from other places.
+
+use alloc::boxed::Box;
+
+use smallvec::SmallVec;
+
+use super::table::{NEEDED, WANTED};
+use crate::swarm::Swarm;
+use crate::swarm::output::{Draft, PingKind};
+use crate::swarm::subtree::{Name, Subtree};
+use crate::{Address, Instant};
+
+/// Number of seeds that a member without contacts pings at once.
+const CONCURRENT_SEEDS: usize = 3;
+
+/// Number of rounds in which a member asks its relatives after a change.
+pub(super) const EAGER_ROUNDS: u8 = 6;
+
+/// Bounds of the rounds between two walks of a member at rest. Between them there are two for each contact: the larger
+/// the swarm, the more members there are to walk.
+const MIN_WALK_INTERVAL: u32 = 8;
+const MAX_WALK_INTERVAL: u32 = 128;
+
+/// The rounds between two walks of a leaf at rest, or of one that has found all hubs full.
+const LEAF_WALK_INTERVAL: u32 = 512;
+
+/// Number of pings of a member at rest of which one asks for more contacts.
+const DISCOVER_EVERY: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Discovery<A> {
+    seeds: Box<[A]>,
+    next_walk: Instant,
+    /// The number of walks since they last began anew.
+    walks: u32,
+    /// The number of rounds in which the member still asks its relatives.
+    pub(super) eager_rounds: u8,
+    /// Whether the next ping to a contact begins a walk. An idle member sends no extra one for that.
+    is_walk_pending: bool,
+    /// Whether a full hub has refused this member since it last had a contact.
+    pub(super) is_refused: bool,
+}
+
+impl<A: Address> Discovery<A> {
+    pub(crate) fn new(now: Instant) -> Self {
+        Self {
+            seeds: Box::default(),
+            next_walk: now,
+            walks: 0,
+            eager_rounds: 0,
+            is_walk_pending: false,
+            is_refused: false,
+        }
+    }
+}
+
+impl<A: Address> Swarm<A> {
+    /// Sets the addresses of some members, through which this one enters the swarm. It asks them until one answers, and
+    /// now and then ever after. Its own address may be among them.
+    pub fn set_seeds(&mut self, now: Instant, seeds: impl IntoIterator<Item = A>) {
+        self.advance_clock(now);
+        let seeds = seeds.into_iter().map(A::canonical).filter(A::is_assignable).collect();
+        let former = core::mem::replace(&mut self.discovery.seeds, seeds);
+        if !self.is_stopped() {
+            self.walk_from_seeds(CONCURRENT_SEEDS, &former);
+        }
+    }
+
+    /// Does a round's share of the search.
+    pub(super) fn discover_peers(&mut self) {
+        let now = self.state.now;
+        self.attempts.start_round(now, self.discovery.eager_rounds > 0);
+        if self.discovery.next_walk <= now {
+            self.start_walk();
+        }
+        if self.discovery.eager_rounds > 0 {
+            self.discovery.eager_rounds -= 1;
+            // Relatives see the same subtrees. The deepest ones are short of members, so each level has its turn.
+            let least = 1 + self.rng.below(WANTED);
+            let sparse = Subtree(self.table.filled_subtrees(least).trailing_ones() as u8);
+            self.request_referrals(sparse);
+        }
+    }
+
+    /// Begins a walk at a random contact, or each fourth time at a seed: the swarm may have grown in two places.
+    pub(super) fn start_walk(&mut self) {
+        let peers = self.table.all().len() as u32;
+        let rounds = match self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {
+            true => LEAF_WALK_INTERVAL,
+            false => (2 * peers).clamp(MIN_WALK_INTERVAL, MAX_WALK_INTERVAL),
+        };
+        let rounds = rounds.min(2_u32.saturating_pow(self.discovery.walks / 2));
+        self.discovery.next_walk = self.state.now + self.state.config.ping_interval * rounds;
+        self.discovery.walks = self.discovery.walks.saturating_add(1);
+        match self.table.choose_random(&mut self.rng, 0) {
+            None => self.walk_from_seeds(CONCURRENT_SEEDS, &[]),
+            Some(_) if !self.discovery.seeds.is_empty() && self.rng.below(4) == 0 => {
+                self.walk_from_seeds(1, &[]);
+            }
+            Some(peer) => self.walk_from_peer(peer),
+        }
+    }
+
+    fn walk_from_peer(&mut self, peer: Name) {
+        if self.is_active() {
+            self.send(peer, Draft::Ping(PingKind::Walk));
+        } else {
+            self.discovery.is_walk_pending = true;
+        }
+    }
+
+    /// Returns what a ping asks for that a contact gets in its turn.
+    pub(super) fn next_ping_kind(&mut self) -> PingKind {
+        if core::mem::take(&mut self.discovery.is_walk_pending) {
+            PingKind::Walk
+        } else if !self.table.is_leaf && self.rng.below(DISCOVER_EVERY) == 0 {
+            PingKind::Discover
+        } else {
+            PingKind::Probe
+        }
+    }
+
+    /// Searches as a newcomer does.
+    pub(super) fn restart_discovery(&mut self) {
+        (self.discovery.walks, self.discovery.next_walk) = (0, self.state.now);
+        self.discovery.eager_rounds = EAGER_ROUNDS;
+    }
+
+    fn walk_from_seeds(&mut self, count: usize, except: &[A]) {
+        let (before, after) =
+            self.discovery.seeds.split_at(self.rng.below(self.discovery.seeds.len()));
+        let seeds = after.iter().chain(before).filter(|seed| !except.contains(seed));
+        for seed in seeds.take(count).cloned().collect::<SmallVec<[A; CONCURRENT_SEEDS]>>() {
+            self.walk_from(seed);
+        }
+    }
+
+    /// Begins a walk at whoever is at an address.
+    pub(super) fn walk_from(&mut self, address: A) {
+        match self.table.name_at(&address) {
+            Some(peer) => self.walk_from_peer(peer),
+            None => self.enqueue(address, None, Draft::Ping(PingKind::Walk)),
+        }
+    }
+
+    /// Asks for referrals a contact that sees a subtree as well, or is as close to it as any.
+    fn request_referrals(&mut self, subtree: Subtree) {
+        let neighbor = (0..=subtree.level())
+            .rev()
+            .find_map(|level| self.table.choose_random(&mut self.rng, level));
+        if let Some(neighbor) = neighbor {
+            self.send(neighbor, Draft::Ping(PingKind::Discover));
+        }
+    }
+
+    /// Looks for another contact in a subtree that has lost one.
+    pub(super) fn refill_subtree(&mut self, subtree: Subtree) {
+        let left = self.table.in_subtree(subtree).len();
+        if left < WANTED {
+            self.discovery.eager_rounds =
+                self.discovery.eager_rounds.max(if left < NEEDED { EAGER_ROUNDS } else { 2 });
+        }
+        if self.table.is_leaf || self.table.below(subtree.level()).is_empty() {
+            (self.discovery.walks, self.discovery.next_walk) = (0, self.state.now);
+        }
+    }
+}
