@@ -10,8 +10,8 @@ use super::Pacer;
 use crate::Instant;
 use crate::util::queue;
 
-/// Time for which a pause may be made up at once. When thousands of nodes join at once, the node
-/// through which they join has that much to send.
+/// The burst of the rate limit. When thousands of nodes join at once, the node through which they join has that much to
+/// send.
 const BURST: Duration = Duration::from_millis(250);
 
 /// Time between two sends of what waits: short enough for an even flow, long enough for a timer.
@@ -51,7 +51,7 @@ struct Destination<A, T> {
     to: A,
     waiting: VecDeque<(T, usize)>,
     weight: usize,
-    /// Bytes that it may still send in this turn. At the front of the queue they are positive.
+    /// The deficit counter: bytes that it may still send in this turn. It is positive at the front of the queue.
     deficit: usize,
 }
 

@@ -12,13 +12,13 @@ use crate::Instant;
 /// Bytes of own small messages that may wait for one peer, like the send buffer of a socket.
 const SEND_BUFFER: u64 = 32 << 10;
 
-/// Time for which a burst may fill it. A queue that stands for longer only adds delay, and gets a quarter.
+/// Time for which a burst may fill it. A standing queue only adds delay, and gets a quarter.
 const BURST_TIME: Micros = 10 * MILLISECOND;
 
-/// Number of peers with a full send buffer that hold up a publisher, unless fewer are a majority.
+/// Number of peers with a full send buffer that block a publisher, unless fewer are a majority.
 const MAX_FULL_PEERS: usize = 3;
 
-/// Time for which a computed backlog is used.
+/// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
 impl<P, T: Copy> Sender<P, T> {

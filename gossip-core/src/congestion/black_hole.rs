@@ -7,7 +7,7 @@ const LOSS_THRESHOLD: u8 = 16;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct BlackHoleDetector {
     losses: u8,
-    /// The size of the largest lost packet. Only the ack of one as large ends the row.
+    /// The size of the largest lost packet. Only the ack of one as large resets the count.
     lost_bytes: u64,
     /// Whether the peer has sent a request since the last loss.
     has_requested: bool,

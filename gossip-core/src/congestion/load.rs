@@ -11,11 +11,11 @@ use crate::Instant;
 /// The unit of a reported backlog.
 const BACKLOG_UNIT: Micros = 40 * MILLISECOND;
 
-/// The flag of a relay that is behind, and the time for which it counts.
+/// The flag of a lagging relay, and the time for which it counts.
 const LAGGING: u8 = 0x80;
 const LAGGING_FOR: Micros = SECOND;
 
-/// The [lag](crate::journal::lag) from which on a relay is behind.
+/// The [lag](crate::journal::lag) above which a relay is lagging.
 const MAX_LAG: Duration = Duration::from_secs(3);
 
 /// One byte: how long a new packet would wait at a relay, and whether copies reach it late. Zero is no load.
@@ -55,13 +55,13 @@ impl ReportedLoad {
         now < self.lagging_until
     }
 
-    /// Returns until when the peer is behind, or has more than a `tolerated` backlog.
+    /// Returns until when the peer is lagging, or has more than a `tolerated` backlog.
     pub(super) fn overloaded_until(&self, tolerated: Micros) -> Instant {
         self.backlog_until.saturating_sub(Duration::from_micros(tolerated)).max(self.lagging_until)
     }
 }
 
-/// How ill a peer is suited for a duty. Lower is better, and a peer without load has the default.
+/// The cost of giving a peer a duty. Lower is better, and a peer without load has the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cost {
     pub(crate) is_silent: bool,

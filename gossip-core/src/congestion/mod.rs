@@ -56,7 +56,7 @@ const SECOND: Micros = 1_000_000;
 /// Bytes that a packet counts besides its payload.
 const HEADER_BYTES: usize = 48;
 
-/// Names a packet among those for one peer, as its ack does.
+/// Identifies a packet among those for one peer, as its ack does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PacketId {
     pub(crate) origin: ShortId,
@@ -73,16 +73,16 @@ pub(crate) struct Packet<T> {
     pub(crate) route: T,
     /// When it was first queued. Older packets leave first.
     pub(crate) since: Instant,
-    /// How often it has left, for whichever peer.
+    /// How often it was sent, to any peer.
     pub(crate) tries: u8,
     /// Whether it is a fragment. Small messages overtake these.
     pub(crate) is_bulk: bool,
-    /// Whether it is the publisher's push, which holds up `publish` while it waits.
+    /// Whether it is the publisher's push, which blocks `publish` while it is queued.
     pub(crate) is_own: bool,
     /// Whether another peer could take it, because it is for a group of members.
     pub(crate) has_duty: bool,
     bytes: u32,
-    /// A hash of its payload's name, which is the same on all members.
+    /// A hash of its payload's origin and first sequence number, which is the same on all members.
     payload_hash: u32,
 }
 
@@ -127,11 +127,11 @@ pub(crate) struct Estimate {
 /// Why a packet returns to its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Loss {
-    /// The peer has acknowledged others since it left.
+    /// The peer has acknowledged other packets since it was sent.
     Dropped,
-    /// The peer has acknowledged nothing since it left.
+    /// The peer has acknowledged nothing since it was sent.
     Timeout,
-    /// It has not left, and its peer has fallen silent.
+    /// It was not sent, and its peer has fallen silent.
     Unsent,
 }
 

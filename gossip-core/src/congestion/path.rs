@@ -33,7 +33,8 @@ const COLD_AFTER: Micros = SECOND;
 const RESTART_AFTER: Micros = 200 * MILLISECOND;
 const RESTART_WINDOW: u64 = 6;
 
-/// Numbers of timeouts in a row after which a peer is silent, and loses its duties, and after which nothing waits for it.
+/// Numbers of consecutive timeouts after which a peer is silent and loses its duties, and after which its queue is
+/// dropped.
 const SILENT_TIMEOUTS: u8 = 2;
 const UNREACHABLE_TIMEOUTS: u8 = 5;
 
@@ -43,17 +44,17 @@ const SILENT_HOLD_DOWN: Micros = 3 * SECOND;
 /// Time for which an ack says something about the load of its peer.
 pub(super) const LOAD_LIFETIME: Micros = 10 * SECOND;
 
-/// Backlog of a peer, beyond two RTTs, that holds up no publisher.
+/// Backlog of a peer, beyond two RTTs, that blocks no publisher.
 const TOLERATED_BACKLOG: Micros = 250 * MILLISECOND;
 
 /// Number of packets in flight to a peer that has not proven its address.
 const MAX_UNVERIFIED: usize = 5;
 
-/// Time for which a queueing delay must outlast the smallest window until it counts as part of the route.
+/// Time for which a queueing delay must persist at the minimum window until it counts as part of the minimum RTT.
 const RAISE_MIN_RTT_AFTER: Micros = 5 * SECOND;
 
-/// Bytes, and further windows, that may wait for a peer until its requests get no more. Slow start soon sends these, while a
-/// peer that is refused waits for a timeout.
+/// Bytes, and further windows, that may be queued for a peer until its requests are refused. Slow start soon sends
+/// these, while a refused peer waits for a timeout.
 const MAX_ANSWER_BYTES: u64 = 96 << 10;
 const ANSWER_WINDOWS: u64 = 8;
 
@@ -64,7 +65,7 @@ const ANSWER_BURST: Duration = Duration::from_secs(2);
 pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
-    /// Whether it is in line for a small packet, and for a fragment.
+    /// Whether it is in the sender's ready queue for a small packet, and for a fragment.
     pub(super) is_scheduled: [bool; 2],
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
@@ -83,7 +84,7 @@ pub(super) struct Path<T> {
     backoff: u8,
     /// When the last timeout was, and the first packet that left after it. Those before it share that timeout.
     last_timeout: (Instant, u64),
-    /// Since when the smallest window has met a long queue.
+    /// Since when the queueing delay has been long despite the minimum window.
     starved_since: Option<Instant>,
 }
 
@@ -166,7 +167,7 @@ impl<T: Copy> Path<T> {
         !is_loaded && self.answer_pacer.admit(now, bytes, rate.into(), ANSWER_BURST)
     }
 
-    /// Returns how ill the peer is suited for a duty.
+    /// Returns the cost of giving the peer a duty.
     pub(super) fn cost(&self, now: Instant, uplink: &Uplink) -> Cost {
         let CongestionWindow { datagram_size, in_flight, queueing_delay, acked_at, .. } =
             self.window;
@@ -200,7 +201,7 @@ impl<T: Copy> Path<T> {
         self.sent_packets.push(Sent { packet, number, at: now })
     }
 
-    /// Takes a packet out of flight.
+    /// Removes a packet from those in flight.
     pub(super) fn remove(&mut self, slot: Slot, uplink: &mut Uplink) -> Option<Sent<T>> {
         let sent = self.sent_packets.remove(slot)?;
         self.window.in_flight -= sent.packet.bytes();
@@ -232,8 +233,8 @@ impl<T: Copy> Path<T> {
         self.backoff = 0;
     }
 
-    /// Grows or shrinks both windows by the ack of a packet and the latest RTT. Returns the part of that RTT which has
-    /// turned out to be no queue of this member, if any.
+    /// Updates both windows by the ack of a packet and the latest RTT. Returns the part of that RTT which has turned
+    /// out not to be this member's own queueing, if any.
     pub(super) fn on_ack(
         &mut self,
         now: Instant,
@@ -261,7 +262,7 @@ impl<T: Copy> Path<T> {
         uplink.on_ack(&sample).then_some(sample.queueing_delay)
     }
 
-    /// Takes a queue that stays beside the smallest window for a longer route, or for the work of others.
+    /// Attributes a delay that persists at the minimum window to a longer route or to cross traffic.
     fn raise_min_rtt_if_starved(&mut self, now: Instant, uplink: &Uplink) {
         let is_minimal =
             |window: &CongestionWindow| window.size <= 2 * MINIMUM_WINDOW * window.datagram_size;
@@ -284,7 +285,7 @@ impl<T: Copy> Path<T> {
         if self.window.largest_acked > number {
             return Some(after(at, self.rtt.loss_delay()));
         }
-        // While acks for earlier packets arrive, this one may stand in a queue that moves.
+        // While acks for earlier packets arrive, this one may be in a queue that is draining.
         let progress_at = [&self.window, &uplink.window]
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
         let is_cold = micros_between(self.window.acked_at, at) > COLD_AFTER && self.timeouts == 0;

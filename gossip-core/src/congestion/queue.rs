@@ -16,7 +16,7 @@ const LATE_AFTER: Micros = 5 * SECOND;
 pub(super) struct Queue<T> {
     small: VecDeque<Packet<T>>,
     bulk: VecDeque<Packet<T>>,
-    /// By rank.
+    /// Sorted by payload hash.
     late: VecDeque<Packet<T>>,
     pub(super) bytes: u64,
     /// Bytes of own small messages and of own fragments.
@@ -33,7 +33,7 @@ impl<T: Copy> Queue<T> {
         self.small.len() + self.bulk.len() + self.late.len()
     }
 
-    /// Returns whether other peers are well ahead of this one: `newest_served` is when their last fragment was queued.
+    /// Returns whether other peers are well ahead: `newest_served` is when their last fragment was queued.
     pub(super) fn is_behind(&self, newest_served: Instant) -> bool {
         let mut heads = [self.small.front(), self.bulk.front()].into_iter().flatten();
         !self.late.is_empty()

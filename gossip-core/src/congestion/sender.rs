@@ -26,10 +26,10 @@ const BYTES_PER_PACKET: usize = 256;
 const MIN_CAPACITY: usize = 1 << 12;
 const MAX_CAPACITY: usize = 1 << 15;
 
-/// What became of a packet that is neither acknowledged nor lost.
+/// The state of a packet that is queued or in flight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outstanding {
-    /// Its place on its path, once it is in flight.
+    /// Its slot on its path, once it is in flight.
     slot: Option<Slot>,
     is_own: bool,
 }
@@ -43,14 +43,14 @@ pub(crate) struct Sender<P, T> {
     /// By peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
     pub(super) outstanding: HashMap<(P, PacketId), Outstanding, HashKey>,
-    /// The peers in line: small packets first, then the one that has waited longest.
+    /// The peers that are ready to send: small packets first, then the one that has waited longest.
     pub(super) ready: BinaryHeap<Reverse<(bool, Instant, P)>>,
     timers: Deadlines<P>,
-    /// Packets that silent peers have left to others.
+    /// Queued packets that were reclaimed from silent peers.
     unsent: VecDeque<(P, Packet<T>)>,
-    /// When the youngest packet that has had its turn was queued.
+    /// When the newest packet that has had its turn was queued.
     pub(super) newest_served: Instant,
-    /// Number of packets in flight, and of open own ones.
+    /// Number of packets in flight, and of outstanding own ones.
     pub(super) in_flight: usize,
     own_outstanding: usize,
     /// Bytes of own small messages and of own fragments that wait.
@@ -135,7 +135,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         true
     }
 
-    /// Puts a path in line for what waits there.
+    /// Adds a path to the ready queue if packets wait there.
     fn schedule(&mut self, index: usize) {
         let (peer, path) = &mut self.paths[index];
         for is_bulk in [false, true] {
@@ -166,7 +166,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if is_ready && !self.uplink.can_send(now, is_bulk) {
                 break;
             }
-            // A path that waits for its own window comes back in line with an ack or a loss.
+            // A path that is limited by its own window is scheduled again on an ack or a loss.
             self.ready.pop();
             path.is_scheduled[usize::from(is_bulk)] = false;
             let Some(mut packet) =
@@ -202,7 +202,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             Entry::Vacant(_) => return false,
         };
         packet.tries = packet.tries.saturating_add(1);
-        // The same message may be in flight with another duty. One ack stands for both, and shows no RTT.
+        // The same message may be in flight with another duty. One ack covers both, and gives no RTT sample.
         packet.tries = packet.tries.max(2 * u8::from(outstanding.slot.is_some()));
         match outstanding.slot.replace(path.on_sent(now, *packet, &mut self.uplink)) {
             Some(former) => _ = path.remove(former, &mut self.uplink),
@@ -221,7 +221,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Forgets a packet. Returns its place if it was in flight.
+    /// Forgets a packet. Returns its slot if it was in flight.
     fn remove_outstanding(&mut self, peer: P, id: PacketId) -> Option<Slot> {
         let Outstanding { slot, is_own } = self.outstanding.remove(&(peer, id))?;
         self.own_outstanding -= usize::from(is_own);
@@ -242,7 +242,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Handles the acks in one message of a peer, the latest first, with the peer's load. `rtt` is the RTT of the
     /// latest one if the message shows it, and `on_acked` gets the packets that were in flight.
     ///
-    /// Returns the RTT, unless a retransmission leaves it in doubt.
+    /// Returns the RTT, unless a retransmission makes it ambiguous.
     pub(crate) fn on_acks(
         &mut self,
         now: Instant,
@@ -277,7 +277,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         rtt
     }
 
-    /// Counts a queueing delay that is not this member's as part of all routes in use.
+    /// Adds a queueing delay that is not this member's to the minimum RTT of all paths in use.
     fn raise_min_rtts(&mut self, now: Instant, delay: Micros) {
         for (_, path) in &mut self.paths {
             if micros_between(path.window.acked_at, now) < DELAY_LIFETIME {
@@ -308,7 +308,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Notes that the host no longer talks to a peer. The duties that wait for it return.
+    /// Notes that the host has removed a peer. The duties that are queued for it return.
     pub(crate) fn on_peer_removed(&mut self, peer: P) {
         if let Ok(index) = self.find(peer) {
             self.reclaim_queued(index, &|_| true);
@@ -398,14 +398,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.own_outstanding > 0
     }
 
-    /// Returns whether a peer has missed two timeouts in a row.
+    /// Returns whether a peer has timed out twice in a row.
     pub(crate) fn is_silent(&self, peer: P) -> bool {
         self.path(peer).is_some_and(Path::is_silent)
     }
 
     /// Returns whether another peer should get the duty of a lost packet. If only the ack was lost, a whole group then
-    /// gets the message twice. That is worth it for a small message on a link with room, and where the peer is silent or
-    /// its downlink is full.
+    /// gets the message twice. That is worth it for a small message on a link with room, and where the peer is silent
+    /// or its downlink is full.
     pub(crate) fn should_hand_over(
         &self,
         now: Instant,

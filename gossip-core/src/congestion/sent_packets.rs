@@ -1,4 +1,4 @@
-//! The packets in flight to one peer, in the order in which they left.
+//! The packets in flight to one peer, in the order in which they were sent.
 
 use alloc::collections::VecDeque;
 
@@ -13,7 +13,7 @@ pub(super) struct Sent<T> {
     pub(super) at: Instant,
 }
 
-/// Finds a packet in its [`SentPackets`].
+/// The index of a packet in [`SentPackets`], which stays valid when others are removed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slot(u32);
 
@@ -21,7 +21,7 @@ pub(super) struct Slot(u32);
 pub(super) struct SentPackets<T> {
     /// A packet leaves a `None` if it is acknowledged before earlier ones. The first entry is never one.
     sent: VecDeque<Option<Sent<T>>>,
-    /// The place of the first entry. Places count on from there.
+    /// The slot of the first entry. Slots count on from there.
     first: u32,
 }
 

@@ -20,7 +20,7 @@ const PROBE_RTT_AFTER: Micros = SECOND;
 /// Time without an ack after which earlier delays say nothing.
 pub(super) const DELAY_LIFETIME: Micros = 2 * SECOND;
 
-/// Time within which a second foreign queue shows a loss-based flow, and the time of competing with it.
+/// Time within which recurring cross traffic indicates a loss-based flow, and the time of competing with it.
 const CROSS_TRAFFIC_WINDOW: Micros = 15 * SECOND;
 const COMPETE_FOR: Micros = 30 * SECOND;
 
@@ -32,7 +32,7 @@ const GRANULARITY: Micros = 2 * MILLISECOND;
 enum ProbeRtt {
     Idle,
     Draining,
-    /// The packet with this number left alone.
+    /// The packet with this number was sent alone.
     Sent(u64),
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Uplink {
     probe_rtt: ProbeRtt,
     /// When the queueing delay was last short, or a probe began.
     low_delay_at: Instant,
-    /// When a probe last found a foreign queue.
+    /// When a probe last found a queue of cross traffic.
     cross_traffic_at: Option<Instant>,
     competing_until: Instant,
 }
@@ -120,8 +120,7 @@ impl Uplink {
         self.next_number - 1
     }
 
-    /// Handles an ack. Returns whether its queueing delay is not this member's doing: the route has become longer, or
-    /// others fill the queue.
+    /// Handles an ack. Returns whether its queueing delay has an external cause: a longer route, or cross traffic.
     pub(super) fn on_ack(&mut self, sample: &Sample) -> bool {
         let (now, is_long) = (sample.now, sample.queueing_delay > LONG_DELAY);
         let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;

@@ -19,7 +19,7 @@ const MIN_SAMPLES: u64 = 4;
 /// Number of rounds in a row without a queue after which slow start resumes.
 const UNCONGESTED_ROUNDS: u8 = 3;
 
-/// The loss rate that stands for all packets.
+/// The fixed-point scale of loss rates: this value is 100 %.
 const LOSS_SCALE: u64 = 1 << 16;
 
 /// Loss rate that suggests a queue too shallow for the target, and the one that only congestion explains.
@@ -29,15 +29,15 @@ const HEAVY_LOSS: u64 = LOSS_SCALE / 3;
 /// Bytes that the target delay may stand for. More overflow the buffers of sockets.
 const MAX_QUEUED: u64 = 32 << 10;
 
-/// Queueing delay that jitter and delayed acks leave in the least of a round's samples. On a fast link it would stand for
-/// more bytes than may queue.
+/// Queueing delay that jitter and delayed acks leave in the least of a round's samples. On a fast link it would stand
+/// for more bytes than may queue.
 const DELAY_NOISE: Micros = 300;
 
 /// Bytes of a window above which slow start adds only an eighth in each round (as in RFC 3742). The first sign of a
 /// queue comes a round late, and twice this overflows a socket.
 const LIMITED_SLOW_START: u64 = 256 << 10;
 
-/// What an ack tells a window.
+/// What a window learns from an ack.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
     pub(super) now: Instant,
@@ -63,7 +63,7 @@ pub(super) struct CongestionWindow {
     pub(super) largest_acked: u64,
     pub(super) acked_at: Instant,
     uncongested_rounds: u8,
-    /// The moving share of lost packets, of [`LOSS_SCALE`].
+    /// The moving average of the loss rate, scaled by [`LOSS_SCALE`].
     loss_rate: u64,
     round: Round,
 }
@@ -78,7 +78,7 @@ struct Round {
     min_delay: Option<Micros>,
     /// The most bytes in flight.
     max_in_flight: u64,
-    /// Whether a packet has waited for the window. One that is not full proves nothing, and does not grow.
+    /// Whether a packet has waited for the window. An application-limited window does not grow.
     is_limited: bool,
     has_lost: bool,
 }

@@ -1,4 +1,4 @@
-//! Who published a message. Each copy says so, because no member has a table to look it up in.
+//! The author of a message. Each copy includes it, because no member has a table in which to look it up.
 
 use alloc::boxed::Box;
 
@@ -13,7 +13,7 @@ use crate::journal::message::MessageCopy;
 use crate::signed::{Proofs, Signature, Statement};
 use crate::wire::{Bytes, Reader};
 
-/// Returns the name of an author: a hash that nobody can steer, so no other one takes over its sequence numbers.
+/// Returns the name of an author: a hash that nobody can steer, so no other author takes over its sequence numbers.
 pub(super) fn name(author: AuthorRef<'_>) -> Name {
     let hash = Sha256::new_with_prefix(b"gossip name").chain_update(author.id.0);
     let hash = hash.chain_update(author.nonce.to_le_bytes()).chain_update(author.credentials);
@@ -24,20 +24,20 @@ pub(super) fn name(author: AuthorRef<'_>) -> Name {
     }
 }
 
-/// Returns the bytes that the byline and the signature take in a copy.
+/// Returns the bytes that the author and the signature take in a copy.
 pub(super) fn overhead(author: &Author) -> usize {
     let signature = if author.credentials.is_empty() { 0 } else { size_of::<Signature>() };
     16 + 4 + 1 + author.credentials.len() + signature
 }
 
-/// Reads the byline of a copy.
+/// Reads the author of a copy.
 pub(super) fn read<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
     let (id, nonce) = (NodeId(reader.array()?), reader.fixed32()?);
     let len = reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIALS.contains(len))?;
     Some(Author { id, epoch: 0, nonce, credentials: reader.slice(len)? })
 }
 
-/// Returns the byline of a copy for the wire.
+/// Returns the author of a copy in its wire format.
 pub(super) fn to_wire(author: AuthorRef<'_>) -> impl Serialize {
     (author.id, author.nonce.to_le_bytes(), Bytes(author.credentials))
 }

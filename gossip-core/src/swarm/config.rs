@@ -1,4 +1,4 @@
-//! What a member is told at its start.
+//! The identity and the configuration of a member.
 
 use alloc::string::String;
 use core::time::Duration;
@@ -15,7 +15,7 @@ pub struct Local {
     pub id: NodeId,
     /// The name of the swarm. Members of different swarms ignore each other.
     pub name: String,
-    /// The secret keys of the swarm. Without any, everybody who knows its name can join.
+    /// The encryption keys of the swarm. Without any, everybody who knows its name can join.
     pub key_ring: KeyRing,
     pub(super) identity: Option<Identity>,
 }
@@ -33,7 +33,7 @@ impl Local {
         Self { name: name.into(), ..self }
     }
 
-    /// Sets the secret keys. The primary one seals all that the member sends, and each of them opens.
+    /// Sets the encryption keys. The primary key encrypts all that the member sends, and any of them decrypts.
     #[must_use]
     pub fn key_ring(self, keys: impl Into<KeyRing>) -> Self {
         Self { key_ring: keys.into(), ..self }
@@ -50,7 +50,7 @@ impl Local {
 
 /// The configuration of a member of a swarm. All members should share one.
 ///
-/// There are no presets, because the waits for answers follow the round trips that a member measures.
+/// There are no presets, because timeouts follow the RTTs that a member measures.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
@@ -58,7 +58,7 @@ pub struct Config {
     /// one. Default: 1,200.
     pub datagram_budget: usize,
     /// Time between two pings while a member keeps messages; 10 ms to 1 min. These pings find the messages that it has
-    /// missed. A contact that leaves eight in a row unanswered is dropped. Default: 500 ms.
+    /// missed. A peer that leaves eight in a row unanswered is dropped. Default: 500 ms.
     pub ping_interval: Duration,
     /// Time between two pings to the same peer while the swarm is idle; `ping_interval` to 10 min. Keep it well below
     /// the timeout of NAT mappings. Of the peers that see it at a public address, a member pings only five in this
@@ -67,13 +67,13 @@ pub struct Config {
     /// Number of [leaves](super::Swarm::is_leaf) that this member serves as a hub; 0 to 4,096. It uploads each message
     /// once for each of them. Default: 1,024.
     pub max_leaves: usize,
-    /// Time between two attempts to reach a lost contact; `ping_interval` to 1 h. These attempts heal splits. One that
-    /// may have missed a kept message is called sooner. Default: 10 s.
+    /// Time between two attempts to reach a lost peer; `ping_interval` to 1 h. These attempts heal partitions. A peer
+    /// that may have missed a kept message is retried sooner. Default: 10 s.
     pub reconnect_interval: Duration,
-    /// Longest time that leaving may take; 0 to 1 h. A large payload must be able to leave within it, at the pace of
+    /// Longest time that leaving may take; 0 to 1 h. A large payload must be able to leave within it, at the rate of
     /// `bytes_per_second`. Default: 5 s.
     pub leave_timeout: Duration,
-    /// Pace at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
+    /// Rate at which this member publishes, with 256 bytes for each datagram besides its payload; 4 KiB to 1 GiB.
     /// Nobody knows the slowest member of a swarm, so choose what that one can take. A quarter of
     /// `broadcast.window_bytes` counts at most, so that there is time for repair, and no more than `max_origin_rate` or
     /// `max_peer_rate`. A payload must leave within half of `broadcast.window`, so a low rate lowers its limit.
@@ -86,8 +86,8 @@ pub struct Config {
     /// The same for all copies from one peer, after a burst of one second. One peer may bring the messages of all
     /// origins. Default: `None`, which is eight times the default for an origin.
     pub max_peer_rate: Option<u32>,
-    /// Whether the messages of others wait for a [verdict](super::Swarm::judge) of the application before they travel
-    /// on. Default: `false`.
+    /// Whether the messages of others wait for the application to [validate](super::Swarm::judge) them before they are
+    /// forwarded. Default: `false`.
     pub judge: bool,
     /// Sizes of messages, and the window in which they are kept. An origin does not learn who has its messages, so it
     /// keeps them as it keeps those of others. A payload of another member above `max_payload` becomes a gap. Default:

@@ -17,7 +17,7 @@ use crate::util::text::Bytes;
 pub enum Event<A> {
     /// A member published a message, this one included. Each is reported at most once.
     Message(Message),
-    /// This member missed messages of an origin, and no contact could bring them in time. Reported before the later
+    /// This member missed messages of an origin, and no peer could bring them in time. Reported before the later
     /// messages that waited for them.
     ///
     /// A gap from 0 to 0 with this member's id says that the swarm has forgotten
@@ -25,14 +25,14 @@ pub enum Event<A> {
     Gap {
         /// The member that published what is missing.
         origin: NodeId,
-        /// Its [life](Message::life).
+        /// Its [generation](Message::life).
         life: u32,
         /// The first sequence number that is missing.
         first: u64,
         /// The last sequence number that is missing.
         last: u64,
     },
-    /// A message waits for a [verdict](super::Swarm::judge), because [`Config::judge`](super::Config::judge) is set.
+    /// A message waits for [validation](super::Swarm::judge), because [`Config::judge`](super::Config::judge) is set.
     /// These come as they arrive. An accepted one comes again as [`Message`](Self::Message), in its order.
     Pending {
         /// What the verdict refers to.
@@ -41,13 +41,13 @@ pub enum Event<A> {
         /// The message.
         message: Message,
     },
-    /// A change of the contacts. It says little about who is in the swarm.
+    /// A change of the peers. It says little about who is in the swarm.
     Contact(ContactEvent<A>),
-    /// This member can publish, after it was busy or had no contact.
+    /// This member can publish, after it was busy or had no peer.
     Ready,
-    /// This member has lost its last contact. It goes on to ask its seeds and the contacts that it lost.
+    /// This member has lost its last peer. It goes on to ask its seeds and the peers that it lost.
     Isolated,
-    /// This member has a contact again.
+    /// This member has a peer again.
     Reconnected,
     /// This member has left, and stopped.
     Left,
@@ -65,9 +65,9 @@ pub enum Event<A> {
 pub struct Message {
     /// The member that published it. Only signatures authenticate it.
     pub origin: NodeId,
-    /// A number that the origin draws at each start.
+    /// The generation of the origin: a random number that it picks at each start.
     pub life: u32,
-    /// The number of the message in that life, from 1 on.
+    /// The number of the message in that generation, from 1 on.
     pub sequence: u64,
     /// The number of hops from the origin to this member, 0 for own messages.
     pub hops: u8,
@@ -75,7 +75,7 @@ pub struct Message {
     pub payload: Vec<u8>,
 }
 
-/// Names a pending message, and the contact that brought it.
+/// Names a pending message, and the peer that brought it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Ticket {
     pub(super) origin: Name,
@@ -83,30 +83,30 @@ pub struct Ticket {
     pub(super) from: Name,
     /// Where it came from, unless that peer was gone by then.
     pub(super) source: Option<AddressHash>,
-    /// A secret hash of the payload. A message that had to make room may come again with another one.
+    /// A keyed hash of the payload. An evicted message may arrive again with a different payload.
     pub(super) digest: u64,
 }
 
-/// A change of the contacts.
+/// A change of the peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum ContactEvent<A> {
-    /// A member has become a contact.
+    /// A member has become a peer.
     Up {
         /// Where its datagrams come from.
         address: A,
     },
-    /// A member is no contact any more.
+    /// A member is no longer a peer.
     Down {
         /// Where its datagrams came from.
         address: A,
         /// The reason.
         why: Parting,
     },
-    /// A contact keeps asking for messages, and no full datagram reaches it. The path MTU is probably below
+    /// A peer keeps asking for messages, and no full datagram reaches it. The path MTU is probably below
     /// [`Config::datagram_budget`](super::Config::datagram_budget): lower that on all members. Reported once until the
-    /// contact acknowledges a full datagram, or nothing is sent to it for a while.
+    /// peer acknowledges a full datagram, or nothing is sent to it for a while.
     LargeDatagramsLost {
         /// Where its datagrams come from.
         address: A,
@@ -119,7 +119,7 @@ pub enum ContactEvent<A> {
     },
 }
 
-/// The reason why a member is no contact any more.
+/// The reason why a member is no longer a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -128,7 +128,7 @@ pub enum Parting {
     Silent,
     /// It said goodbye, or another member answers at its address.
     Left,
-    /// One of the two has enough other contacts, or the contact has banned this member.
+    /// One of the two has enough other peers, or the peer has banned this member.
     Spare,
     /// It brought three messages that were rejected or forged, and is refused for ten minutes.
     Banned,

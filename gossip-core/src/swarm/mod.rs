@@ -1,10 +1,11 @@
 //! Messages among members that do not know each other: a hundred thousand of them, at a few KiB each.
 //!
 //! Each member has a random *name* of 32 digits of two bits. Those that share its first digits and differ in the next
-//! one are a *subtree*, and it keeps four *contacts* in each subtree that has members. To publish, it hands the message
-//! to one contact in each subtree, with the *duty* for all members there, and that contact does the same further down.
-//! So each member gets one copy, from the first message on, and there is no tree to learn or to mend. A member
-//! behind a symmetric NAT stays outside as a [leaf](Swarm::is_leaf), to which a public member pushes all messages.
+//! one are a *subtree*, and it keeps four *peers* ([`Contact`] in the API) in each subtree that has members. To
+//! publish, it hands the message to one peer in each subtree, with the *duty* for all members there, and that peer does
+//! the same further down. So each member gets one copy, from the first message on, and there is no tree to learn or to
+//! repair. A member behind a symmetric NAT stays outside as a [leaf](Swarm::is_leaf), to which a public member pushes
+//! all messages.
 //!
 //! A [`Swarm`] is driven like a [`Node`](crate::Node), with datagrams alone:
 //!
@@ -93,9 +94,9 @@ use crate::{Address, ConfigError, Instant, NodeId, time};
 pub struct Swarm<A = core::net::SocketAddr> {
     state: State<A>,
     name: Name,
-    /// The marks of the swarm on each datagram.
+    /// Identifies the swarm in each datagram.
     mark: ClusterMark,
-    /// The key of this member's tokens.
+    /// The hash key of this member's tokens.
     secret: HashKey,
     rng: Rng,
     seal: Option<Box<Seal>>,
@@ -120,13 +121,13 @@ pub struct Swarm<A = core::net::SocketAddr> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Running,
-    /// The member waits for its own messages to get out, until this time at most.
+    /// The member waits for acks of its own messages, until this time at most.
     Leaving(Instant),
     Stopped,
 }
 
 impl<A: Address> Swarm<A> {
-    /// Creates a member without contacts.
+    /// Creates a member without peers.
     ///
     /// `seed` is 32 secret bytes from a cryptographic random number generator, fresh each time that this id joins this
     /// swarm. A swarm has no epoch, so only the seed tells a restart from the run before it. With a reused seed, peers
@@ -135,7 +136,7 @@ impl<A: Address> Swarm<A> {
     ///
     /// # Errors
     ///
-    /// A field of `config` is out of its bounds, the key ring does not require seals, or the member does not admit
+    /// A field of `config` is out of its bounds, the keyring does not require encryption, or the member does not admit
     /// itself.
     #[inline(never)]
     pub fn new(
@@ -147,7 +148,7 @@ impl<A: Address> Swarm<A> {
         config.validate()?;
         let now = now.min(Instant::LAST);
         let mut rng = Rng::new(&seed, "swarm");
-        // Others see choices of `rng`, so no key comes from it.
+        // Others can observe the output of `rng`, so no secret comes from it.
         let mut secrets = Rng::new(&seed, "keys");
         let [secret, table_key] =
             [(); 2].map(|()| HashKey::new(secrets.next_u64(), secrets.next_u64()));
@@ -195,7 +196,7 @@ impl<A: Address> Swarm<A> {
         self.state.own.id
     }
 
-    /// Returns the [life](Message::life) in which this member publishes.
+    /// Returns the [generation](Message::life) in which this member publishes.
     #[must_use]
     pub fn life(&self) -> u32 {
         self.state.own.nonce
@@ -208,7 +209,7 @@ impl<A: Address> Swarm<A> {
         self.name.position()
     }
 
-    /// Iterates over the contacts, by position.
+    /// Iterates over the peers, by position.
     pub fn contacts(&self) -> impl ExactSizeIterator<Item = &Contact<A>> {
         self.table.by_position()
     }
@@ -231,7 +232,7 @@ impl<A: Address> Swarm<A> {
         self.phase == Phase::Stopped
     }
 
-    /// Leaves the swarm: waits for [`Config::leave_timeout`] at most until contacts have taken over this member's
+    /// Leaves the swarm: waits for [`Config::leave_timeout`] at most until peers have taken over this member's
     /// messages, says goodbye to them, reports [`Event::Left`] and stops. [`is_heard`](Self::is_heard) tells whether
     /// the time was enough.
     pub fn leave(&mut self, now: Instant) {
@@ -285,7 +286,7 @@ impl<A: Address> Swarm<A> {
         self.state.now = now.clamp(self.state.now, Instant::LAST);
     }
 
-    /// Does what an input may have made room for.
+    /// Sends what an input may have unblocked, and stops once leaving is complete.
     fn make_progress(&mut self) {
         self.transmit();
         self.resume_publishing();

@@ -1,8 +1,8 @@
-//! The seal around the datagrams of a swarm, and the commands that change its keys.
+//! The encryption of a swarm's datagrams, and the commands that rotate its keys.
 //!
 //! Replay windows cannot be kept for all senders: a swarm has any number of members, and each answers a replayed ping
-//! from any address in a new session. So a member pins the session in which each peer last answered a ping. Once it
-//! has forgotten any session, datagrams of other sessions have only the rights of strangers.
+//! from any address in a new session. So a member pins the session in which each peer last answered a ping. Once it has
+//! evicted any session, it treats datagrams of unpinned sessions as those of non-peers.
 
 use alloc::boxed::Box;
 
@@ -13,10 +13,10 @@ use crate::util::hash::HashKey;
 use crate::wire::{Channel, Envelope, Protection, SEALED, Unsealed};
 use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode, wire};
 
-/// Number of senders whose datagrams may overtake each other.
+/// Number of senders whose datagrams may be reordered.
 const MAX_SESSIONS: usize = 1_024;
 
-/// Returns the seal of a key ring, if that has keys. `process` is as in [`Seal::new`].
+/// Returns the seal of a keyring, unless that is empty. `process` is as in [`Seal::new`].
 pub(super) fn from_keyring(
     ring: KeyRing,
     entropy: &[u8; 32],
@@ -35,7 +35,7 @@ pub(super) fn from_keyring(
 }
 
 impl<A: Address> Swarm<A> {
-    /// Adds a key, which opens from now on. To change the key of a swarm, add the new one at all members, then
+    /// Adds a key, which decrypts from now on. To change the key of a swarm, add the new one at all members, then
     /// [promote](Self::promote_seal_key) it at all, and then [remove](Self::remove_seal_key) the old one. No member can
     /// tell whether all others are ready.
     ///
@@ -46,7 +46,7 @@ impl<A: Address> Swarm<A> {
         self.seal.as_mut().ok_or(SealError::NoKey)?.add(key)
     }
 
-    /// Makes a key the primary one, with which this member seals from now on.
+    /// Makes a key the primary one, with which this member encrypts from now on.
     ///
     /// # Errors
     ///
@@ -55,7 +55,7 @@ impl<A: Address> Swarm<A> {
         self.seal.as_mut().ok_or(SealError::Unknown(id))?.promote(id)
     }
 
-    /// Removes a key, which opens nothing any more.
+    /// Removes a key, which no longer decrypts anything.
     ///
     /// # Errors
     ///
@@ -71,7 +71,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Checks a datagram, and decrypts it in place if it is sealed.
+    /// Checks a datagram, and decrypts it in place if it is encrypted.
     pub(super) fn unseal<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
         let tag = self.mark.tag;
         if bytes.first() == Some(&SEALED) {
@@ -92,7 +92,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Chooses the marks of the next datagram.
+    /// Returns the envelope of the next datagram to an address.
     pub(super) fn envelope(&mut self, to: &A, name: Option<Name>) -> Envelope {
         let marks = self.seal.as_mut().and_then(|seal| {
             let receiver = Receiver {

@@ -12,7 +12,7 @@ pub struct Stats {
     pub datagrams: DatagramStats,
     /// Refused datagrams, by reason.
     pub rejected: RejectStats,
-    /// Contacts.
+    /// Peers.
     pub contacts: ContactStats,
     /// Messages to all members.
     pub broadcast: BroadcastStats,
@@ -47,21 +47,21 @@ counters! {
         bytes_received,
         /// Messages not sent: the queue was full, or they are larger than this member's datagrams.
         dropped,
-        /// Messages not believed: their sender is no contact or is banned, or they answer nothing.
+        /// Messages ignored: their sender is not a peer or is banned, or they answer nothing.
         unsolicited,
     }
 }
 
 counters! {
-    /// Counters of contacts.
+    /// Counters of peers.
     ContactStats {
-        /// Members that became contacts.
+        /// Members that became peers.
         gained,
-        /// Contacts that fell silent.
+        /// Peers that fell silent.
         lost,
-        /// Changes of address of contacts.
+        /// Changes of address of peers.
         moved,
-        /// Contacts that were banned.
+        /// Peers that were banned.
         banned,
         /// Members that others named and this one did not ping, because it has pinged too many.
         not_tried,

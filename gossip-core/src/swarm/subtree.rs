@@ -2,14 +2,14 @@
 
 use core::ops::RangeInclusive;
 
-/// One life of a member: its name as an origin is also its place in the tree.
+/// One generation of a member: its name as an origin is also its position in the tree.
 pub(crate) use crate::journal::message::OriginName as Name;
 
 /// Number of digits of a name.
 pub(super) const LEVELS: u8 = 32;
 
-/// The members whose names have some digits in common with one member's, and then the same other one. There are three
-/// on each level, and they are numbered from the largest on.
+/// The members whose names share a prefix with one member's and then have the same other digit, like a Kademlia bucket.
+/// Each level has three, and they are numbered from the largest on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Subtree(pub(super) u8);
 
@@ -46,7 +46,7 @@ impl Name {
         ((self.position() ^ other.position()).leading_zeros() / 2) as u8
     }
 
-    /// Returns Kademlia's distance, which is the less the closer two members are related.
+    /// Returns Kademlia's XOR distance.
     #[inline]
     pub(super) fn distance(self, other: Self) -> u64 {
         self.position() ^ other.position()
@@ -74,7 +74,7 @@ impl Name {
     }
 }
 
-/// Returns the positions that begin with the same digits as one.
+/// Returns the positions that share their first `digits` with `position`.
 #[inline]
 fn prefix_span(position: u64, digits: u8) -> RangeInclusive<u64> {
     let free = u64::MAX.checked_shr(2 * u32::from(digits)).unwrap_or(0);

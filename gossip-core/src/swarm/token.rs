@@ -1,4 +1,4 @@
-//! Tokens, which an answer repeats. So it proves its source and tells the round trip, and the asker keeps nothing.
+//! Stateless tokens that a reply echoes. The echo validates the sender's address and gives an RTT sample.
 
 use core::time::Duration;
 
@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 use crate::util::hash::HashKey;
 use crate::{Address, Instant, MAX_ADDRESS};
 
-/// Time after which an answer proves nothing.
+/// Time after which a token expires.
 const LIFETIME: Duration = Duration::from_secs(10);
 
-/// Numbers for the other [hashes](hash) of an address. No time is so large.
+/// Domain separators for the other [hashes](hash) of an address. No timestamp is so large.
 pub(super) const SESSION_DOMAIN: u64 = u64::MAX;
 const BAN_DOMAIN: u64 = u64::MAX - 1;
 pub(super) const MIGRATION_DOMAIN: u64 = u64::MAX - 2;
 
-/// A secret hash of an address. Unlike the address it fits into a [`Ticket`](super::Ticket).
+/// A keyed hash of an address. Unlike the address it fits into a [`Ticket`](super::Ticket).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct AddressHash(u64);
 
@@ -25,7 +25,7 @@ impl AddressHash {
     }
 }
 
-/// The lower half of the time at which it was made, and a secret hash of that time and its destination.
+/// The lower half of the time at which it was made, and a keyed hash of that time and its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 
@@ -35,7 +35,7 @@ impl Token {
         Self(hash(secret, micros, to) << 32 | micros & 0xffff_ffff)
     }
 
-    /// Returns the time since this token was made, if it was made for this address, and lately.
+    /// Returns the RTT, which is the age of this token, if it was made for this address and has not expired.
     pub(super) fn verify(
         self,
         secret: HashKey,
@@ -48,7 +48,7 @@ impl Token {
     }
 }
 
-/// Returns a secret hash of a number and an address.
+/// Returns a keyed hash of a number and an address.
 pub(super) fn hash(secret: HashKey, number: u64, address: &impl Address) -> u64 {
     let mut bytes = [0; 10 + MAX_ADDRESS];
     secret.hash(postcard::to_slice(&(number, address), &mut bytes).unwrap_or_default())

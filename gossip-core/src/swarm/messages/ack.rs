@@ -64,7 +64,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Sends a message to the other contacts in a subtree, of which its `delegate` knows none.
+    /// Sends a message to the other peers in a subtree, none of which its `delegate` knows.
     fn push_to_other_peers(
         &mut self,
         Delegation { origin, sequence, subtree }: Delegation,

@@ -1,4 +1,4 @@
-//! Checks: the names of messages, which find a subtree that delegation missed long before anti-entropy would.
+//! Announcements (haves), which find a subtree that delegation missed long before anti-entropy would.
 
 use core::time::Duration;
 
@@ -11,16 +11,16 @@ use crate::swarm::subtree::{Name, Subtree};
 use crate::util::deadline::Deadlines;
 use crate::{Address, Instant};
 
-/// Number of checks that wait. Anti-entropy stands in for more.
+/// Number of scheduled announcements. Anti-entropy covers any excess.
 const MAX_ANNOUNCEMENTS: usize = 1 << 14;
 
-/// A name that a subtree is to hear. One stands for all earlier messages of its origin.
+/// A scheduled have for a subtree. It covers all earlier messages of its origin.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Announcement {
     sequence: u64,
-    /// The contact that has had the message or its name.
+    /// The peer that has already been sent the message or a have.
     informed: Option<Name>,
-    /// The last message that has come since, and its contact. It gets a check of its own.
+    /// The last message that has arrived since, and its informed peer. It gets an announcement of its own.
     next: Option<(u64, Option<Name>)>,
 }
 
@@ -50,7 +50,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Names a message to another contact of a subtree, once the one that was `informed` has had its time.
+    /// Announces a message to another peer of a subtree, once the `informed` peer has had time to forward it.
     pub(super) fn announce_later(&mut self, delegation: Delegation, informed: Name) {
         if self.table.in_subtree(delegation.subtree).len() > 1 {
             self.schedule_announcement(
@@ -61,7 +61,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Names a message that came by repair to the subtrees from a level on. So a lost subtree is repaired by a tree.
+    /// Announces a message that came by repair to the subtrees from a level on. So repair also spreads along a tree.
     pub(super) fn announce_below(&mut self, origin: Name, sequence: u64, level: u8) {
         for subtree in self.table.subtrees(level) {
             self.schedule_announcement(
@@ -72,7 +72,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Sends the names that are due. Nobody acknowledges them, so a subtree that has had no copy hears two.
+    /// Sends the haves that are due. Nobody acknowledges them, so a subtree that has had no copy gets two.
     pub(crate) fn send_announcements(&mut self) {
         let (now, later) = (self.state.now, self.state.now + self.reorder_delay());
         while let Some(((origin, subtree), announcement)) = self.announcements.pop(now) {
@@ -105,7 +105,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Handles the name of a message that a contact has.
+    /// Handles a peer's announcement of a message.
     pub(crate) fn on_have(&mut self, from: Name, level: u8, have: Have) {
         if have.origin != self.name {
             let request = self.journal.on_name(&mut self.state, have, from, Duration::ZERO);

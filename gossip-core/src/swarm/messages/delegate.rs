@@ -1,4 +1,4 @@
-//! The way of a copy down the subtrees (El-Ansary et al., IPTPS 2003), with an ack for each duty.
+//! Broadcast down the subtrees (El-Ansary et al., IPTPS 2003), with an ack for each duty.
 //!
 //! This file decides who gets a copy. [Congestion control](crate::congestion) decides when.
 
@@ -18,16 +18,16 @@ use crate::swarm::{Swarm, author};
 use crate::wire::Writer;
 use crate::{Address, Instant};
 
-/// Number of copies for a subtree beyond one for each contact there.
+/// Number of copies for a subtree beyond one for each peer there.
 const EXTRA_TRIES: u8 = 6;
 
-/// Time for which the same contacts have their turn with the small messages of an origin.
+/// Time for which the small messages of an origin go to the same peers.
 const ROTATION_MICROS: u64 = 47_000;
 
-/// Number of relatives that are asked for help.
+/// Number of neighbours that are asked for help.
 const HELPERS: usize = 3;
 
-/// Number of payloads and subtrees of which a member remembers the contact.
+/// Number of payloads and subtrees of which a member remembers the peer.
 const MAX_PINNED_PEERS: usize = 64;
 
 /// A message for a subtree.
@@ -38,7 +38,7 @@ pub(crate) struct Delegation {
     pub(super) subtree: Subtree,
 }
 
-/// What a copy is for. Without a duty its subtree says nothing.
+/// What a copy is for. Without a duty its subtree is meaningless.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     pub(super) delegation: Delegation,
@@ -46,11 +46,11 @@ pub(crate) struct Route {
     has_used_help: bool,
 }
 
-/// The contacts that get the latest payloads, each named by its first fragment: validation needs all fragments in one
+/// The peers that get the latest payloads, each identified by its first fragment: validation needs all fragments in one
 /// place.
 pub(crate) type PinnedPeers = VecDeque<(Delegation, Name)>;
 
-/// Returns a copy for one contact alone.
+/// Returns a copy for one peer alone, without a duty.
 pub(super) fn direct_packet(now: Instant, origin: Name, kept: &Kept) -> Packet<Route> {
     let delegation = Delegation { origin, sequence: kept.sequence, subtree: Subtree::ALL };
     let mut packet = kept.packet(origin, now, Route { delegation, has_used_help: true });
@@ -67,7 +67,7 @@ pub(super) fn estimate<A: Clone>(peer: &Contact<A>) -> Estimate {
 }
 
 impl<A: Address> Swarm<A> {
-    /// Returns a message that others may have.
+    /// Returns a kept message, unless it is held back for validation.
     pub(crate) fn kept(&self, origin: Name, sequence: u64) -> Option<&Kept> {
         self.journal.window.get(&origin)?.get(sequence).filter(|kept| !kept.is_held())
     }
@@ -102,19 +102,19 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Queues a packet for a contact. Returns whether there was room.
+    /// Queues a packet for a peer. Returns whether there was room.
     pub(super) fn push(&mut self, to: Name, packet: Packet<Route>) -> bool {
         let peer = self.table.get(to);
         peer.is_some_and(|it| self.sender.push(self.state.now, to, packet, || estimate(it)))
     }
 
-    /// Returns the contact that gets the duty of a packet, if possible not the `last` one.
+    /// Returns the peer that gets the duty of a packet, if possible not the `last` one.
     fn assign_duty(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
         let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
         let choose =
             |turn| Some(self.choose_delegate(delegation, (turn, packet.is_bulk), last)?.name);
         if !packet.is_bulk {
-            // A burst takes one way, and shares its datagrams.
+            // A burst takes one path, and shares its datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         } else if !self.state.config.judge {
             // All members send about as much as they receive.
@@ -133,8 +133,8 @@ impl<A: Address> Swarm<A> {
         Some(to)
     }
 
-    /// Returns the contact that gets a duty: one that answers, is little loaded and near, and if possible not the `last`
-    /// one. Equal ones take turns, so that one that drops messages does not cut its subtree off for ever.
+    /// Returns the peer that gets a duty: one that answers, has little load and a low RTT, and if possible not the
+    /// `last` one. Equal peers take turns, so that one that drops messages does not cut its subtree off indefinitely.
     pub(super) fn choose_delegate(
         &self,
         delegation: Delegation,
@@ -172,7 +172,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Retransmits what is lost, and gives the duties of silent contacts to others.
+    /// Retransmits what is lost, and gives the duties of silent peers to others.
     pub(crate) fn retransmit(&mut self) {
         while let Some((from, mut packet, loss)) = self.sender.poll_lost(self.state.now) {
             if let Some(peer) = self.table.get_mut(from) {
@@ -194,7 +194,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns the contact that gets a packet after another one has not acknowledged it.
+    /// Returns the peer that gets a packet after another one has not acknowledged it.
     fn retransmit_target(
         &mut self,
         last: Name,
@@ -216,8 +216,8 @@ impl<A: Address> Swarm<A> {
         (packet.tries < tries).then_some(to)
     }
 
-    /// Asks relatives for help if no contact in a subtree answers, and there are so many that it may have other
-    /// members. Returns whether it did.
+    /// Asks neighbours for help if no peer in a subtree answers, and there are so many that it may have other members.
+    /// Returns whether it did.
     fn ask_for_help(&mut self, Delegation { origin, sequence, subtree }: Delegation) -> bool {
         let peers = self.table.in_subtree(subtree);
         if subtree == Subtree::ALL

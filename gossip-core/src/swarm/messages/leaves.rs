@@ -12,7 +12,7 @@ use crate::swarm::subtree::{LEVELS, Name, Subtree};
 pub(super) const LEAF_LEVEL: u8 = LEVELS - 1;
 
 impl<A: Address> Swarm<A> {
-    /// Passes on a new message that came `from` a contact, or from this member.
+    /// Passes on a new message that came `from` a peer, or from this member.
     pub(super) fn push_to_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
         let now = self.state.now;
         let kept = self.table.leaves().first().and_then(|_| self.kept(origin, sequence));
@@ -31,7 +31,7 @@ impl<A: Address> Swarm<A> {
                 continue;
             };
             packet.is_own = fastest == Some(Some(to));
-            // Whole subtrees wait for the duties, whereas a leaf can ask.
+            // Duties come first: whole subtrees wait for them, whereas a leaf can request what it lacks.
             let is_queued = !self.sender.is_half_full() && self.push(to, packet);
             self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);
         }

@@ -47,7 +47,8 @@ impl<A: Address> Swarm<A> {
 
     /// Returns whether a new message, or the payload of a new fragment, exceeds `max_payload`.
     ///
-    /// All fragments but the last have one size, so any of them shows that. The sum decides close cases and lies.
+    /// All fragments but the last have one size, so any of them shows that. The sum catches close cases and false
+    /// sizes.
     pub(super) fn is_too_large(&self, origin: Name, kept: &Kept) -> bool {
         let len = kept.payload.len();
         let least = match kept.fragment {

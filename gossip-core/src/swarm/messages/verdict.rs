@@ -1,18 +1,18 @@
-//! The verdicts of the application on messages. There are no scores: only the application knows what is bad.
+//! Message validation by the application. There is no peer scoring: only the application knows what is bad.
 
 use crate::swarm::event::{Event, Message, Ticket};
 use crate::swarm::subtree::Name;
 use crate::swarm::{Swarm, state};
 use crate::{Address, Instant};
 
-/// What the application says of a pending message.
+/// The result of validating a pending message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict {
     /// It travels on, and is reported in its order.
     Accept,
     /// It ends here, through nobody's fault: it may be outdated.
     Ignore,
-    /// It ends here, and no honest member would have accepted it. The contact that brings three of these is refused for
+    /// It ends here, and no honest member would have accepted it. The peer that brings three of these is refused for
     /// ten minutes.
     Reject,
 }
@@ -47,7 +47,7 @@ impl<A: Address> Swarm<A> {
             Verdict::Ignore => self.state.stats.screening.ignored += 1,
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
-                // An honest contact may have completed the false fragments of another one.
+                // An honest peer may have completed the false fragments of another one.
                 if let Some(source) = source.filter(|_| !is_fragmented) {
                     self.add_strike(source);
                 }
@@ -66,7 +66,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Asks the application for its verdict on a message, if that is whole now.
+    /// Asks the application to validate a message, if that is complete now.
     pub(super) fn request_verdict(&mut self, from: Name, origin: Name, base: u64) {
         if let Some(origin) = self.journal.window.get_mut(&origin) {
             origin.note_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);

@@ -1,4 +1,4 @@
-//! Attempts to reach the members that others refer to, with hole punching.
+//! Connection attempts to referred members, with hole punching.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -12,17 +12,17 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::{Interest, PeerInfo};
 use crate::{Address, Instant};
 
-/// Number of pings to a member that was referred to.
+/// Number of pings to a referred member.
 const MAX_TRIES: u8 = 3;
 
-/// Number of attempts that are open or have failed lately. It bounds what false referrals make a member send.
+/// Number of attempts that are pending or in backoff. It bounds what false referrals make a member send.
 const MAX_ATTEMPTS: usize = 64;
 
 /// Number of pings in a round that others can ask for.
 const MAX_PUNCHES: u8 = 32;
 
-/// Time for which a failed attempt is not repeated. It doubles with each few failures, up to about four minutes, and
-/// falls to a quarter with each success.
+/// Backoff of a failed attempt. It doubles with every few failures, up to about four minutes, and falls to a quarter
+/// with each success.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const FAILURES_PER_DOUBLING: u8 = 4;
 const MAX_DOUBLINGS: u8 = 8;
@@ -30,14 +30,14 @@ const MAX_DOUBLINGS: u8 = 8;
 /// Number of members that a leaf tries at once.
 const MAX_PENDING_HUBS: usize = 8;
 
-/// A member that was referred to, and is no contact yet.
+/// A referred member that is not yet a peer.
 #[derive(Clone, Debug)]
 struct Attempt<A> {
     peer: PeerInfo<A>,
     /// The member that referred to it, and can reach it.
     referrer: PeerInfo<A>,
     kind: PingKind,
-    /// The pings sent. More than `MAX_TRIES` say that the attempt has failed.
+    /// The pings sent. More than `MAX_TRIES` means that the attempt has failed.
     tries: u8,
     /// When the next ping is due, or when the backoff ends.
     due: Instant,
@@ -99,7 +99,7 @@ impl<A: Address> Attempts<A> {
     /// Begins a round.
     pub(super) fn start_round(&mut self, now: Instant, is_eager: bool) {
         self.list.retain(|attempt| attempt.is_pending() || attempt.due > now);
-        // The room of a join is given back. That for a few stays, since some members never have all that they want.
+        // Frees the capacity that joining needed. A little stays, since some members never have all peers they want.
         if is_eager || self.list.capacity() > MAX_REFERRALS {
             self.list.shrink_to_fit();
         }
@@ -120,19 +120,19 @@ impl<A: Address> Swarm<A> {
             }
             Some(index) if !attempts.list[index].is_pending() => {}
             Some(index) if self.table.is_leaf => attempts.on_failure(now, index),
-            // A refusal in the tree ends as soon as either of the two loses a contact.
+            // A refusal in the tree ends as soon as either of the two loses a peer.
             Some(index) => attempts.list[index].back_off_until(now + MIN_BACKOFF),
             None => {}
         }
     }
 
-    /// Pings a member that another one refers to, if it is wanted or the next step of a walk.
+    /// Pings a referred member, if it is wanted or the next step of a walk.
     pub(crate) fn on_referral(&mut self, peer: PeerInfo<A>, referrer: PeerInfo<A>, is_walk: bool) {
         let is_step = is_walk
             && self.name.common_prefix_len(peer.name) > self.name.common_prefix_len(referrer.name);
         let is_stale = match self.table.get(peer.name) {
             Some(known) if known.is_stale => true,
-            // An idle member hears from its contacts in their turn.
+            // An idle member hears from its peers in their turn.
             Some(_) if is_step && self.is_active() => {
                 return self.send(peer.name, Draft::Ping(PingKind::Walk));
             }
@@ -150,14 +150,14 @@ impl<A: Address> Swarm<A> {
             }
             return;
         }
-        // A quarter of the room is for what the table cannot do without.
+        // A quarter of the slots is reserved for walks and empty subtrees.
         let is_urgent =
             is_step || self.table.in_subtree(self.name.subtree_of(peer.name)).is_empty();
         if self.attempts.list.len() >= if is_urgent { MAX_ATTEMPTS } else { MAX_ATTEMPTS / 4 * 3 } {
             self.state.stats.contacts.not_tried += 1;
             return;
         }
-        // The few members of a subtree may all be full. At rest one refusal must not lead to the next.
+        // The few members of a subtree may all be full. While idle, one refusal must not trigger the next.
         let kind = match self.discovery.eager_rounds {
             _ if is_step || self.table.is_leaf => PingKind::Walk,
             0 => PingKind::Probe,
@@ -165,12 +165,12 @@ impl<A: Address> Swarm<A> {
         };
         self.send_to(peer.clone(), Draft::Ping(kind));
         let due = self.state.now + 2 * self.state.ack_timeout;
-        // A walk at rest needs room for one.
+        // The walk of an idle member needs only one slot.
         self.attempts.list.reserve_exact(usize::from(self.attempts.list.is_empty()));
         self.attempts.list.push(Attempt { peer, referrer, kind, tries: 1, due });
     }
 
-    /// Returns whether a member is wanted, beside those of its subtree that have yet to answer.
+    /// Returns whether a member is wanted as a peer, given the pending attempts in its subtree.
     fn wants_peer(&self, peer: &PeerInfo<A>) -> bool {
         let pending = self.attempts.list.iter().filter(|attempt| attempt.is_pending());
         let has_room = if self.table.is_leaf {
@@ -213,7 +213,7 @@ impl<A: Address> Swarm<A> {
         self.send(to, Draft::Punch(Box::new(requester)));
     }
 
-    /// Pings a member that cannot reach this one. While this one may be the obstacle, it sees whether an answer comes.
+    /// Pings a member that cannot reach this one. If our own NAT may be the cause, it also starts an attempt.
     pub(crate) fn on_punch(&mut self, requester: PeerInfo<A>, referrer: PeerInfo<A>) {
         if self.attempts.punches == MAX_PUNCHES {
             self.state.stats.contacts.not_tried += 1;

@@ -1,6 +1,6 @@
-//! Bans of peers that bring bad messages.
+//! Bans of peers that send bad messages.
 //!
-//! They go by address, which a pending message remembers. So a peer does not escape by leaving before the validation.
+//! Bans are by address, which a pending message remembers. So a peer cannot escape by leaving before validation.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,8 +12,8 @@ use crate::swarm::subtree::Name;
 use crate::swarm::token::AddressHash;
 use crate::{Address, Instant};
 
-/// Number of bad messages after which an address is banned, the numbers of strikes and bans that are remembered, and
-/// the time of both.
+/// Number of bad messages after which an address is banned, the maximum length of each list, and the TTL of a strike or
+/// a ban.
 const MAX_STRIKES: usize = 3;
 const MAX_ENTRIES: usize = 64;
 const BAN_DURATION: Duration = Duration::from_secs(600);
@@ -59,7 +59,7 @@ impl<A: Address> Swarm<A> {
         AddressHash::new(self.secret, address)
     }
 
-    /// Returns what a strike needs to know of a peer.
+    /// Returns the address hash against which a peer's strikes count.
     pub(crate) fn source_of(&self, name: Name) -> Option<AddressHash> {
         self.table.get(name).map(|peer| self.hash_address(peer.address()))
     }
@@ -77,7 +77,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns whether a contact could be at an address.
+    /// Returns whether an address is assignable and not banned.
     pub(crate) fn is_allowed_address(&self, address: &A) -> bool {
         address.is_assignable()
             && (self.bans.banned.is_empty() || !self.bans.contains(self.hash_address(address)))

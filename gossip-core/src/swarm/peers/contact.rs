@@ -1,4 +1,4 @@
-//! What a member knows of one contact.
+//! What a member knows of one peer.
 
 use core::time::Duration;
 
@@ -6,15 +6,16 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::{Fingerprint, NatInfo, PeerInfo};
 use crate::util::rtt::PackedRtt;
 
-/// Bounds of the wait for an answer.
+/// Bounds of the ack timeout.
 pub(crate) const MIN_ACK_TIMEOUT: Duration = Duration::from_millis(10);
 const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a contact is to this member.
+/// What a peer is to this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Regular,
-    /// It is kept only because it needs this member. Anybody can say so, so a guest takes nobody's place.
+    /// It exceeds the limit of its subtree, and is kept only because it needs this member. Anybody can claim that, so
+    /// it displaces no other peer.
     Overflow,
     /// A leaf that gets all messages from this member.
     Leaf,
@@ -22,7 +23,7 @@ pub(crate) enum Role {
     Standby,
 }
 
-/// What a member keeps of the [`NatInfo`] of a contact.
+/// What a member keeps of the [`NatInfo`] of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NatState {
     pub(super) is_hub: bool,
@@ -36,9 +37,9 @@ pub struct Contact<A> {
     pub(crate) name: Name,
     address: A,
     rtt: PackedRtt,
-    /// Rounds of upkeep since datagrams last went both ways.
+    /// Maintenance rounds since datagrams last went both ways.
     pub(super) idle_rounds: u16,
-    /// Pings and overdue copies since it was last heard.
+    /// Unanswered pings and timed-out copies since it was last heard.
     pub(super) unanswered_pings: u8,
     pub(crate) missed_copies: u8,
     pub(crate) role: Role,
@@ -77,7 +78,7 @@ impl<A: Clone> Contact<A> {
         self.name.position()
     }
 
-    /// Returns the smoothed round-trip time, to a tenth of a millisecond.
+    /// Returns the smoothed RTT, to a tenth of a millisecond.
     pub fn round_trip(&self) -> Duration {
         self.rtt.get().smooth().unwrap_or_default()
     }
@@ -96,13 +97,13 @@ impl<A: Clone> Contact<A> {
         PeerInfo { name: self.name, address: self.address.clone() }
     }
 
-    /// Returns how long to wait for its answer.
+    /// Returns how long to wait for its ack.
     pub(crate) fn ack_timeout(&self) -> Duration {
         let timeout = self.rtt.get().timeout().unwrap_or_default();
         timeout.max(self.round_trip() * 3 / 2).clamp(MIN_ACK_TIMEOUT, MAX_ACK_TIMEOUT)
     }
 
-    /// Returns the number of answers that it owes. The last ping may be on its way.
+    /// Returns the number of acks that it has missed. The last ping may still be in flight.
     pub(crate) fn missed_acks(&self) -> u8 {
         self.missed_copies.saturating_add(self.unanswered_pings.saturating_sub(1))
     }
@@ -117,7 +118,7 @@ impl<A: Clone> Contact<A> {
         self.nat.zip(nat).is_some_and(|(known, shown)| known.cookie == shown.cookie)
     }
 
-    /// Notes a round trip. One that is far shorter than the mean shows that this has measured a pause.
+    /// Records an RTT sample. One far below the mean shows that the mean has measured a pause.
     pub(super) fn on_rtt_sample(&mut self, rtt: Duration) {
         if self.round_trip() > 16 * rtt.max(MIN_ACK_TIMEOUT) {
             self.rtt = PackedRtt::default();
@@ -129,7 +130,7 @@ impl<A: Clone> Contact<A> {
         (self.unanswered_pings, self.missed_copies) = (0, 0);
     }
 
-    /// Notes a question or an answer. Only outgoing datagrams keep a NAT's mapping, so other ones do not count.
+    /// Notes a request or a reply. Only outgoing datagrams refresh a NAT mapping, so other traffic does not count.
     pub(crate) fn on_exchange(&mut self) {
         self.idle_rounds = 0;
     }

@@ -1,8 +1,8 @@
-//! How a member finds contacts: by seeds, referrals and walks.
+//! Peer discovery, by seeds, referrals and walks.
 //!
-//! An ack refers to contacts of its sender that the receiver lacks. A *walk* follows these referrals to ever closer
-//! relatives, in log4 n steps. Members that start together can miss their relatives, so walks are repeated, at growing
-//! intervals and from other places.
+//! An ack refers to peers of its sender that the receiver lacks. A *walk* is Kademlia's lookup of the own name: it
+//! follows these referrals to ever closer members, in log4 n steps. Members that start together can miss their
+//! *neighbours*, which share a long prefix, so walks are repeated, at growing intervals and from other members.
 
 use alloc::boxed::Box;
 
@@ -14,34 +14,34 @@ use crate::swarm::output::{Draft, PingKind};
 use crate::swarm::subtree::{Name, Subtree};
 use crate::{Address, Instant};
 
-/// Number of seeds that a member without contacts pings at once.
+/// Number of seeds that a member without peers pings at once.
 const CONCURRENT_SEEDS: usize = 3;
 
-/// Number of rounds in which a member asks its relatives after a change.
+/// Number of rounds after a change in which a member asks its neighbours for referrals.
 pub(super) const EAGER_ROUNDS: u8 = 6;
 
-/// Bounds of the rounds between two walks of a member at rest. Between them there are two for each contact: the larger
-/// the swarm, the more members there are to walk.
+/// Bounds of the rounds between two walks of an idle member. Within them it waits two rounds per peer: the larger the
+/// swarm, the more members walk.
 const MIN_WALK_INTERVAL: u32 = 8;
 const MAX_WALK_INTERVAL: u32 = 128;
 
-/// The rounds between two walks of a leaf at rest, or of one that has found all hubs full.
+/// The rounds between two walks of an idle leaf, or of one that has found all hubs full.
 const LEAF_WALK_INTERVAL: u32 = 512;
 
-/// Number of pings of a member at rest of which one asks for more contacts.
+/// One in this many routine pings asks for more peers.
 const DISCOVER_EVERY: usize = 16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Discovery<A> {
     seeds: Box<[A]>,
     next_walk: Instant,
-    /// The number of walks since they last began anew.
+    /// The number of walks since discovery last restarted.
     walks: u32,
-    /// The number of rounds in which the member still asks its relatives.
+    /// The remaining rounds in which the member asks its neighbours for referrals.
     pub(super) eager_rounds: u8,
-    /// Whether the next ping to a contact begins a walk. An idle member sends no extra one for that.
+    /// Whether the next ping to a peer begins a walk. An idle member sends no extra one for that.
     is_walk_pending: bool,
-    /// Whether a full hub has refused this member since it last had a contact.
+    /// Whether a full hub has refused this member since it last had a peer.
     pub(super) is_refused: bool,
 }
 
@@ -70,7 +70,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Does a round's share of the search.
+    /// Runs one round of discovery.
     pub(super) fn discover_peers(&mut self) {
         let now = self.state.now;
         self.attempts.start_round(now, self.discovery.eager_rounds > 0);
@@ -79,14 +79,14 @@ impl<A: Address> Swarm<A> {
         }
         if self.discovery.eager_rounds > 0 {
             self.discovery.eager_rounds -= 1;
-            // Relatives see the same subtrees. The deepest ones are short of members, so each level has its turn.
+            // Neighbours see the same subtrees. The deepest ones are short of members, so each level has its turn.
             let least = 1 + self.rng.below(WANTED);
             let sparse = Subtree(self.table.filled_subtrees(least).trailing_ones() as u8);
             self.request_referrals(sparse);
         }
     }
 
-    /// Begins a walk at a random contact, or each fourth time at a seed: the swarm may have grown in two places.
+    /// Begins a walk at a random peer, or each fourth time at a seed: the swarm may have grown in two places.
     pub(super) fn start_walk(&mut self) {
         let peers = self.table.all().len() as u32;
         let rounds = match self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {
@@ -113,7 +113,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns what a ping asks for that a contact gets in its turn.
+    /// Returns the kind of the next routine ping to a peer.
     pub(super) fn next_ping_kind(&mut self) -> PingKind {
         if core::mem::take(&mut self.discovery.is_walk_pending) {
             PingKind::Walk
@@ -124,7 +124,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Searches as a newcomer does.
+    /// Restarts discovery, as after joining.
     pub(super) fn restart_discovery(&mut self) {
         (self.discovery.walks, self.discovery.next_walk) = (0, self.state.now);
         self.discovery.eager_rounds = EAGER_ROUNDS;
@@ -147,7 +147,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Asks for referrals a contact that sees a subtree as well, or is as close to it as any.
+    /// Requests referrals from a peer that also sees a subtree, or else from one of the closest.
     fn request_referrals(&mut self, subtree: Subtree) {
         let neighbor = (0..=subtree.level())
             .rev()
@@ -157,7 +157,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Looks for another contact in a subtree that has lost one.
+    /// Looks for another peer in a subtree that has lost one.
     pub(super) fn refill_subtree(&mut self, subtree: Subtree) {
         let left = self.table.in_subtree(subtree).len();
         if left < WANTED {

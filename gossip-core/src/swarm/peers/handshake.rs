@@ -1,7 +1,7 @@
-//! How two members become contacts, stay so, and part.
+//! The handshake by which two members become peers, stay peers, and disconnect.
 //!
-//! Each ping and ack says how much its sender wants the receiver, so the same exchange makes a contact and ends a spare
-//! one. A stranger gets a token with its ack, and becomes a contact when it repeats it: until then it takes no memory.
+//! Each ping and ack says how much its sender wants the receiver, so the same exchange adds a peer and drops a spare
+//! one. A non-peer gets a token with its ack, and becomes a peer when it echoes it: until then it takes no memory.
 
 use core::time::Duration;
 
@@ -16,11 +16,11 @@ use crate::swarm::token::Token;
 use crate::swarm::wire::{ACK, Ack, Interest, NatInfo, PING, PeerInfo, Ping};
 use crate::wire::Writer;
 
-/// Bytes of the ping of a walk, which earn an answer with many referrals.
+/// Size to which the ping of a walk is padded, so that the anti-amplification limit allows many referrals.
 const PADDED_WALK_BYTES: usize = 160;
 
 impl<A: Address> Swarm<A> {
-    /// Answers a ping: that of a stranger with at most `reply_budget` bytes.
+    /// Answers a ping. A non-peer has a `reply_budget`, and gets at most that many bytes.
     pub(crate) fn on_ping(
         &mut self,
         peer: PeerInfo<A>,
@@ -57,7 +57,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Handles an ack that has proved its source. Returns whether its sender is a contact now.
+    /// Handles an ack with a valid echo. Returns whether its sender is a peer now.
     pub(crate) fn on_ack(
         &mut self,
         peer: PeerInfo<A>,
@@ -89,7 +89,7 @@ impl<A: Address> Swarm<A> {
             Some(echo) if is_peer => {
                 self.send_to(peer.clone(), Draft::Ack(AckDraft::confirming(echo, interest)));
             }
-            // The other one counts on this member.
+            // The sender takes this member for a peer.
             None if !is_peer && ack.interest != Interest::Refuses => {
                 self.send_to(peer.clone(), Draft::Bye { has_left: false });
             }
@@ -112,15 +112,15 @@ impl<A: Address> Swarm<A> {
         self.table.get(peer.name).is_some_and(|known| *known.address() == peer.address)
     }
 
-    /// Handles an ack that proves nothing. A seed with several addresses may answer from another one, so a member
-    /// without contacts tries there.
+    /// Handles an ack with an invalid echo. A seed with several addresses may answer from another one, so a member
+    /// without peers pings that address.
     pub(crate) fn on_invalid_ack(&mut self, peer: PeerInfo<A>) {
         if self.table.all().is_empty() {
             self.send_to(peer, Draft::Ping(PingKind::Discover));
         }
     }
 
-    /// Returns this member's interest in another one if the two are to be contacts, and else `Refuses`.
+    /// Returns this member's interest in another one if the two are to be peers, and else `Refuses`.
     fn negotiate(&self, peer: &PeerInfo<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
         // Anybody can claim a name. If a member has moved without its cookie, its old address falls silent first.
         let is_name_taken = self
@@ -132,7 +132,7 @@ impl<A: Address> Swarm<A> {
         if is_agreed { ours } else { Interest::Refuses }
     }
 
-    /// Applies to a contact what the two have agreed.
+    /// Applies the negotiated role to a peer, or removes it if there is none.
     fn update_role(&mut self, name: Name, role: Option<Role>) {
         match role {
             None => self.remove_peer(name, Parting::Spare),
@@ -158,7 +158,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Drops a contact. Nobody else is told.
+    /// Removes a peer. No other member is notified.
     pub(crate) fn remove_peer(&mut self, name: Name, why: Parting) {
         let Some(peer) = self.table.remove(name) else { return };
         if let Some(seal) = &mut self.seal {
@@ -189,7 +189,7 @@ impl<A: Address> Swarm<A> {
         kind: PingKind,
     ) -> bool {
         let to = name.map(|name| PeerInfo { name, address: address.clone() });
-        // Where a seed belongs shows only in its answer.
+        // The subtree of a seed is unknown until it answers.
         let interest = to.as_ref().map_or(Interest::Needs, |to| {
             self.table.interest(to, self.table.get(to.name).is_some_and(Contact::is_leaf))
         });
@@ -226,7 +226,7 @@ impl<A: Address> Swarm<A> {
         }
         let nat = self.nat_info(&to.address, self.is_peer(to));
         let fits = writer.put(ACK, &(Ack { from: self.name, echo, interest, is_walk, token }, nat));
-        // A member with few contacts is heard too often to be pinged, and may have a message that nobody else has.
+        // A member with few peers is heard too often to be pinged, and may have a message that nobody else has.
         if reply_budget.is_none() && interest != Interest::Refuses {
             self.write_summary(to.name, false, writer);
         }
@@ -235,7 +235,7 @@ impl<A: Address> Swarm<A> {
     }
 }
 
-/// Returns the role of a contact by what the two have agreed, or `None` if they are to be no contacts.
+/// Returns the role that follows from both interests, or `None` if the two are not to be peers.
 fn agreed_role(ours: Interest, theirs: Interest, nat: Option<NatInfo>) -> Option<Role> {
     Some(match (ours, nat.is_some_and(|nat| nat.is_leaf)) {
         (Interest::Refuses, _) => return None,

@@ -1,9 +1,9 @@
-//! The rounds in which a member pings its contacts, drops the silent ones and calls those that it has lost.
+//! Maintenance rounds, in which a member pings its peers, drops the silent ones and retries the lost ones.
 //!
-//! Silence is counted in rounds, not in time. So a member that was suspended blames nobody.
+//! Silence is counted in rounds, not in time. So a member that was suspended does not drop healthy peers.
 //!
-//! An *active* member pings a contact in each round, and so finds the messages that either has missed. An idle one only
-//! keeps the mappings of its NAT alive, or checks a contact now and then if it is public.
+//! An *active* member pings a peer in each round, and so finds the messages that either has missed. An idle one only
+//! keeps the mappings of its NAT alive, or checks a peer now and then if it is public.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -23,20 +23,20 @@ use crate::swarm::subtree::Name;
 use crate::util::rng::Rng;
 use crate::{Address, Instant};
 
-/// Number of pings without an answer after which a contact is dropped. At 20 % loss that befalls a live one once in
-/// 3,500 probes.
+/// Number of unanswered pings after which a peer is dropped. At 20 % loss that happens to a live peer once in 3,500
+/// probes.
 pub(super) const MAX_UNANSWERED_PINGS: u8 = 8;
 
 /// Number of rounds for which a member is active after its start, a new head, or a change among its peers.
 const ACTIVE_ROUNDS: u8 = 16;
 
-/// Number of contacts that an idle public member pings within a `keep_alive` at most.
+/// Number of peers that an idle public member pings within a `keep_alive` at most.
 const MAX_IDLE_PINGS: u32 = 5;
 
-/// The rounds between two calls to contacts that may have missed a message that is still kept.
+/// The rounds between two retries of lost peers that may have missed a message that is still kept.
 const EAGER_RECONNECT_ROUNDS: u32 = 4;
 
-/// Number of lost contacts that a member calls, and for how long.
+/// Number of lost peers that a member retries, and for how long.
 const MAX_LOST: usize = 8;
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
@@ -48,9 +48,9 @@ pub(crate) struct Maintenance<A> {
     pub(crate) next_round: Instant,
     next_reconnect: Instant,
     last_reconnect: Instant,
-    /// When a datagram last came from a contact.
+    /// When a datagram last came from a peer.
     pub(crate) last_heard: Instant,
-    /// When an idle member next checks a contact that needs no keep-alive.
+    /// When an idle member next checks a peer that needs no keep-alive.
     next_idle_ping: Instant,
     /// The number of rounds for which the member is active in any case.
     active_rounds: u8,
@@ -97,7 +97,7 @@ impl<A: Address> Maintenance<A> {
 }
 
 impl<A: Address> Swarm<A> {
-    /// Does a round, if one is due.
+    /// Runs a maintenance round, if one is due.
     pub(crate) fn run_maintenance(&mut self) {
         let now = self.state.now;
         if self.maintenance.next_round > now {
@@ -129,7 +129,7 @@ impl<A: Address> Swarm<A> {
         self.reconnect();
     }
 
-    /// Returns whether messages or contacts may be missing, here or at a contact.
+    /// Returns whether messages or peers may be missing, here or at a peer.
     pub(super) fn is_active(&self) -> bool {
         !self.journal.window.is_empty()
             || self.journal.wants.next().is_some()
@@ -137,7 +137,7 @@ impl<A: Address> Swarm<A> {
             || self.discovery.eager_rounds > 0
     }
 
-    /// Gives back what the last burst has taken.
+    /// Frees the memory that the last burst needed.
     fn free_memory(&mut self) {
         self.outbox.shrink_to(IDLE_OUTBOX_CAPACITY);
         self.state.events.shrink();
@@ -158,7 +158,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Pings the contacts that owe an answer or need a keep-alive, and perhaps the one that has been quiet for longest.
+    /// Pings the peers that have missed an ack or need a keep-alive, and perhaps the one that has been idle longest.
     fn ping_peers(&mut self) {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
         let silent = self.table.tree().iter().filter(|peer| peer.is_silent()).count();
@@ -202,7 +202,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns, with its place, the contact of some kind that owes no answer and has been quiet for longest.
+    /// Returns the index and entry of the longest idle peer that matches a predicate and has no unanswered ping.
     fn longest_idle(
         &self,
         predicate: impl Fn(&Contact<A>) -> bool,
@@ -212,15 +212,14 @@ impl<A: Address> Swarm<A> {
         candidates.max_by_key(|(_, peer)| peer.idle_rounds)
     }
 
-    /// Returns whether a contact has been quiet for a `keep_alive`. One of the two is early, so that their pings do not
-    /// cross.
+    /// Returns whether a peer has been idle for a `keep_alive`. One side is early, so that their pings do not cross.
     fn needs_keep_alive(&self, peer: &Contact<A>) -> bool {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
         let lead = keep_alive / 16 * u32::from(self.name.position() < peer.position());
         ping_interval * peer.idle_rounds.into() + lead >= keep_alive
     }
 
-    /// Pings a contact between two rounds. Only rounds bring it closer to being dropped.
+    /// Pings a peer between two rounds. Only rounds bring it closer to being dropped.
     pub(super) fn ping_now(&mut self, index: usize, kind: PingKind) {
         let peer = &mut self.table.all_mut()[index];
         peer.unanswered_pings = peer.unanswered_pings.saturating_sub(1);
@@ -234,7 +233,7 @@ impl<A: Address> Swarm<A> {
         self.send_to(to, Draft::Ping(kind));
     }
 
-    /// Notes the round trip to a contact. A newcomer does not wait for its next round to go by it.
+    /// Records an RTT sample of a peer. A newcomer updates its ack timeout at once, not in the next round.
     pub(crate) fn record_rtt(&mut self, name: Name, rtt: Duration) {
         if let Some(peer) = self.table.get_mut(name) {
             peer.on_rtt_sample(rtt);
@@ -244,7 +243,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Takes the median of a sample of the contacts.
+    /// Sets the ack timeout to the median of a sample of the peers.
     fn update_ack_timeout(&mut self) {
         const SAMPLE: usize = 16;
         let sample = self.table.all().iter().step_by(self.table.all().len() / SAMPLE + 1);
@@ -255,7 +254,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Begins a walk at one of the lost contacts, which may be in the other part of a split swarm.
+    /// Begins a walk at one of the lost peers, which may be on the other side of a partition.
     fn reconnect(&mut self) {
         let State { now, ref config, .. } = self.state;
         let Maintenance { lost, next_reconnect, last_reconnect, .. } = &mut self.maintenance;

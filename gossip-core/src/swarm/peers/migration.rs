@@ -1,7 +1,7 @@
-//! Changes of address, of this member and of its contacts.
+//! Address migration, of this member and of its peers.
 //!
-//! A member gives each contact a cookie. When it turns up elsewhere, the cookie proves its name and a token its new
-//! address, and it stays a contact: that takes one and a half RTTs, as the migration of a QUIC connection does.
+//! A member gives each peer a cookie. When it moves, the cookie proves its name and a token its new address, and it
+//! stays a peer: that takes one and a half RTTs, as the migration of a QUIC connection does.
 
 use super::contact::NatState;
 use super::maintenance::MAX_UNANSWERED_PINGS;
@@ -13,7 +13,7 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::{NatInfo, PeerInfo};
 use crate::{Address, Instant};
 
-/// Bytes of a datagram with a ping to a stranger, at most.
+/// Maximum size of a datagram with a ping to a non-peer.
 const MAX_CHALLENGE_BYTES: usize = 96;
 
 impl<A: Address> Swarm<A> {
@@ -30,7 +30,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Pings all contacts in the tree. Those behind a NAT will not answer at a new address, so it asks the others for
+    /// Pings all peers in the tree. Those behind a NAT will not answer at a new address, so it asks the others for
     /// referrals to them, which lead to hole punching.
     pub(super) fn revalidate_peers(&mut self) {
         let rounds = self.state.config.ping_interval * (2 * MAX_UNANSWERED_PINGS).into();
@@ -41,7 +41,7 @@ impl<A: Address> Swarm<A> {
         self.restart_discovery();
         for index in 0..self.table.tree().len() {
             let peer = &mut self.table.all_mut()[index];
-            // Pings from an address that has gone do not count against it.
+            // Pings sent from a former address do not count against it.
             if !core::mem::replace(&mut peer.is_stale, true) {
                 peer.unanswered_pings = 0;
             }
@@ -49,7 +49,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Notes what a ping or a valid ack of a contact says about NAT.
+    /// Notes what a ping or a valid ack of a peer says about NAT.
     pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
         let Some(peer) = self.table.get_mut(name) else { return };
         let (known, was_stale) = (peer.nat, core::mem::take(&mut peer.is_stale));
@@ -64,7 +64,7 @@ impl<A: Address> Swarm<A> {
             if has_moved {
                 self.sender.on_new_route(name);
             }
-            // A contact whose ping arrives has dropped this member for reasons of its own.
+            // A peer whose ping arrives has dropped this member for reasons of its own.
             let is_dropped = is_ack && could_drop && !nat.is_peer;
             if (has_moved || is_dropped) && !is_leaf {
                 self.on_dropped_or_moved(name, was_stale, has_moved);
@@ -73,7 +73,7 @@ impl<A: Address> Swarm<A> {
         self.update_leaf_status(false);
     }
 
-    /// Handles a contact that has dropped this member, or sees that it `has_moved`.
+    /// Handles a peer that has dropped this member, or reports that this member `has_moved`.
     fn on_dropped_or_moved(&mut self, name: Name, was_stale: bool, has_moved: bool) {
         if !was_stale && self.nat.next_revalidation <= self.state.now {
             self.revalidate_peers();
@@ -83,7 +83,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Moves a contact to the address from which it has sent a valid ack, if that has its cookie.
+    /// Moves a peer to the address from which it has sent a valid ack, if that has its cookie.
     pub(super) fn migrate(&mut self, peer: &PeerInfo<A>, nat: Option<NatInfo>) {
         let Some(known) = self.table.get_mut(peer.name).filter(|it| it.matches_cookie(nat)) else {
             return;
@@ -95,8 +95,8 @@ impl<A: Address> Swarm<A> {
         self.sender.on_new_route(peer.name);
     }
 
-    /// Pings a stranger that has sent something else than a ping in the name of a contact, if that earns so many
-    /// bytes. The contact may not know that it has moved.
+    /// Pings an unknown address that has sent anything but a ping under a peer's short id, if the reply budget allows.
+    /// The peer may not know that it has moved.
     pub(crate) fn challenge_address(&mut self, short: ShortId, address: A, reply_budget: usize) {
         if reply_budget >= MAX_CHALLENGE_BYTES
             && self.is_allowed_address(&address)

@@ -1,7 +1,7 @@
-//! The contacts of a member: Kademlia's table (Maymounkov and Mazières, IPTPS 2002), in which each entry is mutual.
+//! The peers of a member: Kademlia's routing table (Maymounkov and Mazières, IPTPS 2002), with mutual entries.
 //!
-//! A member keeps another one only while that one keeps it. So nobody stands in thousands of tables, and a member
-//! behind a NAT stands only in those of members that can reach it.
+//! A member keeps a peer only while that peer keeps it. So nobody appears in thousands of tables, and a member behind a
+//! NAT appears only in those of members that can reach it.
 
 pub(super) mod attempts;
 pub(super) mod bans;

@@ -1,9 +1,9 @@
-//! What a member learns of its own NAT, and whether it is a leaf.
+//! NAT detection, which decides whether a member is a leaf.
 //!
 //! Each ping and ack says at which address its sender sees the receiver, as STUN does.
 //!
 //! - A member that gets a ping from an address to which it has sent none is *public*. It needs no keep-alive.
-//! - If its contacts agree on its address, others reach it there by hole punching.
+//! - If its peers agree on its address, others reach it there by hole punching.
 //! - Else it is behind a symmetric NAT, and would cut off the subtrees for which it took a duty. So it leaves the tree
 //!   and becomes a *leaf*: it keeps a few *hubs* that it can reach, of which one pushes all messages to it.
 
@@ -20,17 +20,17 @@ use crate::swarm::wire::{Fingerprint, Interest, NatInfo};
 use crate::swarm::{Swarm, token};
 use crate::{Address, Instant};
 
-/// Number of contacts that show that a member is reachable if they agree on its address, and that it is not if they all
+/// Number of peers that show that a member is reachable if they agree on its address, and that it is not if they all
 /// differ. Two prove neither: a symmetric NAT may choose a port twice, and a host may have IPv4 and IPv6.
 const ADDRESS_QUORUM: usize = 3;
 
-/// Number of rounds in which a new leaf trades hubs for closer ones. Later a stranger could displace honest ones.
+/// Number of rounds in which a new leaf trades hubs for closer ones. Later an attacker could displace honest ones.
 const HUB_SELECTION_ROUNDS: u8 = 64;
 
 /// Number of members that a member asks to ping it, to find out whether it is public.
 const MAX_DIAL_BACKS: u8 = 3;
 
-/// Time for which a member does not count as public after two contacts could not reach it. Its evidence may have been a
+/// Time for which a member does not count as public after two peers could not reach it. Its evidence may have been a
 /// mapping of an earlier process, or of another swarm on the same socket.
 const PUBLIC_HOLD_DOWN: Duration = Duration::from_secs(1_800);
 
@@ -42,14 +42,14 @@ pub(crate) struct Nat {
     /// A Bloom filter of the addresses that it has pinged, for which a NAT may be open.
     pinged: [u64; 8],
     dial_backs_left: u8,
-    /// The rounds for which a former leaf stays in the tree in any case. Each change pings all contacts, whose acks
-    /// must not bring the next one.
+    /// The rounds for which a former leaf stays in the tree in any case. Each change pings all peers, whose acks must
+    /// not trigger the next change.
     leaf_hold_down_rounds: u8,
     /// The hub that a leaf has last asked to push.
     primary_hub: Option<Name>,
-    /// When a contact may next make this member check all others.
+    /// The earliest time at which a peer may trigger another revalidation.
     pub(super) next_revalidation: Instant,
-    /// The contact that caused the last revalidation, if it had dropped this member.
+    /// The peer that caused the last revalidation, if it had dropped this member.
     pub(super) dropped_by: Option<Name>,
 }
 
@@ -82,7 +82,7 @@ impl Nat {
         self.public_hold_down_until <= now && self.pinged[word] & bit == 0
     }
 
-    /// Notes the ping of a stranger. One that takes this member for a contact has known an earlier process.
+    /// Notes the ping of a non-peer. A sender that takes this member for a peer has known an earlier process.
     pub(super) fn on_unsolicited_ping(&mut self, now: Instant, from: &impl Address, nat: NatInfo) {
         if self.public_address.is_none() && !nat.is_peer && self.would_prove_public(now, from) {
             self.public_address = Some(nat.observed);
@@ -102,7 +102,7 @@ impl Nat {
         peer.nat.is_some_and(|nat| self.public_address == Some(nat.observed))
     }
 
-    /// Notes that this member was unreachable, although it took itself for public.
+    /// Notes that this member was unreachable, although it considered itself public.
     pub(super) fn revoke_public_address(&mut self, now: Instant) {
         if self.public_address.is_some() {
             self.public_hold_down_until = now + PUBLIC_HOLD_DOWN;
@@ -118,7 +118,7 @@ impl Nat {
     /// Prepares to find out whether this member is public, as it may be on another network.
     pub(super) fn restart_detection(&mut self) {
         self.dial_backs_left = MAX_DIAL_BACKS;
-        // A filter that is three quarters full leaves few witnesses.
+        // A filter that is three quarters full matches most addresses.
         if self.pinged.iter().map(|word| word.count_ones()).sum::<u32>() > 8 * 48 {
             self.pinged = [0; 8];
         }
@@ -138,13 +138,13 @@ impl<A: Address> Swarm<A> {
         let is_leaf = self.table.is_leaf;
         let is_hub =
             !is_leaf && self.nat.public_address.is_some() && self.table.has_room_for_leaves();
-        // The cookie is of use only towards this address, so a stranger may have it.
+        // The cookie is valid only towards this address, so a non-peer may have it.
         let cookie = (token::hash(self.secret, token::MIGRATION_DOMAIN, to) as u32).to_le_bytes();
         NatInfo { is_leaf, is_hub, is_peer, observed: Fingerprint::of(to), cookie }
     }
 
-    /// Returns whether a member that hears of this one from a third can reach it, or `None` if the contacts that have
-    /// answered are too few to tell. Anybody can be a leaf many times over, so a hub does not ask its leaves.
+    /// Returns whether a member that is referred to this one can reach it, or `None` if too few peers have answered.
+    /// Anybody can pose as many leaves, so a hub ignores the reports of its leaves.
     pub(super) fn reachability(&self) -> Option<bool> {
         let observers = if self.table.is_leaf { self.table.all() } else { self.table.tree() };
         let fresh = observers.iter().filter(|peer| !peer.is_stale);
@@ -164,7 +164,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Does a round's share: a public address that no contact reports any more is forgotten.
+    /// Runs once per round, and forgets a public address that no peer reports any more.
     pub(super) fn update_nat(&mut self) {
         let peers = self.table.all();
         if self.nat.public_address.is_some()
@@ -178,10 +178,10 @@ impl<A: Address> Swarm<A> {
         self.update_leaf_status(false);
     }
 
-    /// Enters or leaves the tree, after a report of a contact or after an attempt that `has_failed`.
+    /// Enters or leaves the tree, after a report of a peer or after an attempt that `has_failed`.
     ///
-    /// A member leaves only once all contacts have had their say. Older releases serve no leaves, so a member with such
-    /// a contact stays in the tree.
+    /// A member leaves only once all peers have reported. Older releases serve no leaves, so a member with such a peer
+    /// stays in the tree.
     pub(super) fn update_leaf_status(&mut self, has_failed: bool) {
         let (was_leaf, tree) = (self.table.is_leaf, self.table.tree());
         let is_unreachable = match self.reachability() {

@@ -1,4 +1,4 @@
-//! Referrals: which of its contacts a member names to whom.
+//! Referrals: which of its peers a member recommends to whom.
 
 use core::cmp::Reverse;
 
@@ -21,12 +21,12 @@ const MAX_WALK_REFERRALS: usize = 24;
 /// Number of other leaves to which a leaf is referred if it asks.
 const MAX_LEAF_REFERRALS: usize = 2;
 
-/// Number of relatives that hear of a new contact.
+/// Number of neighbours to which a new peer is introduced.
 const MAX_INTRODUCTIONS: usize = 24;
 
 impl<A: Address> Swarm<A> {
-    /// Tells relatives of the first contact in a subtree, which probably is empty to them as well. To a newcomer all
-    /// subtrees are new, so it tells nobody.
+    /// Refers neighbours to the first peer in a subtree, which probably is empty in their tables too. To a newcomer all
+    /// subtrees are new, so it refers nobody.
     pub(super) fn introduce_peer(&mut self, name: Name) {
         let subtree = self.name.subtree_of(name);
         if self.table.is_leaf || self.table.in_subtree(subtree).len() > 1 {
@@ -51,8 +51,8 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Refers a leaf to its closest relatives among the known hubs with room, and among the others. Outside a walk it
-    /// also hears of other leaves: two that reach each other belong into the tree.
+    /// Refers a leaf to the closest known hubs with room, and to the closest other peers. Outside a walk it is also
+    /// referred to other leaves: two that reach each other belong in the tree.
     fn refer_to_hubs(&mut self, writer: &mut Writer<'_>, to: Name, is_walk: bool) {
         let is_eligible = |peer: &&Contact<A>| peer.name != to && peer.missed_acks() == 0;
         let mut closest: SmallVec<[_; 128]> =
@@ -68,8 +68,8 @@ impl<A: Address> Swarm<A> {
         write_each(writer, leaves.chain(closest_of(true)).chain(closest_of(false)));
     }
 
-    /// Refers a member to contacts in its subtrees that are not `filled`: one in each, the deepest first, then a second
-    /// one, and so on. For a walk its closest relative comes first in any case.
+    /// Refers a member to peers in its subtrees that are not `filled`: one in each, the deepest first, then a second
+    /// one, and so on. For a walk the peer closest to it comes first in any case.
     fn refer_to_tree(&mut self, writer: &mut Writer<'_>, to: Name, filled: u64, is_walk: bool) {
         let peers = self.table.tree();
         let others = || peers.iter().filter(|peer| peer.name != to && peer.missed_acks() == 0);

@@ -1,4 +1,4 @@
-//! The contacts by position, and the room for more.
+//! The routing table: the peers by position, and the limits on their number.
 
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
@@ -12,7 +12,7 @@ use crate::swarm::subtree::{Name, Subtree};
 use crate::swarm::wire::{Interest, PeerInfo};
 use crate::util::rng::Rng;
 
-/// Numbers of contacts in a subtree that a member needs, wants and accepts.
+/// Numbers of peers in a subtree that a member needs, wants and accepts.
 pub(super) const NEEDED: usize = 2;
 pub(crate) const WANTED: usize = 4;
 const ACCEPTED: usize = 6;
@@ -20,23 +20,23 @@ const ACCEPTED: usize = 6;
 /// Number of hubs that a leaf keeps.
 pub(super) const HUBS: usize = 3;
 
-/// Number of contacts in a subtree that may share a subnet, where there are others.
+/// Number of peers in a subtree that may share a subnet, where there are others.
 const MAX_PER_SUBNET: usize = 2;
 
-/// Number of guests in a subtree. The only member of a subtree is needed by all in the next one, which has this many
-/// less than once in a million.
+/// Number of overflow peers in a subtree. The only member of a subtree is needed by all in the next one, which has this
+/// many less than once in a million.
 const MAX_OVERFLOW: usize = 24;
 
-/// Number of contacts in the tree from which on a member takes no guest.
+/// Number of peers in the tree at which a member stops taking overflow peers.
 const OVERFLOW_CUTOFF: usize = 256;
 
-/// Number of contacts by which the memory grows.
+/// Number of peers by which the capacity grows.
 const GROWTH_STEP: usize = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RoutingTable<A> {
     own: Name,
-    /// Whether this member is a leaf. Then its contacts in the tree are its hubs.
+    /// Whether this member is a leaf. Then its peers in the tree are its hubs.
     pub(crate) is_leaf: bool,
     /// The rounds for which a leaf still trades its hubs for closer ones.
     pub(super) hub_selection_rounds: u8,
@@ -66,7 +66,7 @@ impl<A: Address> RoutingTable<A> {
         &mut self.peers
     }
 
-    /// Returns the contacts that take duties.
+    /// Returns the peers that take duties.
     pub(crate) fn tree(&self) -> &[Contact<A>] {
         &self.peers[..self.in_tree]
     }
@@ -84,7 +84,7 @@ impl<A: Address> RoutingTable<A> {
         })
     }
 
-    /// Returns the place of the first contact in a span of positions that is the right one.
+    /// Returns the index of the first peer in a span of positions that matches a predicate.
     fn find(
         &self,
         span: RangeInclusive<u64>,
@@ -109,12 +109,12 @@ impl<A: Address> RoutingTable<A> {
         self.index_of(name).map(|index| &mut self.peers[index])
     }
 
-    /// Returns the name of the contact at an address.
+    /// Returns the name of the peer at an address.
     pub(super) fn name_at(&self, address: &A) -> Option<Name> {
         self.peers.iter().find(|peer| peer.address() == address).map(|peer| peer.name)
     }
 
-    /// Returns a contact with the short id of a datagram: the one at an address, or any.
+    /// Returns a peer with the short id of a datagram: the one at an address, or any.
     pub(crate) fn find_sender(
         &mut self,
         short: ShortId,
@@ -136,12 +136,12 @@ impl<A: Address> RoutingTable<A> {
         self.in_span(self.own.span(subtree))
     }
 
-    /// Returns the contacts in all subtrees from a level on.
+    /// Returns the peers in all subtrees from a level on.
     pub(crate) fn below(&self, level: u8) -> &[Contact<A>] {
         self.in_span(self.own.below(level))
     }
 
-    /// Returns the subtrees with contacts from a level on, the largest first.
+    /// Returns the subtrees with peers from a level on, the largest first.
     pub(crate) fn subtrees(&self, level: u8) -> impl Iterator<Item = Subtree> + use<A> {
         let bit = |peer: &Contact<A>| 1 << self.own.subtree_of(peer.name).0;
         let mut rest = self.below(level).iter().fold(0_u128, |set, peer| set | bit(peer));
@@ -152,7 +152,7 @@ impl<A: Address> RoutingTable<A> {
         })
     }
 
-    /// Returns the set of subtrees with at least so many contacts that are neither silent nor stale.
+    /// Returns the set of subtrees with at least `least` peers that are neither silent nor stale.
     pub(super) fn filled_subtrees(&self, least: usize) -> u64 {
         let (mut filled, mut last, mut count) = (0, Subtree::ALL, 0);
         for peer in self.tree().iter().filter(|peer| !peer.is_silent() && !peer.is_stale) {
@@ -163,7 +163,7 @@ impl<A: Address> RoutingTable<A> {
         filled
     }
 
-    /// Returns a random contact from a level on: one that owes no answer, if there is any.
+    /// Returns a random peer from a level on, preferably one that has missed no ack.
     pub(crate) fn choose_random(&self, rng: &mut Rng, level: u8) -> Option<Name> {
         let peers = self.below(level);
         let (before, after) = peers.split_at(rng.below(peers.len()));
@@ -171,7 +171,7 @@ impl<A: Address> RoutingTable<A> {
         reliable.or(after.first()).map(|peer| peer.name)
     }
 
-    /// Returns the hub that pushes messages to this member, if it is a leaf: its closest relative that answers.
+    /// Returns the hub that pushes messages to this member, if it is a leaf: the closest one that answers.
     pub(super) fn primary_hub(&self) -> Option<Name> {
         let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         hubs.map(|hub| hub.name).min_by_key(|hub| self.own.distance(*hub))
@@ -206,8 +206,7 @@ impl<A: Address> RoutingTable<A> {
         }
     }
 
-    /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free
-    /// places.
+    /// A new leaf looks for the closest hubs by XOR distance, which spreads the leaves. Later it only fills free slots.
     fn interest_in_hub(&self, peer: &PeerInfo<A>) -> Interest {
         let hubs = self.tree().iter().filter(|hub| !hub.is_silent());
         let distance = self.own.distance(peer.name);
@@ -221,7 +220,7 @@ impl<A: Address> RoutingTable<A> {
         }
     }
 
-    /// Goes by the other contacts in the subtree.
+    /// Depends on the number of other peers in the subtree.
     fn interest_in_tree(&self, peer: &PeerInfo<A>) -> Interest {
         let others = self.in_subtree(self.own.subtree_of(peer.name)).iter();
         let others = others.filter(|other| other.name != peer.name);
@@ -256,7 +255,7 @@ impl<A: Address> RoutingTable<A> {
         Some(peer)
     }
 
-    /// Gives a contact a role. Returns whether it has entered or left the tree by that.
+    /// Gives a peer a role. Returns whether it has entered or left the tree by that.
     pub(super) fn set_role(&mut self, name: Name, role: Role) -> bool {
         let Some(index) = self.index_of(name) else { return false };
         self.peers[index].role = role;
@@ -276,16 +275,16 @@ impl<A: Address> RoutingTable<A> {
     }
 }
 
-/// Returns how many contacts compete with a member at an address for some `wanted` places.
+/// Returns how many peers compete with a member at an address for `wanted` slots.
 ///
-/// Of each subnet only a few count against a member from elsewhere. One from a full subnet gets a place only while the
-/// others are too few.
+/// Of each subnet only a few count against a member from elsewhere. A member from a full subnet gets a slot only while
+/// the others are too few.
 fn count_competing<'a, A: Address + 'a>(
     peers: impl Iterator<Item = &'a Contact<A>>,
     address: &A,
     wanted: usize,
 ) -> usize {
-    // The subnets of the contacts that count as independent.
+    // The subnets of the peers that count as independent.
     let (mut subnets, mut all) = (SmallVec::<[Option<u64>; 16]>::new(), 0);
     let has_room = |subnets: &[_], subnet: Option<u64>| {
         subnet.is_none()

@@ -103,7 +103,7 @@ fn replayed_pings_flush_no_window_of_a_peer() {
     assert_eq!(pair.received(), 2, "the peer needs no new handshake");
 }
 
-/// The recordings are a handshake whose token is still valid, a copy, and a bye.
+/// The replayed datagrams are a handshake whose token is still valid, a copy, and a bye.
 #[test]
 fn forgotten_session_makes_no_peer() {
     let mut pair = Pair::new();
@@ -118,7 +118,7 @@ fn forgotten_session_makes_no_peer() {
     assert_eq!(gained(&pair), before);
 }
 
-/// The recording is a bye of the peer's former session.
+/// The replayed datagram is a bye of the peer's former session.
 #[test]
 fn forgotten_session_has_no_rights_of_a_peer() {
     let mut pair = Pair::new();
