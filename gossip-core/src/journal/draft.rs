@@ -77,7 +77,7 @@ impl<P: Copy + Eq> Journal<P> {
             }
             Draft::Request { origin, ref spans, max_age } => {
                 let asks = spans.iter().flat_map(|span| Ask::of(origin, *span).to_bytes());
-                writer.put(self.format.ask, &(Bytes(&asks.collect::<Vec<_>>()), max_age));
+                writer.put(self.format.ask_kind, &(Bytes(&asks.collect::<Vec<_>>()), max_age));
             }
             Draft::Answer { origin, ref mut spans, ref mut head, next: sequence } => {
                 while let Some(span) = spans.last_mut() {
@@ -90,7 +90,7 @@ impl<P: Copy + Eq> Journal<P> {
                 head.take_if(|max_age| self.write_head(now, origin, *max_age, writer));
                 let is_written = head.is_none()
                     && (sequence == 0
-                        || writer.put(self.format.heads, &Message::Next { origin, sequence }));
+                        || writer.put(self.format.heads_kind, &Message::Next { origin, sequence }));
                 return !is_written && !writer.is_empty();
             }
         }

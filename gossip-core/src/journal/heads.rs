@@ -7,23 +7,23 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::age_report::AgeReport;
 use super::draft::{ANSWER_BYTES, Draft};
-use super::kept::{Dated, age_of, published_at};
+use super::kept::{DatedSequence, age_of, published_at};
 use super::message::OriginName as Name;
 use super::message::heads::{Head, MAX_BUCKETS, Message};
 use super::origin::Origin;
-use super::verdict::Verdict;
 use super::{Host, Journal, Sender};
 use crate::Instant;
 use crate::util::hash::HashKey;
 use crate::wire::{Items, Writer};
 
 /// A sum on which all have agreed for a window travels with one in so many pings and acks.
-const QUIET: u64 = 8;
+const IDLE_SUM_INTERVAL: u64 = 8;
 
 /// A difference that has outlasted so many comparisons is compared only once in as many times. Such differences arise
 /// where members accept different messages.
-const FUTILE: u8 = 16;
+const COMPARISONS_BEFORE_BACKOFF: u8 = 16;
 
 /// Bytes of a head, about, besides the credentials and the proof; and of a proof.
 const HEAD_BYTES: usize = 48;
@@ -32,7 +32,7 @@ const PROOF_BYTES: usize = 128;
 /// When a member announces its sum, and when it compares.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Schedule {
-    draws: u64,
+    random_counter: u64,
     /// The sum as of the last ping or ack.
     announced: u64,
     /// Until then each ping and ack carries the sum.
@@ -44,20 +44,21 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// Counts a difference. Returns whether it is worth a comparison.
-    fn count(&mut self, difference: u32) -> bool {
+    fn count_difference(&mut self, difference: u32) -> bool {
         let known = self.differences.iter().position(|(known, _)| *known == difference);
-        let count = known.map_or(0, |place| self.differences.remove(place).1);
-        self.differences.truncate(usize::from(FUTILE) - 1);
-        self.differences.insert(0, (difference, count.checked_add(1).unwrap_or(FUTILE)));
-        count < FUTILE || count.is_multiple_of(FUTILE)
+        let count = known.map_or(0, |position| self.differences.remove(position).1);
+        self.differences.truncate(usize::from(COMPARISONS_BEFORE_BACKOFF) - 1);
+        self.differences
+            .insert(0, (difference, count.checked_add(1).unwrap_or(COMPARISONS_BEFORE_BACKOFF)));
+        count < COMPARISONS_BEFORE_BACKOFF || count.is_multiple_of(COMPARISONS_BEFORE_BACKOFF)
     }
 }
 
 impl<P: Copy + Eq> Journal<P> {
     /// Returns a number that seems random, and differs between members.
-    pub(super) fn draw(&mut self) -> u64 {
-        self.schedule.draws += 1;
-        hash(self.window.own, self.schedule.draws, 0)
+    pub(super) fn next_random(&mut self) -> u64 {
+        self.schedule.random_counter += 1;
+        hash(self.window.own, self.schedule.random_counter, 0)
     }
 
     /// Lets all pings and acks carry the sum for a window, because a member may have other heads.
@@ -71,9 +72,12 @@ impl<P: Copy + Eq> Journal<P> {
         if core::mem::replace(&mut self.schedule.announced, sum) != sum {
             self.expect_differences(now);
         }
-        if is_needed || now < self.schedule.eager_until || self.draw().is_multiple_of(QUIET) {
+        if is_needed
+            || now < self.schedule.eager_until
+            || self.next_random().is_multiple_of(IDLE_SUM_INTERVAL)
+        {
             let (sum, horizon) = (sum.to_le_bytes(), self.horizon.age(now));
-            writer.put(self.format.heads, &Message::Sum { sum, horizon });
+            writer.put(self.format.heads_kind, &Message::Sum { sum, horizon });
         }
     }
 
@@ -106,22 +110,23 @@ impl<P: Copy + Eq> Journal<P> {
             return None;
         }
         self.expect_differences(now);
-        if now < self.schedule.next_comparison || !self.schedule.count(difference as u32) {
+        if now < self.schedule.next_comparison || !self.schedule.count_difference(difference as u32)
+        {
             return None;
         }
         self.schedule.next_comparison = now + 4 * host.timeout();
-        Some(Draft::Buckets { salt: self.draw() as u8, max_age: self.max_age(host) })
+        Some(Draft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
     }
 
-    fn shared(&self) -> impl Iterator<Item = &Origin> {
-        self.window.origins().iter().filter(|origin| origin.shared() > 0)
+    fn origins_in_sum(&self) -> impl Iterator<Item = &Origin> {
+        self.window.origins().iter().filter(|origin| origin.head_in_sum() > 0)
     }
 
     /// Adds the hashes of all heads to those of their buckets.
-    fn fill(&self, salt: u8, buckets: &mut [[u8; 2]]) {
-        for origin in self.shared() {
+    fn fill_buckets(&self, salt: u8, buckets: &mut [[u8; 2]]) {
+        for origin in self.origins_in_sum() {
             let bucket = &mut buckets[bucket_of(origin.name, buckets.len())];
-            let hash = hash(origin.name, origin.shared(), salt) as u16;
+            let hash = hash(origin.name, origin.head_in_sum(), salt) as u16;
             *bucket = (u16::from_le_bytes(*bucket) ^ hash).to_le_bytes();
         }
     }
@@ -134,27 +139,27 @@ impl<P: Copy + Eq> Journal<P> {
         writer: &mut Writer<'_>,
     ) {
         const REST: usize = 24;
-        let count = self.shared().count().min(writer.room().saturating_sub(REST) / 2);
+        let count = self.origins_in_sum().count().min(writer.room().saturating_sub(REST) / 2);
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..count.clamp(1, MAX_BUCKETS)];
-        self.fill(salt, buckets);
+        self.fill_buckets(salt, buckets);
         let (horizon, hashes) = (self.horizon.age(now), Items(buckets.as_flattened()));
-        writer.put(self.format.heads, &Message::Buckets { salt, horizon, max_age, hashes });
+        writer.put(self.format.heads_kind, &Message::Buckets { salt, horizon, max_age, hashes });
     }
 
     /// Returns the heads in the buckets that differ, as far as an answer has room: first those with messages to fetch.
     fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<Draft> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
         buckets.iter_mut().zip(hashes.iter()).for_each(|(bucket, theirs)| *bucket = theirs);
-        self.fill(salt, buckets);
+        self.fill_buckets(salt, buckets);
         let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
         // Each answer completes a run of buckets, from another place on.
-        let place =
+        let position =
             |origin: &Origin| origin.name.generation_tag.wrapping_sub(u32::from(salt) << 24);
-        let mut differing: Vec<_> = self.shared().filter(differs).collect();
+        let mut differing: Vec<_> = self.origins_in_sum().filter(differs).collect();
         let credentials = differing.first()?.author.credentials.len();
         let size = HEAD_BYTES + credentials + if credentials > 0 { PROOF_BYTES } else { 0 };
         differing
-            .sort_unstable_by_key(|origin| (origin.kept.is_empty(), place(origin), origin.name));
+            .sort_unstable_by_key(|origin| (origin.kept.is_empty(), position(origin), origin.name));
         let origins = differing.iter().take(ANSWER_BYTES / size).rev().map(|origin| origin.name);
         Some(Draft::Heads { origins: origins.collect(), max_age })
     }
@@ -170,12 +175,16 @@ impl<P: Copy + Eq> Journal<P> {
         self.window.get(&name).filter(|origin| origin.head.sequence > 0).is_none_or(|origin| {
             // Peers would take what a restarted member lacks for what the origin has dropped.
             let is_former = name.short == self.window.own.short && name != self.window.own;
-            let old = if is_former { Dated::default() } else { origin.old(now, max_age) };
+            let old = if is_former {
+                DatedSequence::default()
+            } else {
+                origin.last_too_old(now, max_age)
+            };
             let (last, old) = (origin.head.aged(now), old.aged(now));
             let (author, is_dropped) =
-                (origin.author.to_ref(), old.sequence <= origin.left.sequence);
+                (origin.author.to_ref(), old.sequence <= origin.last_evicted.sequence);
             let head = Head { author, last, old, is_dropped, proof: &origin.head_proof() };
-            writer.put(self.format.heads, &Message::Head(head))
+            writer.put(self.format.heads_kind, &Message::Head(head))
         })
     }
 
@@ -193,33 +202,36 @@ impl<P: Copy + Eq> Journal<P> {
         from: Sender<P>,
     ) -> Option<Draft> {
         let now = host.now();
-        let [last, old] = [head.last, head.old].map(|aged| Dated::read(now, aged));
+        let [last, old] = [head.last, head.old].map(|aged| DatedSequence::read(now, aged));
         let is_remembered = !self.horizon.excludes(last.published);
-        if self.window.get(&name).is_none() && is_remembered && self.make_room(host, false) {
+        if self.window.get(&name).is_none()
+            && is_remembered
+            && self.make_room_for_origin(host, false)
+        {
             self.window.insert(Origin::new(now, name, head.author.into_owned()));
         }
         let (floor, top) = self.window.change(&name, |origin| {
-            origin.is_shared |= is_remembered && origin.head.sequence == last.sequence;
+            origin.is_in_sum |= is_remembered && origin.head.sequence == last.sequence;
             origin.note_head(now, last, head.proof);
             if from.is_origin && head.is_dropped {
-                origin.gone = origin.gone.max(old.sequence);
+                origin.dropped_by_origin = origin.dropped_by_origin.max(old.sequence);
             }
-            (origin.seen.floor(), origin.seen.top())
+            (origin.seen.floor(), origin.seen.highest())
         })?;
-        let verdict = [last, old].into_iter().find_map(|dated| self.verdict(now, dated, floor));
-        let is_believed = verdict.is_none_or(|verdict| self.hear(host, name, verdict, from));
+        let report = [last, old].into_iter().find_map(|dated| self.age_report(now, dated, floor));
+        let is_accepted = report.is_none_or(|report| self.on_age_report(host, name, report, from));
         if !is_remembered {
             self.window
-                .change(&name, |origin| origin.is_shared &= origin.head.sequence != last.sequence);
+                .change(&name, |origin| origin.is_in_sum &= origin.head.sequence != last.sequence);
         }
-        if is_believed && old.sequence > 0 {
+        if is_accepted && old.sequence > 0 {
             // The numbers that are still missing are not from before this member's start.
             self.give_up_dropped(host, name);
         }
         // The next comparison brings a second witness, and a young message may still be on its way.
         let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
-        let wait = match (is_believed, is_overdue) {
-            (false, _) => 3 * self.longest_wait(host),
+        let wait = match (is_accepted, is_overdue) {
+            (false, _) => 3 * self.max_request_interval(host),
             (true, true) => Duration::ZERO,
             (true, false) => host.reorder_delay(),
         };
@@ -227,16 +239,17 @@ impl<P: Copy + Eq> Journal<P> {
         if let Some(want) = self.wants.get_mut(&name).filter(|_| !has_more) {
             want.source.take_if(|source| Some(*source) == from.peer);
         }
-        self.pursue(host, name, from.peer.filter(|_| has_more), wait)
+        self.request_missing(host, name, from.peer.filter(|_| has_more), wait)
     }
 
     /// Returns what the age of a number above the floor means for those up to it, if anything.
-    fn verdict(&self, now: Instant, upto: Dated, floor: u64) -> Option<Verdict> {
+    fn age_report(&self, now: Instant, upto: DatedSequence, floor: u64) -> Option<AgeReport> {
         let age = age_of(now, upto.published);
         // Clocks drift apart, which must not make a message seem older than this member.
-        let is_waived = published_at(now, age - age / 1_024) < self.horizon.owed_since;
+        let predates_start = published_at(now, age - age / 1_024) < self.horizon.deliver_since;
         let is_expired = Duration::from_millis(age) >= self.window.time;
-        (upto.sequence > floor && (is_waived || is_expired)).then_some(Verdict { upto, is_waived })
+        (upto.sequence > floor && (predates_start || is_expired))
+            .then_some(AgeReport { upto, predates_start })
     }
 }
 

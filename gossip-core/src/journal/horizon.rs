@@ -20,7 +20,7 @@ pub(super) struct Horizon {
     /// Heads from before this time are retired.
     retired_before: Option<i64>,
     /// The application is owed nothing from before this time: the start of the member, or the horizon.
-    pub(super) owed_since: i64,
+    pub(super) deliver_since: i64,
     /// When the application last heard that anything earlier may be lost, or started.
     warned: i64,
     /// By how much members may disagree about a time.
@@ -30,7 +30,7 @@ pub(super) struct Horizon {
 impl Horizon {
     pub(super) fn new(now: Instant, window: Duration) -> Self {
         let (now, margin) = (now.as_signed_micros(), window.as_micros() as i64 / 16);
-        Self { retired_before: None, owed_since: now, warned: now, margin }
+        Self { retired_before: None, deliver_since: now, warned: now, margin }
     }
 
     /// Returns the age of the horizon in milliseconds, or zero.
@@ -47,28 +47,29 @@ impl Horizon {
 impl<P: Copy + Eq> Journal<P> {
     /// Notes that this member may have slept for some milliseconds that its clock has not counted.
     pub(crate) fn on_sleep(&mut self, millis: u64) {
-        let Horizon { retired_before, owed_since, warned, .. } = &mut self.horizon;
-        for time in retired_before.iter_mut().chain([owed_since, warned]) {
+        let Horizon { retired_before, deliver_since, warned, .. } = &mut self.horizon;
+        for time in retired_before.iter_mut().chain([deliver_since, warned]) {
             *time = time.saturating_add(published_at(Instant::ORIGIN, millis)).max(i64::MIN / 2);
         }
     }
 
     /// Enters the origin of a copy.
     pub(crate) fn insert_origin(&mut self, host: &mut impl Host, name: Name, author: Author) {
-        self.make_room(host, true);
+        self.make_room_for_origin(host, true);
         self.window.insert(Origin::new(host.now(), name, author));
     }
 
     /// Makes room for another origin, and returns whether there is some. Only a copy displaces one that is in use.
-    pub(super) fn make_room(&mut self, host: &mut impl Host, is_for_copy: bool) -> bool {
+    pub(super) fn make_room_for_origin(&mut self, host: &mut impl Host, is_for_copy: bool) -> bool {
         if self.window.origins().len() < host.limits().max_origins as usize {
             return true;
         }
-        if !self.window.least_active().is_some_and(Origin::is_spare) {
+        if !self.window.least_active().is_some_and(Origin::is_evictable) {
             self.adopt_horizon(host, self.window.time.as_millis() as u64);
         }
-        let least = self.window.least_active().filter(|origin| is_for_copy || origin.is_spare());
-        least.map(|origin| origin.name).inspect(|name| self.end(host, *name)).is_some()
+        let least =
+            self.window.least_active().filter(|origin| is_for_copy || origin.is_evictable());
+        least.map(|origin| origin.name).inspect(|name| self.remove_origin(host, *name)).is_some()
     }
 
     /// Adopts a horizon of some milliseconds, unless it is known, or so young that messages behind it are still kept.
@@ -79,8 +80,8 @@ impl<P: Copy + Eq> Journal<P> {
             return;
         }
         horizon.retired_before = Some(at);
-        horizon.owed_since = horizon.owed_since.max(at + horizon.margin);
-        if horizon.warned < horizon.owed_since {
+        horizon.deliver_since = horizon.deliver_since.max(at + horizon.margin);
+        if horizon.warned < horizon.deliver_since {
             horizon.warned = now.as_signed_micros();
             self.topics.iter().for_each(|topic| self.report_gap(host, None, *topic, (0, 0)));
         }
@@ -96,8 +97,8 @@ impl<P: Copy + Eq> Journal<P> {
         sequence: u64,
         writer: &mut Writer<'_>,
     ) {
-        let is_first = sequence > 1 && sequence == origin.left.sequence + 1;
-        if is_first && Some(origin.left.published) < self.horizon.retired_before {
+        let is_first = sequence > 1 && sequence == origin.last_evicted.sequence + 1;
+        if is_first && Some(origin.last_evicted.published) < self.horizon.retired_before {
             self.write_head(now, origin.name, u32::MAX, writer);
         }
     }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::message::heads::Aged;
 use super::message::{Fragment, Have, MessageCopy, OriginName, Part, Surplus};
 use super::payload::Shared;
-use super::seen::Mark;
+use super::seen::SequenceInfo;
 use super::topic::{Order, Topic};
 use crate::Instant;
 use crate::congestion::{Packet, PacketId};
@@ -127,8 +127,12 @@ impl Kept {
         u32::try_from(age_of(now, self.published)).unwrap_or(u32::MAX)
     }
 
-    pub(crate) fn dated(&self) -> Dated {
-        Dated { sequence: self.sequence, surplus: self.surplus.total, published: self.published }
+    pub(crate) fn dated(&self) -> DatedSequence {
+        DatedSequence {
+            sequence: self.sequence,
+            surplus: self.surplus.total,
+            published: self.published,
+        }
     }
 
     /// Returns the turn of the tree: which member of a part passes the message on. It stays the same
@@ -149,13 +153,13 @@ impl Kept {
         matches!(self.duty, Duty::HeldCopies(_) | Duty::HeldNames(_))
     }
 
-    pub(crate) fn weight(&self) -> usize {
+    pub(crate) fn memory_size(&self) -> usize {
         KEPT + self.payload.len()
     }
 
-    pub(crate) fn mark(&self) -> Mark {
+    pub(crate) fn info(&self) -> SequenceInfo {
         let continues = self.fragment.is_some_and(Fragment::continues);
-        Mark { sequence: self.sequence, surplus: self.surplus.total, continues }
+        SequenceInfo { sequence: self.sequence, surplus: self.surplus.total, continues }
     }
 
     /// Returns the number of the message: it counts payloads, however many fragments they have. One payload leaves
@@ -167,7 +171,7 @@ impl Kept {
     }
 
     /// Returns the payload of a fragment, and its place in it.
-    pub(crate) fn part(&self) -> Option<(u64, Fragment)> {
+    pub(crate) fn base_and_fragment(&self) -> Option<(u64, Fragment)> {
         Some((self.base(), self.fragment?))
     }
 
@@ -179,13 +183,13 @@ impl Kept {
 
 /// A sequence number with the surplus up to it, and the latest time at which it can have been published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dated {
+pub(crate) struct DatedSequence {
     pub(crate) sequence: u64,
     pub(crate) surplus: u64,
     pub(crate) published: i64,
 }
 
-impl Dated {
+impl DatedSequence {
     pub(crate) fn read(now: Instant, Aged { sequence, surplus, age }: Aged) -> Self {
         Self { sequence, surplus, published: published_at(now, age) }
     }

@@ -18,18 +18,18 @@ use crate::wire::Writer;
 use crate::wire::kind::HAVE;
 
 /// Number of origins in the summary of a node, and of the last messages that it begins with.
-const MAX_NAMED: usize = 16;
+const MAX_HAVES: usize = 16;
 const MAX_RECENT: usize = 64;
 
 /// Number of held messages and fragments behind which a member looks for none to name.
-const MAX_HELD: usize = 1_024;
+const MAX_SKIPPED_HELD: usize = 1_024;
 
 /// Bytes of a filter for each origin, which hide one of sixteen missing messages, and at most.
 const BYTES_PER_ORIGIN: usize = 2;
 const MAX_FILTER: usize = 512;
 
 /// Number of messages that a newcomer asks for at once, of those before the first that it got.
-const BACKLOG: u64 = 32;
+const MAX_BACKLOG: u64 = 32;
 
 /// The summary of a swarm member: the newest message of each recent origin, as a Bloom filter with one hash. What one
 /// summary hides by chance the next one shows, because it has another salt.
@@ -52,48 +52,49 @@ impl Summary<'_> {
 
 impl<P: Copy + Eq> Journal<P> {
     /// Returns a random place among the origins, unless no message is kept.
-    fn draw_place(&mut self) -> Option<usize> {
+    fn random_origin_index(&mut self) -> Option<usize> {
         (!self.window.is_empty())
-            .then(|| (self.draw() % self.window.origins().len() as u64) as usize)
+            .then(|| (self.next_random() % self.window.origins().len() as u64) as usize)
     }
 
     /// Returns the name of an origin's newest message that is not on its way any more, and has not expired.
     fn newest(&self, host: &impl Host, origin: &Origin) -> Option<Have> {
         let old =
             origin.kept.partition_point(|kept| kept.received + host.reorder_delay() <= host.now());
-        let kept = origin.kept.range(0..old).rev().take(MAX_HELD).find(|kept| !kept.is_held())?;
+        let kept =
+            origin.kept.range(0..old).rev().take(MAX_SKIPPED_HELD).find(|kept| !kept.is_held())?;
         let have = kept.have(origin.name, host.now());
         (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
     }
 
     /// Writes the summary of a node: the origins of what arrived last, then others from a random place on.
-    pub(crate) fn write_names(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
-        let Some(place) = self.draw_place() else { return };
-        let mut named = SmallVec::<[Have; MAX_NAMED]>::new();
-        let mut name = |origin: &Origin, most: usize| {
-            if named.iter().all(|have| have.origin != origin.name) {
-                named.extend(self.newest(host, origin));
+    pub(crate) fn write_haves(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
+        let Some(start) = self.random_origin_index() else { return };
+        let mut haves = SmallVec::<[Have; MAX_HAVES]>::new();
+        let mut add_have = |origin: &Origin, most: usize| {
+            if haves.iter().all(|have| have.origin != origin.name) {
+                haves.extend(self.newest(host, origin));
             }
-            named.len() >= most
+            haves.len() >= most
         };
-        let settled = self.window.arrived_before(host.now().saturating_sub(host.reorder_delay()));
-        let mut recent = self.window.own().into_iter().chain(settled).take(MAX_RECENT);
-        recent.any(|origin| name(origin, MAX_NAMED / 2));
-        let (before, behind) = self.window.origins().split_at(place);
-        behind.iter().chain(before).any(|origin| name(origin, MAX_NAMED));
-        let items: SmallVec<[_; MAX_NAMED]> = named.into_iter().map(Have::to_bytes).collect();
+        let arrived = self.window.arrived_before(host.now().saturating_sub(host.reorder_delay()));
+        let mut recent = self.window.own().into_iter().chain(arrived).take(MAX_RECENT);
+        recent.any(|origin| add_have(origin, MAX_HAVES / 2));
+        let (before, behind) = self.window.origins().split_at(start);
+        behind.iter().chain(before).any(|origin| add_have(origin, MAX_HAVES));
+        let items: SmallVec<[_; MAX_HAVES]> = haves.into_iter().map(Have::to_bytes).collect();
         write_items(writer, HAVE, &items);
     }
 
     /// Writes the summary of a swarm member.
     pub(crate) fn write_filter(&mut self, host: &impl Host, kind: u8, writer: &mut Writer<'_>) {
-        let (salt, window) = (self.draw() as u8, &self.window);
+        let (salt, window) = (self.next_random() as u8, &self.window);
         let origins = if window.is_empty() { &[] } else { window.origins() };
-        let recent = origins.iter().filter(|origin| origin.active + window.time > host.now());
+        let recent = origins.iter().filter(|origin| origin.last_active + window.time > host.now());
         let room = MAX_FILTER.min(writer.room() / 2);
         let bits = &mut [0; MAX_FILTER][..room.min(BYTES_PER_ORIGIN * recent.clone().count())];
         let len = bits.len();
-        for (byte, bit) in recent.filter_map(|origin| place_of(origin, salt, len)) {
+        for (byte, bit) in recent.filter_map(|origin| filter_bit_of(origin, salt, len)) {
             bits[byte] |= bit;
         }
         writer.put(kind, &Summary { max_age: self.max_age(host), salt, bits });
@@ -107,17 +108,17 @@ impl<P: Copy + Eq> Journal<P> {
         supports_heads: &mut Option<bool>,
         Summary { max_age, salt, bits }: Summary<'_>,
         max: usize,
-    ) -> SmallVec<[Have; MAX_NAMED]> {
+    ) -> SmallVec<[Have; MAX_HAVES]> {
         if *supports_heads.get_or_insert(false) {
             // It has yet to see a sum of this member.
             self.expect_differences(host.now());
             return SmallVec::new();
         }
-        let Some(place) = self.draw_place() else { return SmallVec::new() };
-        let (before, behind) = self.window.origins().split_at(place);
+        let Some(start) = self.random_origin_index() else { return SmallVec::new() };
+        let (before, behind) = self.window.origins().split_at(start);
         let lacked = behind.iter().chain(before).filter(move |origin| {
             !origin.kept.is_empty()
-                && place_of(origin, salt, bits.len())
+                && filter_bit_of(origin, salt, bits.len())
                     .is_none_or(|(byte, bit)| bits[byte] & bit == 0)
         });
         lacked
@@ -138,7 +139,7 @@ impl<P: Copy + Eq> Journal<P> {
         let Some(first) = origin.and_then(|origin| origin.kept.front()) else { return };
         let dropped = first.sequence - first.recent - 1;
         if dropped > 0 && no_head_comes() {
-            self.waive(
+            self.skip_history(
                 host,
                 name,
                 dropped,
@@ -154,14 +155,14 @@ impl<P: Copy + Eq> Journal<P> {
         let Draft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;
         let origin = self.window.get(origin).filter(|_| is_newcomer);
-        let is_backlog = |first| origin.is_some_and(|origin| first < origin.owed_from);
+        let is_backlog = |first| origin.is_some_and(|origin| first < origin.deliver_from);
         if let Some(span) = spans.first_mut().filter(|span| is_backlog(span.first)) {
-            span.first = span.first.max(span.last.saturating_sub(BACKLOG - 1));
+            span.first = span.first.max(span.last.saturating_sub(MAX_BACKLOG - 1));
         }
     }
 }
 
 /// Returns the byte and the bit for the newest message of an origin, unless the filter has no bytes.
-fn place_of(origin: &Origin, salt: u8, len: usize) -> Option<(usize, u8)> {
-    Summary::place(origin.name, origin.seen.top(), salt, len)
+fn filter_bit_of(origin: &Origin, salt: u8, len: usize) -> Option<(usize, u8)> {
+    Summary::place(origin.name, origin.seen.highest(), salt, len)
 }

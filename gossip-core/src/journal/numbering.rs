@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::kept::Kept;
 use super::message::{Fragment, MessageCopy, Part, Surplus};
 use super::origin::Origin;
-use super::seen::Mark;
+use super::seen::SequenceInfo;
 use super::topic::{Order, Topic};
 use crate::Instant;
 
@@ -53,15 +53,15 @@ impl Numbering {
     ) -> MessageCopy<'a> {
         let Piece { header: MessageHeader { topic, order, predecessor }, fragment, payload } =
             piece;
-        ours.active = now;
+        ours.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
         self.surplus += u64::from(self.has_surplus && continues);
         let (sequence, total) = (self.last, self.surplus);
-        let mark = Mark { sequence, surplus: total, continues };
-        ours.seen.insert(now, mark);
+        let info = SequenceInfo { sequence, surplus: total, continues };
+        ours.seen.insert(now, info);
         let old = ours.kept.partition_point(|kept| kept.received < since);
-        let first = ours.kept.get(old).map_or(mark, Kept::mark);
+        let first = ours.kept.get(old).map_or(info, Kept::info);
         MessageCopy {
             origin: ours.name,
             sequence,
@@ -74,7 +74,7 @@ impl Numbering {
             fragment,
             part: Part::Leaf,
             payload,
-            surplus: Surplus { total, recent: total - first.before() },
+            surplus: Surplus { total, recent: total - first.surplus_before() },
         }
     }
 }

@@ -6,12 +6,12 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::age_report::AgeReport;
 use super::draft::Draft;
 use super::kept::{Kept, age_of};
 use super::message::{Ask, Asks, Have, OriginName as Name};
 use super::origin::Origin;
 use super::seen::Span;
-use super::verdict::Verdict;
 use super::{Host, Journal};
 use crate::Instant;
 
@@ -25,11 +25,11 @@ const EAGER_TRIES: u8 = 8;
 const TRIES_PER_HOLD: u32 = 48;
 
 /// Number of requests for an origin of which only a name has come.
-const HEARSAY_TRIES: u8 = 6;
+const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 
 /// Number of origins that a member asks for at a time, beyond which it believes no name of an unknown one. One peer can
 /// take a sixteenth of that.
-const MAX_SOUGHT: usize = 1_024;
+const MAX_WANTS: usize = 1_024;
 
 /// The search for what is missing of an origin.
 #[derive(Clone, Copy, Debug)]
@@ -42,14 +42,14 @@ pub(crate) struct Want<P> {
     /// In a swarm: the subtrees from this level on probably lack the same.
     pub(crate) level: u8,
     /// The numbers that the last request covered, and when its answer is overdue.
-    asked: Span,
-    answered_by: Instant,
+    requested: Span,
+    answer_deadline: Instant,
     /// The number at which the next request begins. Where one cannot name all holes, they take turns.
     next: u64,
     /// The number that was named, if the origin is unknown. Nobody vouches for it, so it stays out of the window.
-    hearsay: u64,
+    announced: u64,
     /// The verdict of a peer that waits for a second one.
-    pub(super) witness: Option<(P, Verdict)>,
+    pub(super) unconfirmed_report: Option<(P, AgeReport)>,
 }
 
 impl<P: Copy> Want<P> {
@@ -58,47 +58,47 @@ impl<P: Copy> Want<P> {
         tries: 0,
         turn: 0,
         level: u8::MAX,
-        asked: Span { first: 0, last: 0 },
-        answered_by: Instant::ORIGIN,
+        requested: Span { first: 0, last: 0 },
+        answer_deadline: Instant::ORIGIN,
         next: 0,
-        hearsay: 0,
-        witness: None,
+        announced: 0,
+        unconfirmed_report: None,
     };
 
-    /// Returns the peer to ask: the source at first and while it brings anything, a `favourite` every other time, and
+    /// Returns the peer to ask: the source at first and while it brings anything, a `preferred` every other time, and
     /// else all `peers` in turn, from a place that follows from a `salt`. So a search finds even a single holder.
     pub(crate) fn choose(
         &self,
-        favourite: Option<P>,
+        preferred: Option<P>,
         salt: u32,
         mut peers: impl ExactSizeIterator<Item = P>,
     ) -> Option<P> {
         let is_odd = self.turn % 2 == 1;
-        let chosen = if is_odd { favourite } else { self.source.filter(|_| self.tries == 0) };
-        let turn = usize::from(self.turn >> u8::from(favourite.is_some()));
+        let chosen = if is_odd { preferred } else { self.source.filter(|_| self.tries == 0) };
+        let turn = usize::from(self.turn >> u8::from(preferred.is_some()));
         chosen.or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(peers.len())?))
     }
 
     /// Returns whether the search waits for a second word on an age.
     pub(crate) fn is_age_unconfirmed(&self) -> bool {
-        self.witness.is_some()
+        self.unconfirmed_report.is_some()
     }
 }
 
 impl<P: Copy + Eq> Journal<P> {
     /// Returns the age in milliseconds from which on this member needs no message. It allows for an unmeasured RTT.
     pub(super) fn max_age(&self, host: &impl Host) -> u32 {
-        let uptime = Duration::from_millis(age_of(host.now(), self.horizon.owed_since));
-        (uptime + self.longest_wait(host)).min(self.window.time).as_millis() as u32
+        let uptime = Duration::from_millis(age_of(host.now(), self.horizon.deliver_since));
+        (uptime + self.max_request_interval(host)).min(self.window.time).as_millis() as u32
     }
 
     /// Returns the longest time between two requests.
-    pub(super) fn longest_wait(&self, host: &impl Host) -> Duration {
+    pub(super) fn max_request_interval(&self, host: &impl Host) -> Duration {
         (host.hold() / TRIES_PER_HOLD).max(2 * host.timeout())
     }
 
     /// Sees to it that this member asks for what is missing of an origin, after a time at the latest.
-    pub(super) fn seek(
+    pub(super) fn schedule_request(
         &mut self,
         host: &impl Host,
         name: Name,
@@ -111,7 +111,7 @@ impl<P: Copy + Eq> Journal<P> {
         };
         let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
         let (at, want) = known.unwrap_or((noticed + host.hold(), Want::NEW));
-        let due = want.answered_by.max(host.now() + wait);
+        let due = want.answer_deadline.max(host.now() + wait);
         let at = if want.tries < EAGER_TRIES { at.min(due) } else { at };
         self.wants.set(name, at, Want { source: source.or(want.source), ..want });
         self.wants.get_mut(&name)
@@ -128,31 +128,38 @@ impl<P: Copy + Eq> Journal<P> {
         // A new hole does not wait until this member asks for older ones again.
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
         let is_new = newest.is_some_and(|(_, noticed)| noticed == host.now());
-        let is_known = self.wants.get(&name).is_some_and(|want| want.hearsay == 0);
-        let wait = if is_known && !is_new { self.longest_wait(host) } else { host.reorder_delay() };
-        let Some(want) = self.seek(host, name, from, wait) else { return };
-        want.hearsay = 0;
-        if sequence <= want.asked.last {
-            let answered_by = host.now() + 2 * host.timeout();
-            let want = Want { tries: 0, answered_by, ..*want };
-            self.wants.set(name, answered_by, want);
+        let is_known = self.wants.get(&name).is_some_and(|want| want.announced == 0);
+        let wait = if is_known && !is_new {
+            self.max_request_interval(host)
+        } else {
+            host.reorder_delay()
+        };
+        let Some(want) = self.schedule_request(host, name, from, wait) else { return };
+        want.announced = 0;
+        if sequence <= want.requested.last {
+            let answer_deadline = host.now() + 2 * host.timeout();
+            let want = Want { tries: 0, answer_deadline, ..*want };
+            self.wants.set(name, answer_deadline, want);
         }
     }
 
     /// Notes that a peer has what this member may lack. Returns the request for it if there is no need to `wait`.
-    pub(super) fn pursue(
+    pub(super) fn request_missing(
         &mut self,
         host: &impl Host,
         name: Name,
         from: Option<P>,
         wait: Duration,
     ) -> Option<Draft> {
-        let want = self.seek(host, name, from, wait.max(host.reorder_delay()))?;
+        let want = self.schedule_request(host, name, from, wait.max(host.reorder_delay()))?;
         // A peer whose verdict is in doubt would only repeat it.
-        let is_doubted = want.witness.is_some_and(|(witness, _)| Some(witness) == from);
-        let is_due =
-            wait.is_zero() && from.is_some() && want.answered_by <= host.now() && !is_doubted;
-        is_due.then(|| self.request(host, name))?
+        let is_unconfirmed =
+            want.unconfirmed_report.is_some_and(|(reporter, _)| Some(reporter) == from);
+        let is_due = wait.is_zero()
+            && from.is_some()
+            && want.answer_deadline <= host.now()
+            && !is_unconfirmed;
+        is_due.then(|| self.build_request(host, name))?
     }
 
     /// Handles the name of a message that a peer has. Returns the request for it if there is no need to `wait`.
@@ -167,16 +174,16 @@ impl<P: Copy + Eq> Journal<P> {
     ) -> Option<Draft> {
         let (now, name) = (host.now(), have.origin);
         if let Some(origin) = self.window.get_mut(&name) {
-            origin.seen.tell(now, have.high);
+            origin.seen.note_announced(now, have.high);
             let is_lacked = have.high > origin.seen.floor();
-            return is_lacked.then(|| self.pursue(host, name, Some(from), wait))?;
+            return is_lacked.then(|| self.request_missing(host, name, Some(from), wait))?;
         }
-        let (source, hearsay) = (Some(from), have.high);
+        let (source, announced) = (Some(from), have.high);
         let share = || self.wants.values().filter(|want| want.source == source).count();
-        let has_room = || self.wants.len() < MAX_SOUGHT && share() < MAX_SOUGHT / 16;
+        let has_room = || self.wants.len() < MAX_WANTS && share() < MAX_WANTS / 16;
         let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
         match known.or_else(|| has_room().then_some((now + wait, Want::NEW))) {
-            Some((at, want)) => self.wants.set(name, at, Want { source, hearsay, ..want }),
+            Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),
             None => host.stats().unknown_origin += 1,
         }
         None
@@ -184,8 +191,8 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Handles the end of an answer that was cut short. Returns the request for the rest.
     pub(super) fn on_next(&mut self, host: &impl Host, name: Name, sequence: u64) -> Option<Draft> {
-        self.wants.get_mut(&name).filter(|want| sequence > want.asked.first)?.next = sequence;
-        self.request(host, name)
+        self.wants.get_mut(&name).filter(|want| sequence > want.requested.first)?.next = sequence;
+        self.build_request(host, name)
     }
 
     /// Gives up what has been missing for too long, and returns the next request that is due, with its origin and
@@ -195,18 +202,18 @@ impl<P: Copy + Eq> Journal<P> {
         while let Some((name, want)) = self.wants.pop(now) {
             self.give_up_overdue(host, name);
             let backoff = 2 * host.timeout() * (1 << want.tries.saturating_sub(1).min(6));
-            let mut due = now + backoff.min(self.longest_wait(host));
+            let mut due = now + backoff.min(self.max_request_interval(host));
             match self.window.get(&name).map(Origin::first_noticed) {
                 Some(Some(noticed)) => due = due.min(noticed + host.hold()),
-                None if want.hearsay > 0 && want.tries < HEARSAY_TRIES => {}
+                None if want.announced > 0 && want.tries < UNKNOWN_ORIGIN_TRIES => {}
                 _ => continue,
             }
             self.wants.set(name, due, want);
-            if let Some(request) = self.request(host, name) {
+            if let Some(request) = self.build_request(host, name) {
                 let next = self.wants.get_mut(&name)?;
                 (next.tries, next.turn) = (want.tries.saturating_add(1), want.turn.wrapping_add(1));
                 if let Some(origin) = self.window.get_mut(&name) {
-                    origin.stalls = origin.stalls.saturating_add(1);
+                    origin.unanswered_requests = origin.unanswered_requests.saturating_add(1);
                 }
                 return Some((name, request, want));
             }
@@ -215,13 +222,13 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Returns the request for the next holes of an origin, if there is room for their messages.
-    fn request(&mut self, host: &impl Host, name: Name) -> Option<Draft> {
+    fn build_request(&mut self, host: &impl Host, name: Name) -> Option<Draft> {
         let (mut max_age, lag) = (self.max_age(host), self.lag.get(host.now()));
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
         let mut spans = Vec::new();
         match self.window.get(&name) {
-            None => spans.push(Span { first: want.hearsay, last: want.hearsay }),
+            None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
                 let mut missing = origin.missing(from, (host.now(), lag), host.timeout());
                 for span in missing.by_ref().take(self.format.max_spans) {
@@ -231,14 +238,14 @@ impl<P: Copy + Eq> Journal<P> {
                     }
                 }
                 want.next = missing.next().map_or(0, |span| span.first);
-                if origin.owed_from <= origin.seen.floor() {
+                if origin.deliver_from <= origin.seen.floor() {
                     max_age = self.window.time.as_millis() as u32;
                 }
             }
             Some(_) => {}
         }
-        want.asked = Span { first: spans.first()?.first, last: spans.last()?.last };
-        want.answered_by = host.now() + 2 * host.timeout();
+        want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
+        want.answer_deadline = host.now() + 2 * host.timeout();
         Some(Draft::Request { origin: name, spans, max_age })
     }
 
@@ -256,18 +263,18 @@ impl<P: Copy + Eq> Journal<P> {
         // Nobody is to keep for another window what has had its time.
         let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
         let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
-        let mut place = origin.too_old(now, max_age);
+        let mut position = origin.count_too_old(now, max_age);
         'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
             let is_open = ask.is_open() && asks.max_age.is_some();
             let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
-            place = place.max(origin.below(ask.first));
-            for kept in origin.kept.tail(place).take_while(|kept| kept.sequence < end) {
+            position = position.max(origin.count_below(ask.first));
+            for kept in origin.kept.tail(position).take_while(|kept| kept.sequence < end) {
                 let (sequence, cost) = (kept.sequence, kept.payload.len() + overhead);
                 if cost > *budget && (*budget == 0 || !spans.is_empty()) {
                     next = sequence;
                     break 'asks;
                 }
-                place += 1;
+                position += 1;
                 *budget = budget.saturating_sub(cost);
                 let is_served = kept.age(now) < max_age && !kept.is_held();
                 has_front |= is_served && sequence == front.first;

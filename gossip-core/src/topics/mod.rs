@@ -159,6 +159,6 @@ impl<A: Address> Protocol<A> for Topics {
     }
 
     fn has_undelivered_data(&self) -> bool {
-        !self.broadcast.is_heard()
+        !self.broadcast.is_all_confirmed()
     }
 }

@@ -5,54 +5,55 @@ use alloc::boxed::Box;
 
 use super::Origin;
 use crate::Instant;
-use crate::journal::kept::{Dated, Kept};
+use crate::journal::kept::{DatedSequence, Kept};
 
 /// The head of another member, while this one lacks its message.
 #[derive(Clone, Debug)]
-pub(crate) struct Ahead {
-    pub(crate) head: Dated,
+pub(crate) struct PeerHead {
+    pub(crate) head: DatedSequence,
     proof: Box<[u8]>,
     pub(crate) noticed: Instant,
 }
 
 impl Origin {
     /// Returns the number that counts in the sum of all heads, or zero.
-    pub(crate) fn shared(&self) -> u64 {
-        if self.is_shared { self.head.sequence } else { 0 }
+    pub(crate) fn head_in_sum(&self) -> u64 {
+        if self.is_in_sum { self.head.sequence } else { 0 }
     }
 
     /// Takes a kept message as the head if it is the last one.
-    pub(crate) fn raise_head(&mut self, dated: Dated) {
+    pub(crate) fn raise_head(&mut self, dated: DatedSequence) {
         if dated.sequence > self.head.sequence {
-            (self.head, self.proof, self.is_shared) = (dated, Box::default(), true);
+            (self.head, self.proof, self.is_in_sum) = (dated, Box::default(), true);
         }
     }
 
     /// Notes the head of another member. It becomes this member's own once the message has arrived or is given up: a
     /// member announces no number for which it cannot answer.
-    pub(crate) fn note_head(&mut self, now: Instant, head: Dated, proof: &[u8]) {
+    pub(crate) fn note_head(&mut self, now: Instant, head: DatedSequence, proof: &[u8]) {
         if self.is_news(head.sequence) {
-            self.ahead = Some(Box::new(Ahead { head, proof: proof.into(), noticed: now }));
-            self.seen.tell(now, head.sequence);
-        } else if let Some(ahead) = &mut self.ahead
-            && ahead.head.sequence <= head.sequence
+            self.peer_head = Some(Box::new(PeerHead { head, proof: proof.into(), noticed: now }));
+            self.seen.note_announced(now, head.sequence);
+        } else if let Some(peer_head) = &mut self.peer_head
+            && peer_head.head.sequence <= head.sequence
         {
-            ahead.head.published = ahead.head.published.max(head.published);
+            peer_head.head.published = peer_head.head.published.max(head.published);
         }
     }
 
     /// Returns whether a head is above all that this member knows.
     pub(crate) fn is_news(&self, sequence: u64) -> bool {
-        let ahead = self.ahead.as_ref().map_or(0, |ahead| ahead.head.sequence);
-        sequence > ahead.max(self.head.sequence) && !self.seen.contains(sequence)
+        let peer_head = self.peer_head.as_ref().map_or(0, |peer_head| peer_head.head.sequence);
+        sequence > peer_head.max(self.head.sequence) && !self.seen.contains(sequence)
     }
 
     /// Adopts the head of another member if its number was given up.
     pub(super) fn adopt_head(&mut self) {
-        if let Some(ahead) = self.ahead.take_if(|ahead| ahead.head.sequence <= self.seen.floor())
-            && ahead.head.sequence > self.head.sequence
+        if let Some(peer_head) =
+            self.peer_head.take_if(|peer_head| peer_head.head.sequence <= self.seen.floor())
+            && peer_head.head.sequence > self.head.sequence
         {
-            (self.head, self.proof, self.is_shared) = (ahead.head, ahead.proof, true);
+            (self.head, self.proof, self.is_in_sum) = (peer_head.head, peer_head.proof, true);
         }
     }
 
@@ -63,14 +64,14 @@ impl Origin {
     }
 
     /// Returns the number of kept messages that have an age of `max_age` milliseconds or more.
-    pub(crate) fn too_old(&self, now: Instant, max_age: u32) -> usize {
+    pub(crate) fn count_too_old(&self, now: Instant, max_age: u32) -> usize {
         self.kept.partition_point(|kept| kept.age(now) >= max_age)
     }
 
     /// Returns the last number up to the head that this member has dropped, or that has reached an age.
-    pub(crate) fn old(&self, now: Instant, max_age: u32) -> Dated {
-        let mut old = self.left;
-        let kept = self.kept.range(0..self.too_old(now, max_age)).next_back();
+    pub(crate) fn last_too_old(&self, now: Instant, max_age: u32) -> DatedSequence {
+        let mut old = self.last_evicted;
+        let kept = self.kept.range(0..self.count_too_old(now, max_age)).next_back();
         old.raise(kept.map(Kept::dated).unwrap_or_default());
         if old.sequence > self.head.sequence { self.head } else { old }
     }

@@ -8,18 +8,18 @@ use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
 
 /// Number of messages between two fragments behind which a node does not look for the second one.
-const MAX_BETWEEN: usize = 64;
+const MAX_FRAGMENT_DISTANCE: usize = 64;
 
 impl Origin {
     /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
     /// number of each that the application is to have and has not.
-    pub(crate) fn lose(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
-        self.lost = self.lost.max(lost.last);
+    pub(crate) fn mark_lost(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
+        self.last_lost = self.last_lost.max(lost.last);
         self.adopt_head();
         self.shrink();
         let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
         let cut: SmallVec<[u64; 2]> = begun
-            .filter(|waiting| waiting.missing > 0 && self.is_cut(**waiting, lost))
+            .filter(|waiting| waiting.missing > 0 && self.may_lack_fragments(**waiting, lost))
             .map(|waiting| waiting.base)
             .collect();
         cut.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
@@ -27,28 +27,37 @@ impl Origin {
 
     /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
     /// around these are neighbours.
-    fn is_cut(&self, waiting: Waiting, lost: Span) -> bool {
+    fn may_lack_fragments(&self, waiting: Waiting, lost: Span) -> bool {
         let index = |kept: &Kept| kept.fragment.map(|fragment| fragment.index);
-        let before = self.parts(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
-        let behind = self.parts(waiting).find(|kept| kept.sequence > lost.last).and_then(index);
+        let before =
+            self.fragments_of(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
+        let behind =
+            self.fragments_of(waiting).find(|kept| kept.sequence > lost.last).and_then(index);
         before.zip(behind).is_none_or(|(before, behind)| before + 1 != behind)
     }
 
     /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
     /// message says that the one before it on the topic came earlier.
-    pub(crate) fn may_include(&self, lost: Span, topic: Topic) -> bool {
-        let from = self.below(lost.last.saturating_add(1));
+    pub(crate) fn may_include_topic(&self, lost: Span, topic: Topic) -> bool {
+        let from = self.count_below(lost.last.saturating_add(1));
         let next = self.kept.tail(from).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
 
     /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
     /// around them say.
-    pub(crate) fn may_continue(&self, lost: Span) -> bool {
-        let from = self.below(lost.first);
-        let before = self.kept.range(0..from).rev().take(MAX_BETWEEN).find_map(Kept::part);
-        let behind = self.kept.tail(from).take(MAX_BETWEEN).find_map(Kept::part);
-        let dropped = self.dropped.iter().copied().rfind(|part| sequence_of(part) < lost.first);
+    pub(crate) fn may_continue_payload(&self, lost: Span) -> bool {
+        let from = self.count_below(lost.first);
+        let before = self
+            .kept
+            .range(0..from)
+            .rev()
+            .take(MAX_FRAGMENT_DISTANCE)
+            .find_map(Kept::base_and_fragment);
+        let behind =
+            self.kept.tail(from).take(MAX_FRAGMENT_DISTANCE).find_map(Kept::base_and_fragment);
+        let dropped =
+            self.dropped_fragments.iter().copied().rfind(|part| sequence_of(part) < lost.first);
         let before = before.into_iter().chain(dropped).max_by_key(sequence_of);
         let missing = match (before, behind) {
             (Some((base, before)), Some((same, behind))) if base == same => {
@@ -59,7 +68,7 @@ impl Origin {
             _ => 0,
         };
         // The payload may have begun in the gap before. Where members sign, a false count must hide nothing.
-        let follows_gap = self.lost > 0 && self.lost + 1 == lost.first;
+        let follows_gap = self.last_lost > 0 && self.last_lost + 1 == lost.first;
         lost.len() <= missing.into() || follows_gap && self.author.credentials.is_empty()
     }
 }

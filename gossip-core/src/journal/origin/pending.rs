@@ -10,20 +10,20 @@ use crate::journal::kept::Kept;
 
 impl Origin {
     /// Returns the place of a message that waits with all of its fragments.
-    fn place_of_whole(&self, base: u64) -> Option<usize> {
-        self.place(base).ok().filter(|&place| self.waiting[place].missing == 0)
+    fn complete_queue_index(&self, base: u64) -> Option<usize> {
+        self.queue_index(base).ok().filter(|&position| self.waiting[position].missing == 0)
     }
 
     /// Returns whether a message waits with all of its fragments.
     pub(crate) fn is_whole(&self, base: u64) -> bool {
-        self.place_of_whole(base).is_some()
+        self.complete_queue_index(base).is_some()
     }
 
     /// Notes who has brought a part of a message, by a secret hash of its name.
     pub(crate) fn note_sender(&mut self, base: u64, sender: u32) {
         let sender = NonZeroU32::MIN | sender;
-        if let Ok(place) = self.place(base) {
-            let waiting = &mut self.waiting[place];
+        if let Ok(position) = self.queue_index(base) {
+            let waiting = &mut self.waiting[position];
             waiting.is_fragmented |=
                 waiting.sender.replace(sender).is_some_and(|last| last != sender);
         }
@@ -31,24 +31,25 @@ impl Origin {
 
     /// Returns whether several members have brought the parts of a message.
     pub(crate) fn is_fragmented(&self, base: u64) -> bool {
-        self.place(base).is_ok_and(|place| self.waiting[place].is_fragmented)
+        self.queue_index(base).is_ok_and(|position| self.waiting[position].is_fragmented)
     }
 
     /// Returns a message that is whole, and waits for the verdict of the application.
     pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
-        let waiting = self.waiting[self.place_of_whole(base)?];
-        waiting.is_held.then(|| self.put_together(now, waiting))
+        let waiting = self.waiting[self.complete_queue_index(base)?];
+        waiting.is_held.then(|| self.reassemble(now, waiting))
     }
 
     /// Notes the verdict on a pending message, and returns the numbers of its parts. One that is not accepted keeps
     /// its place in the order, as if the application had it.
     pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
-        let place = self.place_of_whole(base).filter(|&place| self.waiting[place].is_held)?;
-        let waiting = &mut self.waiting[place];
-        (waiting.is_held, waiting.is_told) = (false, !is_accepted);
+        let position =
+            self.complete_queue_index(base).filter(|&position| self.waiting[position].is_held)?;
+        let waiting = &mut self.waiting[position];
+        (waiting.is_held, waiting.is_delivered) = (false, !is_accepted);
         self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
-        let last = self.parts(self.waiting[place]).next_back().filter(|_| is_accepted);
+        let last = self.fragments_of(self.waiting[position]).next_back().filter(|_| is_accepted);
         self.raise_head(last.map(Kept::dated).unwrap_or_default());
-        Some(self.parts(self.waiting[place]).map(|kept| kept.sequence).collect())
+        Some(self.fragments_of(self.waiting[position]).map(|kept| kept.sequence).collect())
     }
 }

@@ -11,24 +11,24 @@ use crate::transport::draft::BroadcastDraft;
 use crate::{Instant, NodeId};
 
 /// Time for which an ack waits for others. A sender whose window is full waits as long.
-const DELAY: Duration = Duration::from_millis(1);
+const ACK_DELAY: Duration = Duration::from_millis(1);
 
 /// Time between two fragments from which on a relay's ack does not wait.
-const SPARSE: Duration = Duration::from_millis(2);
+const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Number of acks that leave at once, the repeated ones included.
-const FULL: usize = 18;
+const MAX_BATCH: usize = 18;
 
 /// The receipts that wait, and when they leave. A large payload would else take a datagram for each of its
 /// fragments.
 #[derive(Clone, Debug)]
-pub(super) struct Waiting {
+pub(super) struct DelayedAcks {
     members: Vec<(NodeId, CopyAcks)>,
     due: Option<Instant>,
     recent: RecentAcks<NodeId>,
 }
 
-impl Waiting {
+impl DelayedAcks {
     pub(super) const fn new() -> Self {
         Self { members: Vec::new(), due: None, recent: RecentAcks::new() }
     }
@@ -48,23 +48,23 @@ impl Broadcast {
         copy_ack: CopyAck,
         is_relayed: bool,
     ) {
-        let Waiting { members, due, recent } = &mut self.copy_acks;
+        let DelayedAcks { members, due, recent } = &mut self.copy_acks;
         let mut is_sparse = false;
-        let place = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
+        let index = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
             let mut earlier = CopyAcks::new();
             for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
                 earlier.insert(0, CopyAck { origin: id.origin, sequence: id.sequence });
             }
-            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE < cx.now);
+            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE_INTERVAL < cx.now);
             members.push((to, earlier));
             members.len() - 1
         });
         recent.push(cx.now, to, copy_ack.id());
-        members[place].1.push(copy_ack);
-        if members[place].1.len() < FULL && !(is_relayed && is_sparse) {
-            due.get_or_insert(cx.now + DELAY);
+        members[index].1.push(copy_ack);
+        if members[index].1.len() < MAX_BATCH && !(is_relayed && is_sparse) {
+            due.get_or_insert(cx.now + ACK_DELAY);
         } else {
-            let (to, copy_acks) = members.swap_remove(place);
+            let (to, copy_acks) = members.swap_remove(index);
             cx.send(to, BroadcastDraft::Received(copy_acks));
         }
     }

@@ -18,7 +18,7 @@ use crate::{Address, DetectorEvent, Event, Instant, NodeId};
 
 /// Number of copies for a part until this node gives it up: to one member after the other, or all to the
 /// only member.
-const TRIES: u8 = 7;
+const MAX_TRIES: u8 = 7;
 
 /// Number of members of a part among which a node looks for the least loaded one.
 const CANDIDATES: usize = 6;
@@ -44,12 +44,16 @@ pub(super) fn packet(
 }
 
 pub(super) fn estimate<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Estimate {
-    Estimate { timeout: timeout::of(cx, to), rtt: None, is_verified: cx.table.is_verified(to) }
+    Estimate {
+        timeout: timeout::for_member(cx, to),
+        rtt: None,
+        is_verified: cx.table.is_verified(to),
+    }
 }
 
 impl Broadcast {
     /// Sends a message to one member of each of some parts of a span.
-    pub(super) fn pass_on<A: Address>(
+    pub(super) fn forward<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         mut packet: Packet<Route>,
@@ -58,7 +62,7 @@ impl Broadcast {
     ) {
         let table = cx.table;
         for part in ring::parts(table, span, packet.route.name.short, parts) {
-            let Some(to) = self.choose(cx, &packet, part, None) else { continue };
+            let Some(to) = self.choose_relay(cx, &packet, part, None) else { continue };
             let span = part.span(table).filter(|_| !part.is_single(table));
             (packet.route.part, packet.has_duty) =
                 (span.map_or(Part::Leaf, Part::Span), span.is_some());
@@ -71,7 +75,7 @@ impl Broadcast {
 
     /// Returns the member of a part that gets a packet: the one whose turn it is, unless another one is less loaded,
     /// and if possible not the `last` one. Each try begins elsewhere.
-    fn choose<A: Address>(
+    fn choose_relay<A: Address>(
         &self,
         cx: &Context<'_, A>,
         packet: &Packet<Route>,
@@ -138,15 +142,15 @@ impl Broadcast {
     pub(super) fn retransmit<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((from, packet, loss)) = self.sender.poll_lost(cx.now) {
             if loss == Loss::Timeout && packet.tries == 1 {
-                let timeout = timeout::usual(cx);
+                let timeout = timeout::for_any_member(cx);
                 cx.paths.back_off(cx.now, timeout);
             }
             if self.sender.take_black_hole(from) {
                 cx.emit(Event::Detector(DetectorEvent::LargeDatagramsLost { id: from }));
             }
             let Route { name, sequence, .. } = packet.route;
-            let is_open = packet.tries < TRIES && self.journal.window.has(&name, sequence);
-            let next = is_open.then(|| self.next(cx, from, &packet, loss)).flatten();
+            let is_open = packet.tries < MAX_TRIES && self.journal.window.has(&name, sequence);
+            let next = is_open.then(|| self.next_relay(cx, from, &packet, loss)).flatten();
             if next.is_some_and(|to| self.push(cx, to, packet)) {
                 cx.stats.broadcast.handed_over += 1;
             } else {
@@ -157,7 +161,7 @@ impl Broadcast {
     }
 
     /// Returns the member that gets a packet after another one has not acknowledged it.
-    fn next<A: Address>(
+    fn next_relay<A: Address>(
         &self,
         cx: &Context<'_, A>,
         last: NodeId,
@@ -169,7 +173,7 @@ impl Broadcast {
             Part::Span(span)
                 if !is_live || self.sender.should_hand_over(cx.now, last, packet, loss) =>
             {
-                self.choose(cx, packet, Ring::of(cx.table, span), Some(last))
+                self.choose_relay(cx, packet, Ring::of(cx.table, span), Some(last))
             }
             _ => is_live.then_some(last),
         }

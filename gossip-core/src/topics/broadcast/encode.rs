@@ -13,10 +13,10 @@ use crate::wire::{Bytes, ENVELOPE, HEADER, Rest, SEAL, Writer};
 use crate::{Address, Instant};
 
 /// Bytes of the ping that goes before the answer to an unverified node.
-const PING: usize = ENVELOPE + 19 + SEAL;
+const PING_BYTES: usize = ENVELOPE + 19 + SEAL;
 
 /// Bytes of the shortest comparison of buckets. An unverified node gets three times as many: a ping and a signed head.
-const COMPARISON: usize = 160;
+const MIN_COMPARISON_BYTES: usize = 160;
 
 impl Broadcast {
     /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
@@ -56,9 +56,9 @@ impl Broadcast {
                 // A node that has not verified this one answers with at most three times as much.
                 match draft {
                     JournalDraft::Request { .. } => {
-                        writer.pad((cx.config.datagram_budget + PING) / 3 + 2);
+                        writer.pad((cx.config.datagram_budget + PING_BYTES) / 3 + 2);
                     }
-                    JournalDraft::Buckets { .. } => writer.pad(COMPARISON),
+                    JournalDraft::Buckets { .. } => writer.pad(MIN_COMPARISON_BYTES),
                     _ => {}
                 }
                 has_rest

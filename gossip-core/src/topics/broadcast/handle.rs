@@ -1,6 +1,6 @@
 //! Messages of broadcasts that arrive.
 
-use super::{Taken, name_of, repair};
+use super::{Outcome, name_of, repair};
 use crate::id::ShortId;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::Message as JournalMessage;
@@ -28,27 +28,27 @@ impl Topics {
             Message::Received(items, load) => {
                 let copy_acks = items.iter().map(CopyAck::from_bytes);
                 if let Some(from) = source.member {
-                    self.broadcast.on_received(&mut base.cx(), (from, load), copy_acks);
+                    self.broadcast.on_copy_acks(&mut base.cx(), (from, load), copy_acks);
                 }
             }
             Message::Have(items) => {
                 let Some(from) = source.member else { return };
                 for have in items.iter().map(Have::from_bytes) {
-                    let taken = self.broadcast.on_have(&mut base.cx(), have, from);
-                    on_taken(base, taken, have.origin.short, reply);
+                    let outcome = self.broadcast.on_have(&mut base.cx(), have, from);
+                    on_outcome(base, outcome, have.origin.short, reply);
                 }
             }
             Message::Ask(asks) => {
                 let from = live_sender(base, source).filter(|_| source.is_verified);
                 let budget = &mut reply.take_answer();
                 if let Some(answer) = self.broadcast.on_ask(&mut base.cx(), asks, from, budget) {
-                    answer_member(base, answer, source, reply);
+                    send_answer(base, answer, source, reply);
                 }
             }
             Message::Heads(message) => self.on_heads(base, message, source, reply),
-            Message::StabilityCheck(question) => {
+            Message::StabilityCheck(check) => {
                 if let Some(from) = live_sender(base, source) {
-                    self.broadcast.on_stability_check(&mut base.cx(), from, question);
+                    self.broadcast.on_stability_check(&mut base.cx(), from, check);
                 }
             }
             Message::StabilityAnswer(answer) => {
@@ -74,9 +74,13 @@ impl Topics {
             locate_sender(base, source, reply);
         }
         let part = if from.is_some() { copy.part } else { Part::Pulled };
-        let witness = witness(base, source);
-        let taken = self.broadcast.on_copy(&mut base.cx(), &MessageCopy { part, ..copy }, witness);
-        if let Some(from) = from.filter(|_| taken == Taken::Here && is_pushed) {
+        let attributed_sender = attributed_sender(base, source);
+        let outcome = self.broadcast.on_copy(
+            &mut base.cx(),
+            &MessageCopy { part, ..copy },
+            attributed_sender,
+        );
+        if let Some(from) = from.filter(|_| outcome == Outcome::Accepted && is_pushed) {
             let copy_ack = CopyAck { origin: copy.origin.short, sequence: copy.sequence as u32 };
             if copy.fragment.is_some() {
                 let is_relayed = matches!(part, Part::Span(_));
@@ -85,7 +89,7 @@ impl Topics {
                 self.copy_acks.push(copy_ack);
             }
         }
-        on_taken(base, taken, copy.origin.short, reply);
+        on_outcome(base, outcome, copy.origin.short, reply);
     }
 
     fn on_heads<A: Address>(
@@ -96,15 +100,15 @@ impl Topics {
         reply: &mut Reply,
     ) {
         let Some(from) = source.member else { return };
-        let witness = witness(base, source);
+        let attributed_sender = attributed_sender(base, source);
         let (journal, cx) = (&mut self.broadcast.journal, &mut base.cx());
         if let JournalMessage::Head(head) = message {
             let Some(name) = name_of(cx.table, head.author) else { return };
-            let taken = self.broadcast.on_head(cx, name, &head, witness);
-            return on_taken(base, taken, name.short, reply);
+            let outcome = self.broadcast.on_head(cx, name, &head, attributed_sender);
+            return on_outcome(base, outcome, name.short, reply);
         }
         match journal.on_message(cx, message, || reply.take_answer() > 0) {
-            Some(heads) if heads.is_answer() => answer_member(base, heads, source, reply),
+            Some(heads) if heads.is_answer() => send_answer(base, heads, source, reply),
             draft => repair::send(cx, Some(from), draft),
         }
     }
@@ -137,29 +141,29 @@ fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, r
 }
 
 /// Returns the sender. A signed one has to be at its address, or to have answered this node from behind a NAT.
-fn witness<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Option<NodeId> {
+fn attributed_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Option<NodeId> {
     let Some(proofs) = &base.state.table.proofs else { return source.member };
     let address = || base.state.table.address_hash(source.address);
     let is_behind_nat = |id: &_| source.via == Via::Datagram && proofs.answers_from(id, address());
     live_sender(base, source).or_else(|| source.member.filter(is_behind_nat))
 }
 
-fn on_taken<A: Address>(
+fn on_outcome<A: Address>(
     base: &mut Membership<A>,
-    taken: Taken,
+    outcome: Outcome,
     origin: ShortId,
     reply: &mut Reply,
 ) {
-    match taken {
-        Taken::Here | Taken::Refused => {}
-        Taken::UnknownOrigin => reply.want_owner(origin),
-        Taken::Surpasses => _ = base.begin_generation(),
+    match outcome {
+        Outcome::Accepted | Outcome::Refused => {}
+        Outcome::UnknownOrigin => reply.want_owner(origin),
+        Outcome::NeedsNewGeneration => _ = base.begin_generation(),
     }
 }
 
 /// Sends messages or heads back. An unverified source gets little, and is pinged, so that it gets more the next
 /// time.
-fn answer_member<A: Address>(
+fn send_answer<A: Address>(
     base: &mut Membership<A>,
     answer: JournalDraft,
     source: &Source<'_, A>,

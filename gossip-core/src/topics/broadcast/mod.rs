@@ -28,7 +28,7 @@ use core::time::Duration;
 use delegate::Route;
 use legacy::has_old_member;
 use publish::Publisher;
-use stability::Calls;
+use stability::Checks;
 
 use crate::congestion::{Load, Sender};
 use crate::events::Report;
@@ -51,16 +51,16 @@ use crate::{
 
 /// The outcome of a copy that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Taken {
+pub(crate) enum Outcome {
     /// The message is here. A copy that was pushed is acknowledged.
-    Here,
+    Accepted,
     /// There is no room for it, or nobody vouches for its age. It comes again.
     Refused,
     /// This node does not know the origin, or not in this life.
     UnknownOrigin,
     /// The origin is this node, which never published the message. It would be ignored unless this node
     /// begins a new life.
-    Surpasses,
+    NeedsNewGeneration,
 }
 
 /// The messages to all members, as one node knows them.
@@ -69,8 +69,8 @@ pub(crate) struct Broadcast {
     pub(crate) journal: Journal<NodeId>,
     pub(crate) sender: Sender<NodeId, Route>,
     publisher: Publisher,
-    calls: Calls,
-    copy_acks: copy_acks::Waiting,
+    checks: Checks,
+    copy_acks: copy_acks::DelayedAcks,
 }
 
 impl Broadcast {
@@ -86,8 +86,8 @@ impl Broadcast {
             ),
             sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, secret),
             publisher: Publisher::default(),
-            calls: Calls::new(secret),
-            copy_acks: copy_acks::Waiting::new(),
+            checks: Checks::new(secret),
+            copy_acks: copy_acks::DelayedAcks::new(),
         }
     }
 
@@ -102,21 +102,21 @@ impl Broadcast {
         cx: &mut Context<'_, A>,
         copy: &MessageCopy<'_>,
         from: Option<NodeId>,
-    ) -> Taken {
+    ) -> Outcome {
         let name = copy.origin;
         if self.is_own(cx, name) {
             return self.on_own(cx, copy.sequence);
         }
         let Some(id) = self.origin_or_insert(cx, name) else {
             cx.stats.broadcast.unknown_origin += 1;
-            return Taken::UnknownOrigin;
+            return Outcome::UnknownOrigin;
         };
         let mut kept = match self.journal.note(cx, copy, repair::sender(cx.table, from, id)) {
             Arrival::New(kept) => kept,
-            Arrival::Refused => return Taken::Refused,
+            Arrival::Refused => return Outcome::Refused,
             Arrival::Repeated => {
                 self.on_repeated(cx, id, copy);
-                return Taken::Here;
+                return Outcome::Accepted;
             }
         };
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.checked()));
@@ -126,13 +126,13 @@ impl Broadcast {
         self.journal.skip_dropped(cx, name, || has_old_member(table));
         if !self.journal.window.has(&name, copy.sequence) {
             // There was no room.
-            return Taken::Refused;
+            return Outcome::Refused;
         }
         if let Part::Span(span) = copy.part {
-            self.pass_on(cx, packet, span, ring::PARTS);
+            self.forward(cx, packet, span, ring::PARTS);
         }
-        self.answer_call(cx, name);
-        Taken::Here
+        self.advance_check_if_caught_up(cx, name);
+        Outcome::Accepted
     }
 
     /// Passes on a message that this node had already, if the copy brings the first span for it. A small one also
@@ -152,11 +152,11 @@ impl Broadcast {
             _ => return,
         };
         let packet = delegate::packet(cx.now, (id, copy.origin), kept, copy.part);
-        self.pass_on(cx, packet, span, ring::PARTS);
+        self.forward(cx, packet, span, ring::PARTS);
     }
 
     /// Handles acknowledgements of copies, the latest last.
-    pub(crate) fn on_received<A: Address>(
+    pub(crate) fn on_copy_acks<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         (from, load): (NodeId, Load),
@@ -166,25 +166,25 @@ impl Broadcast {
         if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), |_| ()) {
             timeout::on_rtt(cx, &from, rtt);
         }
-        self.publisher.on_heard(from);
+        self.publisher.on_response(from);
         // The first ping may be lost.
         if self.sender.needs_ping(cx.now, from) {
             cx.ping_once(from, None);
         }
-        self.use_room(cx);
+        self.fill_windows(cx);
     }
 
     /// Notes that a member has answered a ping to the address that it claims.
     pub(crate) fn on_ping_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, from: NodeId) {
         self.sender.on_ping_ack(from);
-        self.use_room(cx);
+        self.fill_windows(cx);
     }
 
     /// Sends what the congestion windows have room for, and lets the application fill the rest.
-    fn use_room<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    fn fill_windows<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.transmit(cx);
         self.send_fragments(cx);
-        self.report_room(cx);
+        self.report_ready(cx);
     }
 
     /// Returns the member behind the name of an origin, which the journal or the table may know.
@@ -213,17 +213,17 @@ impl Broadcast {
         self.sender.sweep(cx.now, cx.config.broadcast.window);
         self.retransmit(cx);
         self.send_fragments(cx);
-        self.go_on_with_calls(cx);
+        self.advance_due_checks(cx);
         self.send_requests(cx);
         self.drop_own(cx);
         self.journal.expire(cx);
-        self.report_room(cx);
+        self.report_ready(cx);
     }
 
     pub(crate) fn postpone(&mut self, pause: Duration) {
         self.sender.postpone(pause);
         self.journal.postpone(pause);
-        self.calls.postpone(pause, |call| call.postpone(pause));
+        self.checks.postpone(pause, |check| check.postpone(pause));
     }
 }
 
@@ -233,7 +233,7 @@ impl Timer for Broadcast {
             self.sender.next_timeout(),
             self.publisher.next_timeout(),
             self.own_timeout(),
-            self.calls.next(),
+            self.checks.next(),
             self.copy_acks.next_timeout(),
             self.journal.wants.next(),
             self.journal.window.next_timeout(),
@@ -255,14 +255,14 @@ impl<A: Address> Host for Context<'_, A> {
     }
 
     fn timeout(&self) -> Duration {
-        timeout::usual(self)
+        timeout::for_any_member(self)
     }
 
     fn reorder_delay(&self) -> Duration {
         2 * self.timeout()
     }
 
-    fn is_present(&self, author: &Author) -> bool {
+    fn is_current_generation(&self, author: &Author) -> bool {
         self.table
             .get(&author.id)
             .is_some_and(|slot| generation(&slot.member) == author.generation())

@@ -15,41 +15,41 @@ use crate::{Address, Config, Instant};
 const TICK: Duration = Duration::from_millis(5);
 
 /// Pace of repair, in bytes per second, below which it also binds payloads: such a link is slow.
-const SLOW_LINK: u32 = 1 << 20;
+const SLOW_LINK_RATE: u32 = 1 << 20;
 
 /// Bytes of a payload of which the first fragment leaves ahead of the others: members hear from it that this
 /// node sends much, and those that do the same leave it its share.
-const HERALDED: usize = 64 << 10;
+const EARLY_FRAGMENT_THRESHOLD: usize = 64 << 10;
 
 /// Time since its last fragment for which an origin counts as one that sends payloads.
-const STREAMING: Duration = Duration::from_millis(100);
+const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Time for which this node lets another one go first that sends nothing.
-const STALLED: Duration = Duration::from_millis(500);
+const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The fragments that leave: one payload after the other.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stream {
     pub(super) large: Option<Large>,
     /// Its pace in bytes per second, if that is bounded.
-    pub(super) pace: Option<u32>,
+    pub(super) rate_limit: Option<u32>,
     /// When to look at it again.
     pub(super) next_timeout: Option<Instant>,
     /// When the last fragment left.
     sent_at: Option<Instant>,
     pacer: Pacer,
     /// Bytes that may be under way, as of the last look.
-    allowance: usize,
+    in_flight_limit: usize,
 }
 
 impl Stream {
     /// Returns the bytes that may be under way, if that is bounded.
     pub(super) fn room(&self) -> usize {
-        if self.large.is_some() { self.allowance } else { usize::MAX }
+        if self.large.is_some() { self.in_flight_limit } else { usize::MAX }
     }
 
     fn is_within_rate_limit(&self, now: Instant) -> bool {
-        self.pace.is_none() || self.pacer.ready_at(Duration::ZERO) <= now
+        self.rate_limit.is_none() || self.pacer.ready_at(Duration::ZERO) <= now
     }
 }
 
@@ -61,16 +61,16 @@ pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
 
 /// Returns the pace of fragments in bytes per second, if anything but receipts bounds it: a slow link, or old
 /// members.
-pub(super) fn pace<A>(cx: &Context<'_, A>, is_mixed: bool) -> Option<u32> {
+pub(super) fn rate_limit<A>(cx: &Context<'_, A>, has_legacy_member: bool) -> Option<u32> {
     let rate = cx.config.repair.bytes_per_second;
-    (rate < SLOW_LINK || is_mixed).then_some(rate)
+    (rate < SLOW_LINK_RATE || has_legacy_member).then_some(rate)
 }
 
 /// Returns the largest payload: members take a bounded number of fragments, and wait for the last one for a
 /// bounded time.
-pub(super) fn max_payload<A>(cx: &Context<'_, A>, pace: Option<u32>) -> usize {
+pub(super) fn max_payload<A>(cx: &Context<'_, A>, rate_limit: Option<u32>) -> usize {
     let Config { broadcast, .. } = cx.config;
-    let in_time = pace.map_or(u64::MAX, |rate| u64::from(rate) * broadcast.window.as_secs());
+    let in_time = rate_limit.map_or(u64::MAX, |rate| u64::from(rate) * broadcast.window.as_secs());
     let in_time = usize::try_from(in_time).unwrap_or(usize::MAX);
     broadcast.max_payload.min(fragment_size(cx) * MAX_FRAGMENTS as usize).min(in_time)
 }
@@ -82,23 +82,23 @@ impl Broadcast {
             return;
         }
         if self.publisher.stream.next_timeout.is_some_and(|at| at <= cx.now) {
-            self.publisher.stream.allowance = self.allowance(cx);
+            self.publisher.stream.in_flight_limit = self.in_flight_limit(cx);
             self.publisher.stream.next_timeout = Some(cx.now + TICK);
         }
         let (now, window) = (cx.now, cx.config.broadcast.window);
-        let may_leave = |sender: &Sender<_, _>, large: &Large| {
+        let may_send = |sender: &Sender<_, _>, large: &Large| {
             sender.has_room_for_bulk() || large.deadline(window) <= now
         };
-        while self.publisher.unconfirmed < self.publisher.stream.allowance
+        while self.publisher.unconfirmed_bytes < self.publisher.stream.in_flight_limit
             && self.publisher.stream.is_within_rate_limit(cx.now)
             && let Some(mut large) =
-                self.publisher.stream.large.take_if(|large| may_leave(&self.sender, large))
+                self.publisher.stream.large.take_if(|large| may_send(&self.sender, large))
         {
             self.send_fragment(cx, &mut large);
             if large.is_sent() {
-                self.publisher.note(large.header.topic, self.publisher.numbering.last);
+                self.publisher.note_last_message(large.header.topic, self.publisher.numbering.last);
                 self.publisher.stream.next_timeout = None;
-                self.search(cx);
+                self.start_check(cx);
                 return;
             }
             self.publisher.stream.large = Some(large);
@@ -108,32 +108,33 @@ impl Broadcast {
     /// Sends the first fragment of a payload at once, so that no other message takes its number. If many follow
     /// after a pause, they leave a moment later.
     pub(super) fn begin_payload<A: Address>(&mut self, cx: &mut Context<'_, A>, mut large: Large) {
-        let is_known = self.publisher.stream.sent_at.is_some_and(|at| at + STREAMING > cx.now);
-        let heralds = !is_known && large.payload.len() > HERALDED;
-        let pause = if heralds { timeout::usual(cx) } else { Duration::ZERO };
+        let is_known =
+            self.publisher.stream.sent_at.is_some_and(|at| at + STREAM_IDLE_TIMEOUT > cx.now);
+        let sends_first_early = !is_known && large.payload.len() > EARLY_FRAGMENT_THRESHOLD;
+        let pause = if sends_first_early { timeout::for_any_member(cx) } else { Duration::ZERO };
         self.send_fragment(cx, &mut large);
         self.publisher.stream.large = Some(large);
-        (self.publisher.stream.allowance, self.publisher.stream.next_timeout) =
+        (self.publisher.stream.in_flight_limit, self.publisher.stream.next_timeout) =
             (0, Some(cx.now + pause));
     }
 
     /// Returns the bytes that may be under way from this node: its share of half of the window of others.
     /// A payload may exceed that when it has its turn, so each gets through.
-    fn allowance<A: Address>(&self, cx: &Context<'_, A>) -> usize {
+    fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
         let Some(large) = &self.publisher.stream.large else { return 0 };
         let own = cx.table.local().member.id;
         let (mut streams, mut before) = (1, 0);
         for other in self.journal.window.origins().iter().filter(|origin| origin.author.id != own) {
-            let Some(streamed) = other.streamed else { continue };
-            streams += usize::from(streamed + STREAMING > cx.now);
-            let is_before = other.place_in_line().is_some_and(|place| place < (large.base, own));
-            before += u32::from(is_before && streamed + STALLED > cx.now);
+            let Some(last_fragment_at) = other.last_fragment_at else { continue };
+            streams += usize::from(last_fragment_at + STREAM_IDLE_TIMEOUT > cx.now);
+            let is_before = other.queue_position().is_some_and(|place| place < (large.base, own));
+            before += u32::from(is_before && last_fragment_at + STALL_TIMEOUT > cx.now);
         }
         // Where nothing moves, those that wait go on one after the other.
         let since =
             cx.now.saturating_duration_since(self.publisher.stream.sent_at.unwrap_or(cx.now));
-        let has_turn = since >= STALLED * before;
-        if has_turn && self.unconfirmed().is_none() {
+        let has_turn = since >= STALL_TIMEOUT * before;
+        if has_turn && self.last_unconfirmed().is_none() {
             // All that is under way waits for this payload: it has to leave whatever there is beside it.
             return usize::MAX;
         }
@@ -143,7 +144,7 @@ impl Broadcast {
 
     fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut Large) {
         let size = fragment_size(cx);
-        if let Some(rate) = self.publisher.stream.pace {
+        if let Some(rate) = self.publisher.stream.rate_limit {
             // What became due between two ticks is not forfeited.
             self.publisher.stream.pacer.spend(
                 cx.now.saturating_sub(TICK),
@@ -151,7 +152,7 @@ impl Broadcast {
                 rate.into(),
             );
         }
-        self.send_out(cx, large.next(cx.now, size, &self.publisher.numbering));
+        self.send_piece(cx, large.next(cx.now, size, &self.publisher.numbering));
         self.publisher.stream.sent_at = Some(cx.now);
     }
 }

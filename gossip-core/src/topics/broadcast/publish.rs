@@ -8,12 +8,12 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::legacy::{has_member_without_checks, has_old_member};
-use super::payload::{Stream, fragment_size, max_payload, pace};
-use super::stability::Call;
-use super::{Broadcast, Taken, delegate, ring};
+use super::payload::{Stream, fragment_size, max_payload, rate_limit};
+use super::stability::Check;
+use super::{Broadcast, Outcome, delegate, ring};
 use crate::events::topic::TopicEvent;
 use crate::id::ShortIds;
-use crate::journal::kept::{Dated, Kept, published_at};
+use crate::journal::kept::{DatedSequence, Kept, published_at};
 use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
 use crate::journal::numbering::{Large, MessageHeader, Numbering, Piece};
 use crate::journal::seen::Seen;
@@ -36,7 +36,7 @@ pub(super) struct Publisher {
     /// The number up to which all members have everything, as far as this node waits for them.
     confirmed: u64,
     /// Bytes of the messages above it.
-    pub(super) unconfirmed: usize,
+    pub(super) unconfirmed_bytes: usize,
     /// The last message of each topic, the topics in the order of these.
     topics: Vec<(Topic, u64)>,
     /// The last message of all topics that are not among them any more.
@@ -44,11 +44,11 @@ pub(super) struct Publisher {
     pub(super) stream: Stream,
     /// The members that lacked some at the end of the last stability check, and when their excuse ends.
     pub(super) late: ShortIds,
-    pub(super) excused_until: Instant,
+    pub(super) exempt_until: Instant,
     /// The members that ignored a stability check of this node, and have not responded since.
     pub(super) silent: Vec<NodeId>,
     /// The number up to which no member without heads needs a stability check to notice a loss.
-    cleared: u64,
+    legacy_checked: u64,
     /// Whether the application was told to wait.
     is_busy: bool,
     /// Whether this node is about to leave.
@@ -61,7 +61,7 @@ impl Publisher {
     }
 
     /// Notes that a member responds, so stability checks wait for it.
-    pub(super) fn on_heard(&mut self, member: NodeId) {
+    pub(super) fn on_response(&mut self, member: NodeId) {
         self.silent.retain(|silent| *silent != member);
     }
 
@@ -73,7 +73,7 @@ impl Publisher {
 
     /// Notes the last message on a topic, and forgets the topic that was silent for longest if there are
     /// too many.
-    pub(super) fn note(&mut self, topic: Topic, sequence: u64) {
+    pub(super) fn note_last_message(&mut self, topic: Topic, sequence: u64) {
         self.topics.retain(|(known, _)| *known != topic);
         if self.topics.len() == MAX_TOPICS {
             (_, self.forgotten) = self.topics.remove(0);
@@ -92,9 +92,9 @@ impl Broadcast {
         order: Order,
     ) -> Result<u64, CommandError> {
         let is_large = payload.len() > fragment_size(cx);
-        let is_mixed = is_large && has_member_without_checks(cx.table);
-        let pace = if is_large { pace(cx, is_mixed) } else { None };
-        let limit = max_payload(cx, pace);
+        let has_legacy_member = is_large && has_member_without_checks(cx.table);
+        let rate_limit = if is_large { rate_limit(cx, has_legacy_member) } else { None };
+        let limit = max_payload(cx, rate_limit);
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
@@ -109,16 +109,16 @@ impl Broadcast {
         let number = self.publisher.numbering.next_message();
         let header = MessageHeader { topic, order, predecessor: self.publisher.predecessor(topic) };
         if is_large {
-            self.publisher.numbering.has_surplus |= !is_mixed;
-            self.publisher.stream.pace = pace;
+            self.publisher.numbering.has_surplus |= !has_legacy_member;
+            self.publisher.stream.rate_limit = rate_limit;
             let large = Large::new(header, payload, fragment_size(cx), &self.publisher.numbering);
             self.begin_payload(cx, large);
             self.send_fragments(cx);
         } else {
-            self.send_out(cx, Piece { header, fragment: None, payload });
-            self.publisher.note(topic, self.publisher.numbering.last);
+            self.send_piece(cx, Piece { header, fragment: None, payload });
+            self.publisher.note_last_message(topic, self.publisher.numbering.last);
         }
-        self.search(cx);
+        self.start_check(cx);
         Ok(number)
     }
 
@@ -133,7 +133,7 @@ impl Broadcast {
         } else {
             self.sender.has_room_for_small(cx.now, peers, false)
         }) && self.pending().len() + count <= MAX_UNCONFIRMED
-            && self.publisher.unconfirmed < most
+            && self.publisher.unconfirmed_bytes < most
     }
 
     /// Returns the own messages that some members may lack.
@@ -143,12 +143,12 @@ impl Broadcast {
 
     fn own_above(&self, number: u64) -> impl DoubleEndedIterator<Item = &Kept> + ExactSizeIterator {
         let own = self.journal.window.own();
-        let places = own.map_or(0..0, |own| own.below(number + 1)..own.kept.len());
+        let places = own.map_or(0..0, |own| own.count_below(number + 1)..own.kept.len());
         places.map(move |place| &own.expect("it has places").kept[place])
     }
 
     /// Sends a message or a fragment to all members, this node included.
-    pub(super) fn send_out<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece<'_>) {
+    pub(super) fn send_piece<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece<'_>) {
         let (id, name) = (cx.table.local().member.id, self.journal.window.own);
         let Piece { fragment, payload, .. } = piece;
         let Some(ours) =
@@ -163,28 +163,33 @@ impl Broadcast {
             .proofs
             .as_ref()
             .map(|proofs| Box::new(proofs.sign(Statement::Copy, &copy.signed(), payload)));
-        self.publisher.unconfirmed += kept.weight();
+        self.publisher.unconfirmed_bytes += kept.memory_size();
         let mut packet = delegate::packet(cx.now, (id, name), &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);
         // A fragment crosses the uplink once, to a member of its own turn. So does any message if the uplink is full.
-        let has_root = fragment.is_some() || self.sender.congested_rate().is_some();
-        self.pass_on(cx, packet, ring::everybody(cx.table), if has_root { 1 } else { ring::PARTS });
+        let uses_one_relay = fragment.is_some() || self.sender.congested_rate().is_some();
+        self.forward(
+            cx,
+            packet,
+            ring::full_span(cx.table),
+            if uses_one_relay { 1 } else { ring::PARTS },
+        );
     }
 
     /// Notes that all members have everything up to a number, or are not waited for.
     pub(super) fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, high: u64) {
-        self.settle(high);
+        self.advance_confirmed(high);
         self.drop_own(cx);
         self.send_fragments(cx);
-        self.search(cx);
-        self.report_room(cx);
+        self.start_check(cx);
+        self.report_ready(cx);
     }
 
     /// Waits no longer for members that lack messages up to a number.
-    fn settle(&mut self, high: u64) {
+    fn advance_confirmed(&mut self, high: u64) {
         let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
-        self.publisher.unconfirmed -= confirmed.map(Kept::weight).sum::<usize>();
+        self.publisher.unconfirmed_bytes -= confirmed.map(Kept::memory_size).sum::<usize>();
         self.publisher.confirmed = high;
     }
 
@@ -193,10 +198,10 @@ impl Broadcast {
     pub(super) fn drop_own<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let own = self.journal.window.own;
         let (window, max) = (cx.config.broadcast.window, cx.config.broadcast.window_bytes);
-        let high = self.unconfirmed().filter(|_| !self.is_calling()).unwrap_or(0);
+        let high = self.last_unconfirmed().filter(|_| !self.has_open_check()).unwrap_or(0);
         let is_old = |kept: &&Kept| kept.received + window <= cx.now && kept.sequence <= high;
         if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
-            self.settle(last);
+            self.advance_confirmed(last);
         }
         while let Some(origin) = self.journal.window.get(&own)
             && let Some(first) = origin.kept.front()
@@ -210,7 +215,7 @@ impl Broadcast {
 
     /// Returns the number up to which others can have everything, if they may lack something: fragments of a
     /// payload that is leaving do not count.
-    pub(super) fn unconfirmed(&self) -> Option<u64> {
+    pub(super) fn last_unconfirmed(&self) -> Option<u64> {
         let last = self.pending().next_back()?.sequence;
         let high =
             self.publisher.stream.large.as_ref().map_or(last, |large| last.min(large.base - 1));
@@ -220,48 +225,50 @@ impl Broadcast {
     /// Returns whether this node should ask now whether all have its messages: it needs the room, it leaves, or they
     /// are old and a member knows no heads.
     pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
-        let Publisher { unconfirmed, is_leaving, numbering, .. } = self.publisher;
+        let Publisher { unconfirmed_bytes, is_leaving, numbering, .. } = self.publisher;
         let room = cx.config.broadcast.window_bytes.min(self.publisher.stream.room());
         let is_old = self.stability_check_at().is_some_and(|at| at <= cx.now);
         if is_old {
-            self.publisher.cleared = numbering.last;
+            self.publisher.legacy_checked = numbering.last;
         }
         is_leaving
-            || unconfirmed > room / 8
+            || unconfirmed_bytes > room / 8
             || self.pending().len() > MAX_UNCONFIRMED / 8
             || is_old && has_old_member(cx.table)
     }
 
     /// Returns when own messages are old: after half of the time for which members keep them.
     fn stability_check_at(&self) -> Option<Instant> {
-        let first = self.own_above(self.publisher.cleared.max(self.publisher.confirmed)).next()?;
+        let first =
+            self.own_above(self.publisher.legacy_checked.max(self.publisher.confirmed)).next()?;
         Some(first.received + self.journal.window.time / 2)
     }
 
     /// Returns whether a stability check of this node is open.
-    pub(super) fn is_calling(&self) -> bool {
-        self.calls.get(&self.journal.window.own).is_some_and(Call::is_open)
+    pub(super) fn has_open_check(&self) -> bool {
+        self.checks.get(&self.journal.window.own).is_some_and(Check::is_open)
     }
 
     /// Returns when to look at the own messages again: when some are to be dropped, or asked for.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
         let first = self.journal.window.own()?.kept.front()?;
-        let is_calling = self.is_calling();
-        let high = self.unconfirmed().filter(|_| !is_calling).unwrap_or(self.publisher.confirmed);
+        let has_open_check = self.has_open_check();
+        let high =
+            self.last_unconfirmed().filter(|_| !has_open_check).unwrap_or(self.publisher.confirmed);
         time::earliest([
             (first.sequence <= high).then_some(first.received + self.journal.window.time),
-            self.stability_check_at().filter(|_| !is_calling),
+            self.stability_check_at().filter(|_| !has_open_check),
         ])
     }
 
     /// Asks at once whether all have the messages of this node, which is about to leave.
     pub(crate) fn leave<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.publisher.is_leaving = true;
-        self.search(cx);
+        self.start_check(cx);
     }
 
     /// Returns whether all members have the messages of this node, as far as it waits for them.
-    pub(crate) fn is_heard(&self) -> bool {
+    pub(crate) fn is_all_confirmed(&self) -> bool {
         self.publisher.stream.large.is_none() && self.pending().len() == 0
     }
 
@@ -271,7 +278,7 @@ impl Broadcast {
         if former.generation_tag != generation_tag {
             let Publisher { is_busy, is_leaving, .. } = self.publisher;
             self.publisher = Publisher { is_busy, is_leaving, ..Publisher::default() };
-            self.calls.remove(&former);
+            self.checks.remove(&former);
             self.journal.window.rename(OriginName { generation_tag, ..former });
         }
     }
@@ -284,13 +291,13 @@ impl Broadcast {
 
     /// Handles the copy, the name or the head of a message of this node. If another node made it up, this node
     /// continues above it: members ignore smaller numbers.
-    pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Taken {
+    pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Outcome {
         if sequence <= self.publisher.numbering.last {
-            return Taken::Here;
+            return Outcome::Accepted;
         }
         cx.stats.broadcast.forged += 1;
         if sequence >= MAX_SEQUENCE / 2 {
-            return Taken::Surpasses;
+            return Outcome::NeedsNewGeneration;
         }
         self.publisher.numbering.last = sequence;
         let (own, surplus) = (self.journal.window.own, self.publisher.numbering.surplus);
@@ -299,14 +306,14 @@ impl Broadcast {
         {
             // Nobody is to wait for the numbers in between.
             let published = published_at(cx.now, cx.config.broadcast.window.as_millis() as u64);
-            (origin.seen, origin.left) =
-                (Seen::above(sequence, surplus), Dated { sequence, surplus, published });
+            (origin.seen, origin.last_evicted) =
+                (Seen::above(sequence, surplus), DatedSequence { sequence, surplus, published });
         }
-        Taken::Here
+        Outcome::Accepted
     }
 
     /// Tells the application once that it may publish again. A node that leaves asks for no more.
-    pub(super) fn report_room<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn report_ready<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let Publisher { is_busy, is_leaving, ref stream, .. } = self.publisher;
         let waits = is_busy && !is_leaving && stream.large.is_none();
         if waits

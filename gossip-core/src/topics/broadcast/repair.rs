@@ -1,7 +1,7 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and whose word counts.
 
 use super::delegate::{estimate, packet};
-use super::{Broadcast, Taken, find_origin, timeout};
+use super::{Broadcast, Outcome, find_origin, timeout};
 use crate::journal::author::Author;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::heads::Head;
@@ -29,7 +29,7 @@ impl Broadcast {
         if slot.member.claim.supports_heads() {
             self.journal.write_sum(cx.now, false, writer);
         } else if slot.is_verified() {
-            self.journal.write_names(cx, writer);
+            self.journal.write_haves(cx, writer);
         }
     }
 
@@ -39,23 +39,23 @@ impl Broadcast {
         cx: &mut Context<'_, A>,
         have: Have,
         from: NodeId,
-    ) -> Taken {
+    ) -> Outcome {
         if self.is_own(cx, have.origin) {
             // Nobody has signed a name.
-            let is_believed = have.is_valid() && cx.table.proofs.is_none();
-            return if is_believed { self.on_own(cx, have.high) } else { Taken::Here };
+            let is_accepted = have.is_valid() && cx.table.proofs.is_none();
+            return if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted };
         }
         if self.publisher_of(cx.table, have.origin).is_none() {
             cx.stats.broadcast.unknown_origin += 1;
-            return Taken::UnknownOrigin;
+            return Outcome::UnknownOrigin;
         }
         if have.is_valid() {
-            let is_late = u128::from(have.age) >= timeout::of(cx, &from).as_millis();
+            let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
             let wait = if is_late { Default::default() } else { cx.reorder_delay() };
             let request = self.journal.on_name(cx, have, from, wait);
             send(cx, Some(from), request);
         }
-        Taken::Here
+        Outcome::Accepted
     }
 
     /// Handles a head, which is proven if it is news.
@@ -65,7 +65,7 @@ impl Broadcast {
         name: OriginName,
         head: &Head<'_>,
         from: Option<NodeId>,
-    ) -> Taken {
+    ) -> Outcome {
         if self.is_own(cx, name) && head.last.sequence > self.publisher.numbering.last {
             return self.on_own(cx, head.last.sequence);
         }
@@ -75,8 +75,8 @@ impl Broadcast {
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
         let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
         send(cx, from, request);
-        self.answer_call(cx, name);
-        Taken::Here
+        self.advance_check_if_caught_up(cx, name);
+        Outcome::Accepted
     }
 
     /// Sends the requests that are due. Every other one goes to the origin, which surely has its messages.

@@ -35,7 +35,7 @@ enum Order {
 }
 
 /// Returns the span of a message of this node.
-pub(crate) fn everybody<A: Address>(table: &Table<A>) -> Span {
+pub(crate) fn full_span<A: Address>(table: &Table<A>) -> Span {
     if table.zones.is_multi_zone() {
         Span::Zones(Zone::NONE, Zone(u32::MAX))
     } else {

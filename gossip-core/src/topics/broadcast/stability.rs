@@ -27,14 +27,14 @@ use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId};
 
 /// Number of questions to a member until this node asks another one for its part.
-const TRIES: u8 = 3;
+const MAX_TRIES: u8 = 3;
 
 /// Number of answers of a member that still waits after which the pause before the next question doubles no more.
-const MAX_WAITS: u8 = 6;
+const MAX_BACKOFF_EXPONENT: u8 = 6;
 
 /// Number of probe intervals for which an origin waits for a member that is late. A dead one is noticed
 /// before.
-const PATIENCE: u32 = 5;
+const MAX_WAIT_INTERVALS: u32 = 5;
 
 /// Number of late members that an answer names, if they fit. The others are waited for again.
 const MAX_LATE: usize = 64;
@@ -55,19 +55,19 @@ struct Branch {
 impl Branch {
     /// Returns whether the member neither answers nor says that it still waits.
     fn is_silent(&self) -> bool {
-        !self.has_answered && (self.waits == 0 || self.tries >= TRIES)
+        !self.has_answered && (self.waits == 0 || self.tries >= MAX_TRIES)
     }
 }
 
 /// A stability check of one origin, as one node sees it.
 #[derive(Clone, Debug)]
-pub(super) struct Call {
+pub(super) struct Check {
     /// The number up to which members should have everything.
     high: u64,
     /// The part of the ring for which this node answers.
     range: Range,
     /// The member that waits for the answer, or `None` at the origin.
-    asker: Option<NodeId>,
+    parent: Option<NodeId>,
     /// When the node answers in any case.
     end: Instant,
     branches: SmallVec<[Branch; PARTS]>,
@@ -80,7 +80,7 @@ pub(super) struct Call {
     is_over: bool,
 }
 
-impl Call {
+impl Check {
     /// Asks all in a range, except for this node.
     fn new<A: Address>(
         cx: &Context<'_, A>,
@@ -97,8 +97,8 @@ impl Call {
         let parts = ring::arcs(table, Span::All, range, table.local().short, PARTS);
         let branches = parts.filter_map(branch).collect();
         let (end, late) = (cx.now + wait, ShortIds::new());
-        let (asker, has_all, is_over) = (None, false, false);
-        Self { high, range, asker, end, branches, excused, late, has_all, is_over }
+        let (parent, has_all, is_over) = (None, false, false);
+        Self { high, range, parent, end, branches, excused, late, has_all, is_over }
     }
 
     fn is_about(&self, high: u64, range: Range) -> bool {
@@ -135,7 +135,7 @@ impl Call {
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
             // The origin lists silent members apart: one that returns is behind, and would stay excused for that.
-            let is_listed_apart = self.asker.is_none() && branch.is_silent();
+            let is_listed_apart = self.parent.is_none() && branch.is_silent();
             if !branch.has_answered && !is_listed_apart {
                 self.note_late(cx.table.short(&branch.to));
             }
@@ -159,14 +159,14 @@ impl Call {
             }
             // A late member gets one question, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
-            let is_excused = branch.tries > 0 && self.excused.contains(&asked);
-            let is_skipped = is_excused || branch.tries > 0 && silent.contains(&branch.to);
+            let is_exempt = branch.tries > 0 && self.excused.contains(&asked);
+            let is_skipped = is_exempt || branch.tries > 0 && silent.contains(&branch.to);
             let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
-            let next = self.next_asked(cx, branch).filter(|_| !(is_skipped && is_alone));
+            let next = self.next_delegate(cx, branch).filter(|_| !(is_skipped && is_alone));
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
-                if is_excused {
+                if is_exempt {
                     self.note_late(asked);
                 }
                 continue;
@@ -176,14 +176,14 @@ impl Call {
             branch.waits = if is_other { 0 } else { branch.waits };
             branch.to = to;
             // The answer of a part takes a few round trips.
-            branch.ask_at = cx.now + timeout::usual(cx) * 3 * u32::from(branch.tries);
+            branch.ask_at = cx.now + timeout::for_any_member(cx) * 3 * u32::from(branch.tries);
             cx.send(to, BroadcastDraft::StabilityCheck { origin, range: branch.range });
         }
     }
 
     /// Returns the member that is asked next for a part, if there is any: another one if the last is silent.
-    fn next_asked<A: Address>(&self, cx: &Context<'_, A>, branch: &Branch) -> Option<NodeId> {
-        if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < TRIES {
+    fn next_delegate<A: Address>(&self, cx: &Context<'_, A>, branch: &Branch) -> Option<NodeId> {
+        if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < MAX_TRIES {
             return Some(branch.to);
         }
         let fits = |id: &NodeId| *id != branch.to && !self.excused.contains(&cx.table.short(id));
@@ -192,24 +192,24 @@ impl Call {
 }
 
 /// The stability checks of all origins, the last one of each.
-pub(super) type Calls = Deadlines<OriginName, Call>;
+pub(super) type Checks = Deadlines<OriginName, Check>;
 
 impl Broadcast {
     /// Begins a stability check of this node's messages if one is due.
-    pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn start_check<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let own = self.journal.window.own;
-        if self.is_calling() || !self.needs_stability_check(cx) {
+        if self.has_open_check() || !self.needs_stability_check(cx) {
             return;
         }
-        if let Some(high) = self.unconfirmed() {
-            if self.publisher.excused_until <= cx.now {
+        if let Some(high) = self.last_unconfirmed() {
+            if self.publisher.exempt_until <= cx.now {
                 (self.publisher.late, self.publisher.silent) = Default::default();
             }
             let excused = self.publisher.late.clone();
             let range = Range::all_but(cx.table.local().short);
-            let call = Call::new(cx, (high, range), longest(cx), excused);
-            self.calls.set(own, call.end, Call { has_all: true, ..call });
-            self.go_on(cx, own);
+            let check = Check::new(cx, (high, range), max_wait(cx), excused);
+            self.checks.set(own, check.end, Check { has_all: true, ..check });
+            self.advance_check(cx, own);
         }
     }
 
@@ -218,24 +218,26 @@ impl Broadcast {
         &mut self,
         cx: &mut Context<'_, A>,
         from: NodeId,
-        question: StabilityCheck<'_>,
+        request: StabilityCheck<'_>,
     ) {
-        let StabilityCheck { origin, high, range, wait, excused } = question;
+        let StabilityCheck { origin, high, range, wait, excused } = request;
         let is_known = self.publisher_of(cx.table, origin).is_some();
         if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
             return;
         }
         // The same question again, perhaps of another member, gets the same answer.
-        if let Some(call) = self.calls.get_mut(&origin).filter(|call| call.is_about(high, range)) {
-            call.asker = Some(from);
+        if let Some(check) =
+            self.checks.get_mut(&origin).filter(|check| check.is_about(high, range))
+        {
+            check.parent = Some(from);
             cx.send(from, BroadcastDraft::StabilityAnswer { origin });
             return;
         }
         let excused = excused.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
-        let wait = Duration::from_millis(wait.into()).min(longest(cx));
-        let call = Call::new(cx, (high, range), wait, excused);
-        self.calls.set(origin, call.end, Call { asker: Some(from), ..call });
-        self.go_on(cx, origin);
+        let wait = Duration::from_millis(wait.into()).min(max_wait(cx));
+        let check = Check::new(cx, (high, range), wait, excused);
+        self.checks.set(origin, check.end, Check { parent: Some(from), ..check });
+        self.advance_check(cx, origin);
     }
 
     /// Handles the answer of a member, which may be that it still waits.
@@ -245,79 +247,91 @@ impl Broadcast {
         from: NodeId,
         answer: StabilityAnswer<'_>,
     ) {
-        self.publisher.on_heard(from);
+        self.publisher.on_response(from);
         let origin = answer.origin;
-        let patience = timeout::usual(cx);
-        let open =
-            self.calls.get_mut(&origin).filter(|call| call.high == answer.high && !call.is_over);
-        let Some(call) = open else { return };
-        let is_excused = call.excused.contains(&cx.table.short(&from));
-        let asked = call.branches.iter_mut().find(|branch| branch.to == from);
+        let ack_timeout = timeout::for_any_member(cx);
+        let open = self
+            .checks
+            .get_mut(&origin)
+            .filter(|check| check.high == answer.high && !check.is_over);
+        let Some(check) = open else { return };
+        let is_exempt = check.excused.contains(&cx.table.short(&from));
+        let asked = check.branches.iter_mut().find(|branch| branch.to == from);
         let Some(branch) = asked else { return };
         if branch.has_answered && !answer.is_waiting && answer.late.iter().next().is_none() {
             // It has caught up after all.
             let caught_up = cx.table.short(&from);
-            call.late.retain(|late| *late != caught_up);
+            check.late.retain(|late| *late != caught_up);
         }
-        if branch.has_answered || answer.is_waiting && is_excused {
+        if branch.has_answered || answer.is_waiting && is_exempt {
             return;
         }
         if answer.is_waiting {
             // Its answer comes unasked, so a question only replaces one that was lost.
-            branch.waits = (branch.waits + 1).min(MAX_WAITS);
-            let left = call.end.saturating_duration_since(cx.now);
-            let pause = patience * (1 << branch.waits);
-            (branch.tries, branch.ask_at) = (1, cx.now + pause.min((left / 4).max(2 * patience)));
+            branch.waits = (branch.waits + 1).min(MAX_BACKOFF_EXPONENT);
+            let left = check.end.saturating_duration_since(cx.now);
+            let pause = ack_timeout * (1 << branch.waits);
+            (branch.tries, branch.ask_at) =
+                (1, cx.now + pause.min((left / 4).max(2 * ack_timeout)));
         } else {
             branch.has_answered = true;
-            answer.late.iter().for_each(|id| call.note_late(ShortId::from_bytes(id)));
+            answer.late.iter().for_each(|id| check.note_late(ShortId::from_bytes(id)));
         }
-        self.go_on(cx, origin);
+        self.advance_check(cx, origin);
     }
 
     /// Goes on with the stability checks that are due.
-    pub(super) fn go_on_with_calls<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        while let Some((origin, call)) = self.calls.pop(cx.now) {
-            if !call.is_over {
-                self.calls.set(origin, call.end, call);
-                self.go_on(cx, origin);
+    pub(super) fn advance_due_checks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some((origin, check)) = self.checks.pop(cx.now) {
+            if !check.is_over {
+                self.checks.set(origin, check.end, check);
+                self.advance_check(cx, origin);
             }
         }
-        self.search(cx);
+        self.start_check(cx);
     }
 
     /// Looks whether this node has what a stability check asks for, after a message of the origin arrived.
-    pub(super) fn answer_call<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
-        let Some(call) = self.calls.get(&origin).filter(|call| !call.has_all) else { return };
-        if self.journal.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= call.high) {
-            self.go_on(cx, origin);
+    pub(super) fn advance_check_if_caught_up<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        origin: OriginName,
+    ) {
+        let Some(check) = self.checks.get(&origin).filter(|check| !check.has_all) else { return };
+        if self.journal.window.get(&origin).is_some_and(|origin| origin.seen.floor() >= check.high)
+        {
+            self.advance_check(cx, origin);
         }
     }
 
     /// Asks the members that have not answered, and ends a stability check if nothing is left to wait for.
-    fn go_on<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
+    fn advance_check<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName) {
         let floor = self.journal.window.get(&origin).map_or(0, |origin| origin.seen.floor());
-        let Some(mut call) = self.calls.remove(&origin) else { return };
-        call.has_all |= floor >= call.high;
+        let Some(mut check) = self.checks.remove(&origin) else { return };
+        check.has_all |= floor >= check.high;
         let mut has_ended = false;
-        if call.is_open() {
-            call.ask(cx, origin, if call.asker.is_none() { &self.publisher.silent } else { &[] });
-            has_ended = call.has_ended(cx.now, cx.table.local().short);
+        if check.is_open() {
+            check.ask(
+                cx,
+                origin,
+                if check.parent.is_none() { &self.publisher.silent } else { &[] },
+            );
+            has_ended = check.has_ended(cx.now, cx.table.local().short);
         }
         if has_ended {
-            call.finish(cx);
+            check.finish(cx);
         }
-        let (high, asker) = (call.high, call.asker);
-        if has_ended && asker.is_none() {
-            self.publisher.late = call.late.clone();
-            self.publisher.excused_until = cx.now + cx.config.broadcast.window;
+        let (high, parent) = (check.high, check.parent);
+        if has_ended && parent.is_none() {
+            self.publisher.late = check.late.clone();
+            self.publisher.exempt_until = cx.now + cx.config.broadcast.window;
             let before = core::mem::take(&mut self.publisher.silent);
             let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
-            self.publisher.silent.extend(call.branches.iter().filter(is_silent).map(|it| it.to));
+            self.publisher.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
         }
-        let next = if call.is_open() { call.next_timeout() } else { call.end };
-        self.calls.set(origin, next, call);
-        match asker {
+        let next = if check.is_open() { check.next_timeout() } else { check.end };
+        self.checks.set(origin, next, check);
+        match parent {
             _ if !has_ended => {}
             Some(to) => cx.send(to, BroadcastDraft::StabilityAnswer { origin }),
             None => self.confirm(cx, high),
@@ -333,17 +347,17 @@ impl Broadcast {
         range: Range,
         writer: &mut Writer<'_>,
     ) {
-        let Some(call) = self.calls.get(&origin).filter(|call| call.is_open()) else { return };
-        let (known, high) = (self.journal.window.get(&origin), call.high);
+        let Some(check) = self.checks.get(&origin).filter(|check| check.is_open()) else { return };
+        let (known, high) = (self.journal.window.get(&origin), check.high);
         let first =
             known.and_then(|known| known.kept.front()).map_or(high, |it| it.sequence.min(high));
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
         let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
         write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
         // The answers of the part have to come back in time.
-        let end = call.end.saturating_sub(timeout::usual(cx));
+        let end = check.end.saturating_sub(timeout::for_any_member(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
-        let excused = id_bytes(&call.excused, writer);
+        let excused = id_bytes(&check.excused, writer);
         writer.put(
             STABILITY_CHECK,
             &StabilityCheck { origin, high, range, wait, excused: Items(&excused) },
@@ -351,8 +365,8 @@ impl Broadcast {
     }
 
     pub(super) fn write_stability_answer(&self, origin: OriginName, writer: &mut Writer<'_>) {
-        let Some(call) = self.calls.get(&origin) else { return };
-        let (high, late, is_waiting) = (call.high, id_bytes(&call.late, writer), !call.is_over);
+        let Some(check) = self.checks.get(&origin) else { return };
+        let (high, late, is_waiting) = (check.high, id_bytes(&check.late, writer), !check.is_over);
         writer.put(
             STABILITY_ANSWER,
             &StabilityAnswer { origin, high, is_waiting, late: Items(&late) },
@@ -368,8 +382,8 @@ fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
 }
 
 /// Returns how long an origin waits for a member that is late.
-fn longest<A>(cx: &Context<'_, A>) -> Duration {
-    cx.config.detector.probe_interval * PATIENCE
+fn max_wait<A>(cx: &Context<'_, A>) -> Duration {
+    cx.config.detector.probe_interval * MAX_WAIT_INTERVALS
 }
 
 /// Returns the member that answers for a part of the ring: one that `fits` if there is any.
@@ -380,9 +394,9 @@ fn delegate<A: Address>(
     fits: impl Fn(&NodeId) -> bool,
 ) -> Option<NodeId> {
     let table = cx.table;
-    let hears = |id: &NodeId| {
+    let supports_checks = |id: &NodeId| {
         table.get(id).is_some_and(|slot| slot.member.claim.answers_stability_checks())
     };
-    part.nearest(table, place, &|id| hears(id) && fits(id))
-        .or_else(|| part.nearest(table, place, &hears))
+    part.nearest(table, place, &|id| supports_checks(id) && fits(id))
+        .or_else(|| part.nearest(table, place, &supports_checks))
 }

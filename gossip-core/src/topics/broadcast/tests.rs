@@ -83,20 +83,20 @@ impl Bench {
         }
     }
 
-    fn take(&mut self, copy: MessageCopy<'_>) -> Taken {
+    fn take(&mut self, copy: MessageCopy<'_>) -> Outcome {
         self.take_from(1, copy)
     }
 
-    fn take_from(&mut self, member: u32, copy: MessageCopy<'_>) -> Taken {
+    fn take_from(&mut self, member: u32, copy: MessageCopy<'_>) -> Outcome {
         self.take_of(Some(id(member)), copy)
     }
 
-    fn take_of(&mut self, sender: Option<NodeId>, copy: MessageCopy<'_>) -> Taken {
+    fn take_of(&mut self, sender: Option<NodeId>, copy: MessageCopy<'_>) -> Outcome {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
     }
 
     /// Takes the name of a message from a member.
-    fn hear(&mut self, member: u32, have: Have) -> Taken {
+    fn take_have(&mut self, member: u32, have: Have) -> Outcome {
         self.broadcast.on_have(&mut self.world.cx(), have, id(member))
     }
 
@@ -153,7 +153,7 @@ impl Bench {
 
     /// Takes a copy. Returns the messages that the node sends.
     fn after(&mut self, copy: MessageCopy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
-        assert_eq!(self.take(copy), Taken::Here);
+        assert_eq!(self.take(copy), Outcome::Accepted);
         self.sent()
     }
 
@@ -166,7 +166,7 @@ impl Bench {
 
     /// Takes copies. Returns what the node reports of member 1 on the topic.
     fn reports<'a>(&mut self, copies: impl IntoIterator<Item = MessageCopy<'a>>) -> Vec<Report> {
-        copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Taken::Here));
+        copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Outcome::Accepted));
         self.take_reports()
     }
 
@@ -196,6 +196,6 @@ impl Bench {
 }
 
 /// Returns a report of a message whose payload is its number.
-fn told(sequence: u64) -> Report {
+fn delivered(sequence: u64) -> Report {
     Told(sequence, alloc::vec![b'0' + sequence as u8])
 }

@@ -10,21 +10,21 @@ use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
 /// The shortest timeout.
-const MIN: Duration = Duration::from_millis(10);
+const MIN_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// Returns the time to wait for any member.
-pub(super) fn usual<A>(cx: &Context<'_, A>) -> Duration {
+pub(super) fn for_any_member<A>(cx: &Context<'_, A>) -> Duration {
     bounded(cx, cx.paths.timeout())
 }
 
 /// Returns the time to wait for one member, which depends on its zone.
-pub(super) fn of<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
-    let Some(zones) = end_zones(cx, to) else { return usual(cx) };
+pub(super) fn for_member<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
+    let Some(zones) = zone_pair(cx, to) else { return for_any_member(cx) };
     let near = cx.paths.near_timeout();
     if zones[0] == zones[1] && near.is_some() {
         return bounded(cx, near);
     }
-    let Some(rtt) = round_trips::between(cx.table, zones) else { return usual(cx) };
+    let Some(rtt) = round_trips::between(cx.table, zones) else { return for_any_member(cx) };
     let timeout = cx.config.detector.probe_timeout;
     // The queues of busy members show nearby.
     bounded(cx, near.or(Some(Duration::ZERO))) + cx.paths.backed_off(rtt * 3 / 2).min(2 * timeout)
@@ -32,7 +32,7 @@ pub(super) fn of<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
 
 /// Notes the RTT of a copy.
 pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Duration) {
-    match end_zones(cx, from) {
+    match zone_pair(cx, from) {
         Some([own, other]) if own == other => cx.paths.on_near_answer(rtt),
         _ => cx.paths.on_answer(rtt),
     }
@@ -41,11 +41,11 @@ pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Du
 /// Returns a timeout within its bounds, or a guess without one.
 fn bounded<A>(cx: &Context<'_, A>, timeout: Option<Duration>) -> Duration {
     let longest = ack_timeout(cx, Rtt::UNKNOWN);
-    timeout.unwrap_or(longest / 16).clamp(MIN.min(longest), longest)
+    timeout.unwrap_or(longest / 16).clamp(MIN_TIMEOUT.min(longest), longest)
 }
 
 /// Returns the zones of this node and of a member, if messages go by zones. The members without one may be anywhere.
-fn end_zones<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
+fn zone_pair<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Option<[Zone; 2]> {
     let zones = cx.table.zones.is_multi_zone().then(|| [cx.table.own_zone(), cx.table.zone(to)]);
     zones.filter(|zones| *zones != [Zone::NONE; 2])
 }

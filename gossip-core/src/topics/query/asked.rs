@@ -10,17 +10,17 @@ use crate::{Instant, NodeId};
 
 /// Number of questions that a node remembers, and of open ones of one member. Members ask no more at once.
 const MAX_QUESTIONS: usize = 1_024;
-pub(super) const MAX_OF_ONE: usize = 64;
+pub(super) const MAX_OPEN_PER_MEMBER: usize = 64;
 
 /// Bytes of all answers that a node keeps in case they get lost.
 const MAX_BYTES: usize = 4 << 20;
 
 /// Time after which an answer has arrived, if another one needs its room.
-const KEPT: Duration = Duration::from_secs(300);
+const ANSWER_RETENTION: Duration = Duration::from_secs(300);
 
 /// Time for which a question is remembered after its end. One that was long on its way is not a new one, nor
 /// one that got lost and that a member passes on later.
-const LATE: Duration = Duration::from_secs(60);
+const QUESTION_RETENTION: Duration = Duration::from_secs(60);
 
 /// The state of a question.
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ enum State {
 
 /// A question.
 #[derive(Clone, Debug)]
-struct Asked {
+struct Entry {
     state: State,
     /// When this node may send its answer, or has sent it or closed the question.
     due: Instant,
@@ -43,7 +43,7 @@ struct Asked {
     end: Instant,
 }
 
-impl Asked {
+impl Entry {
     fn is_open(&self, now: Instant) -> bool {
         matches!(self.state, State::Open) && now < self.end
     }
@@ -60,7 +60,7 @@ impl Asked {
 /// All questions of askers that wait, or did until a moment ago.
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
-    all: Deadlines<QuestionId, Asked>,
+    all: Deadlines<QuestionId, Entry>,
     /// The answers that wait for their time.
     due: Deadlines<QuestionId>,
     bytes: usize,
@@ -68,7 +68,7 @@ pub(super) struct Questions {
 
 /// The outcome of a question that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Heard {
+pub(super) enum Outcome {
     New,
     /// This node knows it. Its answer has perhaps left, and was lost.
     Known {
@@ -82,7 +82,7 @@ pub(super) enum Heard {
 
 /// The reason why an answer is not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Untaken {
+pub(super) enum AnswerError {
     /// The asker waits no longer, or has the answer.
     Over,
     /// Too many answers are kept.
@@ -106,46 +106,48 @@ impl Questions {
         question: QuestionId,
         due: Instant,
         timeout: Duration,
-    ) -> Heard {
+    ) -> Outcome {
         let known = self.all.remove(&question);
-        if known.is_none() && !self.make_place(now, question.from) {
-            return Heard::Refused;
+        if known.is_none() && !self.make_room(now, question.from) {
+            return Outcome::Refused;
         }
-        let heard = known.as_ref().map_or(Heard::New, |asked| {
-            let answered = !matches!(asked.state, State::Open) && asked.due <= now;
-            Heard::Known { answered }
+        let outcome = known.as_ref().map_or(Outcome::New, |entry| {
+            let answered = !matches!(entry.state, State::Open) && entry.due <= now;
+            Outcome::Known { answered }
         });
         let end = now + timeout;
-        let asked = known.unwrap_or(Asked { state: State::Open, due, end });
-        self.all.set(question, end + LATE, Asked { end, ..asked });
+        let entry = known.unwrap_or(Entry { state: State::Open, due, end });
+        self.all.set(question, end + QUESTION_RETENTION, Entry { end, ..entry });
         if timeout.is_zero() {
             self.close(now, &question);
-            return Heard::Over;
+            return Outcome::Over;
         }
-        heard
+        outcome
     }
 
     /// Handles the end of an asker. If it was declared dead in error, its next question says that it waits.
     pub(super) fn on_gone(&mut self, now: Instant, asker: NodeId) {
-        for (question, asked) in self.all.iter_mut() {
+        for (question, entry) in self.all.iter_mut() {
             if question.from == asker {
-                asked.end = asked.end.min(now);
+                entry.end = entry.end.min(now);
             }
         }
     }
 
     /// Makes a place for a question of a member. Returns `false` if too many are open.
-    fn make_place(&mut self, now: Instant, from: NodeId) -> bool {
-        let is_of_one = |id: &QuestionId, asked: &Asked| id.from == from && asked.is_open(now);
+    fn make_room(&mut self, now: Instant, from: NodeId) -> bool {
+        let is_open_of_member =
+            |id: &QuestionId, entry: &Entry| id.from == from && entry.is_open(now);
         let all = self.all.iter_with_deadlines();
-        if all.filter(|(id, _, asked)| is_of_one(id, asked)).count() >= MAX_OF_ONE
-            && let Some(first) = self.first(|id, asked| is_of_one(id, asked).then_some(asked.end))
+        if all.filter(|(id, _, entry)| is_open_of_member(id, entry)).count() >= MAX_OPEN_PER_MEMBER
+            && let Some(first) =
+                self.earliest_by(|id, entry| is_open_of_member(id, entry).then_some(entry.end))
         {
             // The asker has given up one of them, and the news of it got lost.
             self.close(now, &first);
         }
         if self.all.len() >= MAX_QUESTIONS {
-            let first = self.first(|_, asked| (!asked.is_open(now)).then_some(asked.due));
+            let first = self.earliest_by(|_, entry| (!entry.is_open(now)).then_some(entry.due));
             let Some(first) = first else { return false };
             self.close(now, &first);
             self.all.remove(&first);
@@ -154,52 +156,56 @@ impl Questions {
     }
 
     /// Returns the question for which `time` is the earliest, of those that have one.
-    fn first(&self, time: impl Fn(&QuestionId, &Asked) -> Option<Instant>) -> Option<QuestionId> {
+    fn earliest_by(
+        &self,
+        time: impl Fn(&QuestionId, &Entry) -> Option<Instant>,
+    ) -> Option<QuestionId> {
         let all = self.all.iter_with_deadlines();
-        let times = all.filter_map(|(id, _, asked)| Some((time(id, asked)?, *id)));
+        let times = all.filter_map(|(id, _, entry)| Some((time(id, entry)?, *id)));
         times.min().map(|(_, id)| id)
     }
 
     /// Keeps no answer to a question, and takes none any more.
     fn close(&mut self, now: Instant, question: &QuestionId) {
         self.due.remove(question);
-        if let Some(asked) = self.all.get_mut(question) {
-            self.bytes -= asked.len();
-            (asked.state, asked.due) = (State::Closed, now);
+        if let Some(entry) = self.all.get_mut(question) {
+            self.bytes -= entry.len();
+            (entry.state, entry.due) = (State::Closed, now);
         }
     }
 
     /// Keeps an answer, or that this node declines. Returns whether it may leave now.
-    pub(super) fn take(
+    pub(super) fn store_answer(
         &mut self,
         now: Instant,
         question: QuestionId,
         answer: Option<&[u8]>,
-    ) -> Result<bool, Untaken> {
+    ) -> Result<bool, AnswerError> {
         if !self.is_open(now, &question) {
-            return Err(Untaken::Over);
+            return Err(AnswerError::Over);
         }
         let len = answer.map_or(0, <[u8]>::len);
         while self.bytes + len > MAX_BYTES {
-            let is_of_use = |asked: &Asked| now < asked.end.min(asked.due + KEPT);
-            let first =
-                self.first(|_, asked| (asked.len() > 0 && !is_of_use(asked)).then_some(asked.due));
-            self.close(now, &first.ok_or(Untaken::Full)?);
+            let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
+            let first = self.earliest_by(|_, entry| {
+                (entry.len() > 0 && !is_of_use(entry)).then_some(entry.due)
+            });
+            self.close(now, &first.ok_or(AnswerError::Full)?);
         }
-        let asked = self.all.get_mut(&question).ok_or(Untaken::Over)?;
+        let entry = self.all.get_mut(&question).ok_or(AnswerError::Over)?;
         self.bytes += len;
-        asked.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
-        if asked.due > now {
-            self.due.set(question, asked.due, ());
+        entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
+        if entry.due > now {
+            self.due.set(question, entry.due, ());
             return Ok(false);
         }
-        asked.due = now;
+        entry.due = now;
         Ok(true)
     }
 
     /// Returns whether the asker of a question waits for the answer of this node.
     pub(super) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
-        self.all.get(question).is_some_and(|asked| asked.is_open(now))
+        self.all.get(question).is_some_and(|entry| entry.is_open(now))
     }
 
     /// Returns the answer to a question, `None` in it if this node declined.
@@ -218,9 +224,9 @@ impl Questions {
 
     /// Forgets the questions of askers that no longer wait.
     pub(super) fn expire(&mut self, now: Instant) {
-        while let Some((question, asked)) = self.all.pop(now) {
+        while let Some((question, entry)) = self.all.pop(now) {
             self.due.remove(&question);
-            self.bytes -= asked.len();
+            self.bytes -= entry.len();
         }
     }
 }

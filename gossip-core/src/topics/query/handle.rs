@@ -16,15 +16,15 @@ impl Topics {
     pub(crate) fn exchange_questions<A: Address>(&mut self, base: &mut Membership<A>) {
         while !self.queries.unpublished.is_empty() {
             let id = self.queries.unpublished.remove(0);
-            self.ask_all(base, id);
+            self.publish_question(base, id);
         }
         for (from, whole) in core::mem::take(&mut self.broadcast.journal.questions) {
-            self.on_question_to_all(base, from, whole.age, &whole.payload.into_vec());
+            self.on_broadcast_question(base, from, whole.age, &whole.payload.into_vec());
         }
     }
 
     /// Publishes a question, or that a query is over.
-    fn ask_all<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
+    fn publish_question<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
         let question = self.queries.question(base.state.now, id);
         let is_over = question.timeout == 0;
         let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
@@ -41,7 +41,7 @@ impl Topics {
 
     /// Handles a question that came as a message to all members, perhaps long after it was asked. This node
     /// asks itself in another way.
-    fn on_question_to_all<A: Address>(
+    fn on_broadcast_question<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         from: NodeId,

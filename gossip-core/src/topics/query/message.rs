@@ -44,7 +44,7 @@ impl Question<'_> {
 
     /// Returns the question that calls off another one. On its topic no application answers, also where it
     /// is taken for a new question.
-    pub(crate) const fn over(id: u32) -> Self {
+    pub(crate) const fn cancellation(id: u32) -> Self {
         Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[] }
     }
 }

@@ -17,9 +17,9 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use asked::{Heard, MAX_OF_ONE, Questions, Untaken};
+use asked::{AnswerError, MAX_OPEN_PER_MEMBER, Outcome, Questions};
 use message::{Answer, Question};
-use open::{Open, Plan};
+use open::{OpenQuery, Plan};
 
 use crate::events::query::{QueryEvent, QueryId, QuestionId};
 use crate::journal::topic::Topic;
@@ -35,10 +35,10 @@ use crate::wire::{ENVELOPE, HEADER, SEAL};
 use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
 
 /// Number of members up to which each gets a question of its own.
-const FEW: usize = 64;
+const MAX_UNICAST_TARGETS: usize = 64;
 
 /// Time over which one member's answer is spread: a socket buffer of the usual size takes the others.
-const SPREAD_EACH: Duration = Duration::from_micros(20);
+const SPREAD_PER_MEMBER: Duration = Duration::from_micros(20);
 
 /// Longest time until the end of a query: 49 days, the milliseconds that a question has room for.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
@@ -65,7 +65,7 @@ pub enum Targets {
 #[derive(Clone, Debug)]
 pub(crate) struct Queries {
     rng: Rng,
-    open: Vec<Open>,
+    open: Vec<OpenQuery>,
     asked: Questions,
     /// The topics on which the application answers.
     topics: Vec<Topic>,
@@ -123,7 +123,7 @@ impl Queries {
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
-        if self.open.len() >= MAX_OF_ONE {
+        if self.open.len() >= MAX_OPEN_PER_MEMBER {
             return Err(CommandError::Busy);
         }
         let mut members = self.members(cx, targets);
@@ -135,13 +135,21 @@ impl Queries {
             id = id.wrapping_add(1);
         }
         cx.stats.query.asked += 1;
-        let (timeout, patience) = (times.0.min(MAX_TIMEOUT), times.1);
-        let is_large = members.len() > FEW;
-        let each = if is_large { SPREAD_EACH } else { Duration::ZERO };
+        let (timeout, response_timeout) = (times.0.min(MAX_TIMEOUT), times.1);
+        let is_large = members.len() > MAX_UNICAST_TARGETS;
+        let each = if is_large { SPREAD_PER_MEMBER } else { Duration::ZERO };
         let spread = each * u32::try_from(members.len()).unwrap_or(u32::MAX);
-        let (is_to_all, spread) = (is_large && *targets == Targets::All, spread.min(timeout / 2));
-        let plan = Plan { topic, payload: payload.into(), is_to_all, timeout, spread, patience };
-        self.open.push(Open::new(cx.now, id, (members, declined), plan));
+        let (is_broadcast, spread) =
+            (is_large && *targets == Targets::All, spread.min(timeout / 2));
+        let plan = Plan {
+            topic,
+            payload: payload.into(),
+            is_broadcast,
+            timeout,
+            spread,
+            response_timeout,
+        };
+        self.open.push(OpenQuery::new(cx.now, id, (members, declined), plan));
         self.finish(cx);
         let Some(open) = self.open.iter().find(|open| open.id == id) else {
             return Ok(QueryId(id));
@@ -168,9 +176,9 @@ impl Queries {
                 let mut members: Vec<NodeId> =
                     cx.table.peers(Group::Topics).map(|slot| slot.member.id).collect();
                 let count = members.len().min(*count);
-                for place in 0..count {
-                    let other = place + self.rng.below(members.len() - place);
-                    members.swap(place, other);
+                for index in 0..count {
+                    let other = index + self.rng.below(members.len() - index);
+                    members.swap(index, other);
                 }
                 members.truncate(count);
                 members
@@ -187,19 +195,19 @@ impl Queries {
 
     /// Ends a query before its time, and tells the members that have not answered.
     pub(crate) fn cancel<A: Address>(&mut self, cx: &mut Context<'_, A>, id: QueryId) {
-        let Some(place) = self.open.iter().position(|open| open.id == id.0) else { return };
-        self.unpublished.extend(self.open.remove(place).call_off(cx));
-        self.on_question(cx, cx.table.local().member.id, Question::over(id.0));
+        let Some(index) = self.open.iter().position(|open| open.id == id.0) else { return };
+        self.unpublished.extend(self.open.remove(index).send_cancellation(cx));
+        self.on_question(cx, cx.table.local().member.id, Question::cancellation(id.0));
     }
 
     /// Returns the question of a query, or the one that calls it off if it has ended.
     pub(crate) fn question(&self, now: Instant, id: u32) -> Question<'_> {
-        self.get(id).map_or(Question::over(id), |open| open.question(now))
+        self.get(id).map_or(Question::cancellation(id), |open| open.question(now))
     }
 
     /// Ends all queries: this node stops. Returns the reports of their ends.
     pub(crate) fn stop(&mut self) -> impl Iterator<Item = QueryEvent> + use<> {
-        core::mem::take(&mut self.open).into_iter().map(Open::finish)
+        core::mem::take(&mut self.open).into_iter().map(OpenQuery::finish)
     }
 
     /// Handles a question of a member, or of this node itself.
@@ -218,16 +226,16 @@ impl Queries {
         };
         let timeout = Duration::from_millis(timeout.into());
         match self.asked.on_question(cx.now, key, due, timeout) {
-            Heard::New => {}
-            Heard::Known { answered } => {
+            Outcome::New => {}
+            Outcome::Known { answered } => {
                 cx.stats.query.repeated += 1;
                 if answered {
                     self.send_answer(cx, key);
                 }
                 return;
             }
-            Heard::Over => return,
-            Heard::Refused => {
+            Outcome::Over => return,
+            Outcome::Refused => {
                 cx.stats.query.refused += 1;
                 return;
             }
@@ -252,12 +260,12 @@ impl Queries {
         if answer.is_some_and(|answer| answer.len() > max_answer(cx.config)) {
             return Err(CommandError::TooLarge { limit: max_answer(cx.config) });
         }
-        let may_leave = self.asked.take(cx.now, question, answer);
-        match may_leave {
+        let may_send = self.asked.store_answer(cx.now, question, answer);
+        match may_send {
             Ok(true) => self.send_answer(cx, question),
             Ok(false) => {}
-            Err(Untaken::Over) => return Err(CommandError::QuestionOver),
-            Err(Untaken::Full) => return Err(CommandError::Busy),
+            Err(AnswerError::Over) => return Err(CommandError::QuestionOver),
+            Err(AnswerError::Full) => return Err(CommandError::Busy),
         }
         Ok(())
     }
@@ -314,14 +322,14 @@ impl Queries {
         self.finish(cx);
     }
 
-    fn get(&self, id: u32) -> Option<&Open> {
+    fn get(&self, id: u32) -> Option<&OpenQuery> {
         self.open.iter().find(|open| open.id == id)
     }
 
     /// Reports the ends of queries that have come.
     fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        while let Some(place) = self.open.iter().position(|open| open.has_ended(cx.now)) {
-            cx.emit(Event::Query(self.open.remove(place).finish()));
+        while let Some(index) = self.open.iter().position(|open| open.has_ended(cx.now)) {
+            cx.emit(Event::Query(self.open.remove(index).finish()));
         }
     }
 
@@ -330,14 +338,14 @@ impl Queries {
             self.send_answer(cx, question);
         }
         self.asked.expire(cx.now);
-        self.open.iter_mut().for_each(|open| open.repeat(cx));
+        self.open.iter_mut().for_each(|open| open.retry(cx));
         self.finish(cx);
     }
 }
 
 impl Timer for Queries {
     fn next_timeout(&self) -> Option<Instant> {
-        let open = self.open.iter().map(Open::next_timeout).min();
+        let open = self.open.iter().map(OpenQuery::next_timeout).min();
         time::earliest([open, self.asked.next_timeout()])
     }
 }

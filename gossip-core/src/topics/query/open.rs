@@ -5,7 +5,7 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::FEW;
+use super::MAX_UNICAST_TARGETS;
 use super::message::Question;
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
@@ -15,10 +15,10 @@ use crate::transport::draft::QueryDraft;
 use crate::{Address, Instant, NodeId};
 
 /// Longest time until the asker asks the silent members again.
-const MAX_PAUSE: Duration = Duration::from_secs(60);
+const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Time for which a member of minor version 0 surely remembers a question.
-const OLD_MEMORY: Duration = Duration::from_secs(240);
+const LEGACY_RETENTION: Duration = Duration::from_secs(240);
 
 /// The question of a query, and the way in which it travels.
 #[derive(Clone, Debug)]
@@ -26,18 +26,18 @@ pub(super) struct Plan {
     pub(super) topic: Topic,
     pub(super) payload: Box<[u8]>,
     /// Whether the question travels as one message to all members.
-    pub(super) is_to_all: bool,
+    pub(super) is_broadcast: bool,
     /// The time until the end.
     pub(super) timeout: Duration,
     /// The time over which members spread their answers.
     pub(super) spread: Duration,
     /// The time from a question to its answer.
-    pub(super) patience: Duration,
+    pub(super) response_timeout: Duration,
 }
 
 /// A query, and the members that have not answered.
 #[derive(Clone, Debug)]
-pub(super) struct Open {
+pub(super) struct OpenQuery {
     pub(super) id: u32,
     plan: Plan,
     /// The members that were asked, in the order of their ids.
@@ -46,22 +46,22 @@ pub(super) struct Open {
     pending: usize,
     answered: usize,
     declined: usize,
-    begun: Instant,
+    started: Instant,
     /// When the silent members are asked again, and the time from then to the next time.
-    repeat_at: Instant,
-    pause: Duration,
+    retry_at: Instant,
+    retry_interval: Duration,
 }
 
 /// What has become of a member that was asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
     Pending,
-    Heard,
+    Responded,
     /// It died or left before it answered.
     Gone,
 }
 
-impl Open {
+impl OpenQuery {
     /// Begins a query of distinct `members`. Some others have `declined` already, because they have no topics.
     pub(super) fn new(
         now: Instant,
@@ -70,7 +70,8 @@ impl Open {
         plan: Plan,
     ) -> Self {
         // The first question to many members takes several hops.
-        let (pause, first_pause) = (plan.patience, plan.spread + 2 * plan.patience);
+        let (retry_interval, first_interval) =
+            (plan.response_timeout, plan.spread + 2 * plan.response_timeout);
         // A heap sorts with far less code, which counts on a microcontroller.
         let members = BinaryHeap::from(members).into_sorted_vec();
         let mut open = Self {
@@ -80,16 +81,16 @@ impl Open {
             members: members.into_iter().map(|member| (member, Progress::Pending)).collect(),
             answered: 0,
             declined,
-            begun: now,
-            repeat_at: now,
-            pause,
+            started: now,
+            retry_at: now,
+            retry_interval,
         };
-        open.repeat_after(now, first_pause);
+        open.schedule_retry(now, first_interval);
         open
     }
 
     fn deadline(&self) -> Instant {
-        self.begun + self.plan.timeout
+        self.started + self.plan.timeout
     }
 
     /// Returns the question as it is asked now.
@@ -103,57 +104,60 @@ impl Open {
 
     /// Sends the question. Returns the id of the query if the question has to be published instead.
     pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
-        if !self.plan.is_to_all {
+        if !self.plan.is_broadcast {
             self.ask_each(cx, |_| true);
         }
-        self.plan.is_to_all.then_some(self.id)
+        self.plan.is_broadcast.then_some(self.id)
     }
 
     /// Tells the members that have not answered that the query is over. Those of minor version 0 would take
     /// that for a question, and all answer at once. Returns what [`ask`](Self::ask) does.
-    pub(super) fn call_off<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
-        let is_to_all = self.plan.is_to_all && self.pending > FEW && cx.table.live().all(remembers);
-        if !is_to_all {
-            self.ask_each(cx, remembers);
+    pub(super) fn send_cancellation<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
+        let is_broadcast = self.plan.is_broadcast
+            && self.pending > MAX_UNICAST_TARGETS
+            && cx.table.live().all(remembers_questions);
+        if !is_broadcast {
+            self.ask_each(cx, remembers_questions);
         }
-        is_to_all.then_some(self.id)
+        is_broadcast.then_some(self.id)
     }
 
-    /// Asks the silent members for which `is_meant` holds.
-    fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_meant: impl Fn(&Slot<A>) -> bool) {
+    /// Asks the silent members for which `is_target` holds.
+    fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
         let (table, own) = (cx.table, cx.table.local().member.id);
         for &(to, progress) in &self.members {
-            if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_meant) {
+            if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
+            {
                 cx.send(to, QueryDraft::Question { id: self.id });
             }
         }
     }
 
     pub(super) fn next_timeout(&self) -> Instant {
-        self.repeat_at.min(self.deadline())
+        self.retry_at.min(self.deadline())
     }
 
     /// Asks the silent members again if it is time. They do not spread their answers any more.
-    pub(super) fn repeat<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        if self.repeat_at > cx.now || self.has_ended(cx.now) {
+    pub(super) fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if self.retry_at > cx.now || self.has_ended(cx.now) {
             return;
         }
         self.plan.spread = Duration::ZERO;
-        self.pause = (2 * self.pause).min(MAX_PAUSE);
-        self.repeat_after(cx.now, self.pause);
-        let is_young = cx.now < self.begun + OLD_MEMORY;
-        self.ask_each(cx, |slot| is_young || remembers(slot));
+        self.retry_interval = (2 * self.retry_interval).min(MAX_RETRY_INTERVAL);
+        self.schedule_retry(cx.now, self.retry_interval);
+        let is_young = cx.now < self.started + LEGACY_RETENTION;
+        self.ask_each(cx, |slot| is_young || remembers_questions(slot));
     }
 
     /// Sets the time of the next repetition: before the end, so that the last answers arrive, too.
-    fn repeat_after(&mut self, now: Instant, pause: Duration) {
+    fn schedule_retry(&mut self, now: Instant, retry_interval: Duration) {
         let left = self.deadline().saturating_duration_since(now);
-        self.repeat_at = now + pause.min(left * 3 / 4).max(self.plan.patience);
+        self.retry_at = now + retry_interval.min(left * 3 / 4).max(self.plan.response_timeout);
     }
 
     /// Notes an answer. Returns whether it was due.
     pub(super) fn on_answer(&mut self, from: &NodeId, declined: bool) -> bool {
-        let was_due = self.settle(from, Progress::Heard);
+        let was_due = self.stop_waiting_for(from, Progress::Responded);
         self.answered += usize::from(was_due && !declined);
         self.declined += usize::from(was_due && declined);
         was_due
@@ -161,19 +165,19 @@ impl Open {
 
     /// Notes that a member will not answer any more.
     pub(super) fn on_gone(&mut self, id: NodeId) {
-        self.settle(&id, Progress::Gone);
+        self.stop_waiting_for(&id, Progress::Gone);
     }
 
     /// Returns the place of a member, if it is pending.
     pub(super) fn pending(&self, member: &NodeId) -> Option<usize> {
-        let place = self.members.binary_search_by_key(member, |(id, _)| *id).ok();
-        place.filter(|&place| self.members[place].1 == Progress::Pending)
+        let index = self.members.binary_search_by_key(member, |(id, _)| *id).ok();
+        index.filter(|&index| self.members[index].1 == Progress::Pending)
     }
 
     /// Waits no longer for a member. Returns whether it was pending.
-    fn settle(&mut self, member: &NodeId, progress: Progress) -> bool {
-        let Some(place) = self.pending(member) else { return false };
-        self.members[place].1 = progress;
+    fn stop_waiting_for(&mut self, member: &NodeId, progress: Progress) -> bool {
+        let Some(index) = self.pending(member) else { return false };
+        self.members[index].1 = progress;
         self.pending -= 1;
         true
     }
@@ -185,12 +189,12 @@ impl Open {
     /// Returns the report of the end.
     pub(super) fn finish(self) -> QueryEvent {
         let Self { id, answered, declined, members, .. } = self;
-        let silent = members.iter().filter(|(_, progress)| *progress != Progress::Heard);
+        let silent = members.iter().filter(|(_, progress)| *progress != Progress::Responded);
         let silent = silent.map(|(member, _)| *member).collect();
         QueryEvent::Finished { id: QueryId(id), answered, declined, silent }
     }
 }
 
-fn remembers<A>(slot: &Slot<A>) -> bool {
+fn remembers_questions<A>(slot: &Slot<A>) -> bool {
     slot.member.claim.remembers_questions()
 }

@@ -90,7 +90,7 @@ fn answers_that_left_long_ago_or_to_ended_queries_make_room() {
 #[test]
 fn question_that_its_end_overtook_asks_nobody() {
     let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
-    queries.on_question(&mut world.cx(), id(1), Question::over(7));
+    queries.on_question(&mut world.cx(), id(1), Question::cancellation(7));
     world.wait(30_000);
     queries.on_timeout(&mut world.cx());
     let question = ask(&mut world, &mut queries, 1, 7);
@@ -162,8 +162,8 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
         if has_old {
             let draft = Draft::Query(QueryDraft::Question { id: query.0 });
             let told = |to| Effect::Send { to, draft: draft.clone() };
-            let is_told = |member| effects.contains(&told(id(member)));
-            assert!((1..=70).all(is_told) && !is_told(71));
+            let is_delivered = |member| effects.contains(&told(id(member)));
+            assert!((1..=70).all(is_delivered) && !is_delivered(71));
         }
         assert_eq!(queries.unpublished == [query.0], !has_old);
     }

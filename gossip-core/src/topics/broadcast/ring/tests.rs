@@ -98,7 +98,7 @@ proptest! {
         let number = |member| (0..paths.len()).find(|index| id(*index as u32) == member).unwrap();
         let view = |own| World::in_zones(own as u32, &paths);
         let origin = view(0).table.local().short;
-        let mut open = alloc::vec![(0, everybody(&view(0).table), if is_fragment { 1 } else { PARTS })];
+        let mut open = alloc::vec![(0, full_span(&view(0).table), if is_fragment { 1 } else { PARTS })];
         let mut copies = Vec::new();
         while let Some((from, span, count)) = open.pop() {
             let table = &view(from).table;

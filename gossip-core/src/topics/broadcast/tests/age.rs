@@ -17,28 +17,31 @@ fn messages_from_before_the_start_are_not_reported() {
         let new = bench.copy(3);
         assert_eq!(bench.reports([new]), []);
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
-        assert_eq!(bench.take_of(sender, old), Taken::Here);
-        assert_eq!(bench.take_reports(), [told(3)]);
+        assert_eq!(bench.take_of(sender, old), Outcome::Accepted);
+        assert_eq!(bench.take_reports(), [delivered(3)]);
         bench.pass(Duration::from_secs(60));
         assert_eq!(bench.take_reports(), []);
     }
 }
 
 #[test]
-fn nothing_is_waived_above_a_message_that_was_owed() {
+fn nothing_is_skipped_above_a_deliverable_message() {
     let mut bench = Bench::new(3);
     let copies = [bench.copy(2), MessageCopy { age: 5_000, ..bench.copy(3) }, bench.copy(5)];
     assert_eq!(bench.reports(copies), []);
     bench.take_head(2, (5, 0), (4, 5_000));
-    assert_eq!(bench.take_reports(), [told(2), told(3)]);
-    assert_eq!(bench.reports([MessageCopy { age: 5_000, ..bench.copy(4) }]), [told(4), told(5)]);
+    assert_eq!(bench.take_reports(), [delivered(2), delivered(3)]);
+    assert_eq!(
+        bench.reports([MessageCopy { age: 5_000, ..bench.copy(4) }]),
+        [delivered(4), delivered(5)]
+    );
 }
 
 #[test]
 fn sleep_counts_as_uptime() {
     let mut bench = Bench::new(3);
     bench.broadcast.journal.on_sleep(20_000);
-    assert_eq!(bench.reports([MessageCopy { age: OLD, ..bench.copy(1) }]), [told(1)]);
+    assert_eq!(bench.reports([MessageCopy { age: OLD, ..bench.copy(1) }]), [delivered(1)]);
 }
 
 #[test]
@@ -46,17 +49,17 @@ fn age_counts_for_a_window_only() {
     let mut bench = Bench::new(3);
     bench.pass(bench.world.config.broadcast.window);
     let copy = MessageCopy { age: u32::MAX, ..bench.copy(1) };
-    assert_eq!(bench.take_from(2, copy), Taken::Here);
-    assert_eq!(bench.take_reports(), [told(1)]);
+    assert_eq!(bench.take_from(2, copy), Outcome::Accepted);
+    assert_eq!(bench.take_reports(), [delivered(1)]);
 }
 
 #[test]
-fn name_with_a_false_age_hides_no_message() {
+fn have_with_a_false_age_hides_no_message() {
     let mut bench = Bench::new(3);
-    bench.hear(2, Have { origin: bench.name(1), high: 1, count: 1, age: OLD });
+    bench.take_have(2, Have { origin: bench.name(1), high: 1, count: 1, age: OLD });
     bench.pass(Duration::from_millis(1));
     assert_eq!(asked(&mut bench), [id(2)]);
-    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
 }
 
 #[cfg(feature = "signed")]
@@ -82,7 +85,7 @@ mod signed {
         assert_eq!(bench.reports([new]), []);
         for sender in [Some(id(2)), Some(id(2)), None] {
             let old = MessageCopy { age: OLD, ..bench.copy(2) };
-            assert_eq!(bench.take_of(sender, old), Taken::Refused);
+            assert_eq!(bench.take_of(sender, old), Outcome::Refused);
         }
         bench.pass(Duration::ZERO);
         assert_eq!(asked(&mut bench), [id(1)], "one request");
@@ -94,25 +97,25 @@ mod signed {
         let mut bench = disputed(Config::wan());
         bench.pass(Duration::from_secs(5));
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
-        assert_eq!(bench.reports([old]), [told(3)]);
+        assert_eq!(bench.reports([old]), [delivered(3)]);
     }
 
     #[test]
     fn two_members_confirm_an_age() {
         let mut bench = disputed(Config::lan());
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
-        assert_eq!(bench.take_from(3, old), Taken::Here);
-        assert_eq!(bench.take_reports(), [told(3)]);
+        assert_eq!(bench.take_from(3, old), Outcome::Accepted);
+        assert_eq!(bench.take_reports(), [delivered(3)]);
     }
 
     #[test]
-    fn name_brings_no_doubted_copy_again() {
+    fn have_does_not_refetch_a_copy_of_unconfirmed_age() {
         let mut bench = disputed(Config::lan());
         bench.world.wait(200);
-        for (member, questions) in [(2, vec![]), (3, vec![id(3)])] {
+        for (member, sent_checks) in [(2, vec![]), (3, vec![id(3)])] {
             let have = Have { origin: bench.name(1), high: 3, count: 3, age: 1_000 };
-            bench.hear(member, have);
-            assert_eq!(asked(&mut bench), questions);
+            bench.take_have(member, have);
+            assert_eq!(asked(&mut bench), sent_checks);
         }
     }
 
@@ -123,7 +126,7 @@ mod signed {
             bench.take_head(2, (3, 0), (2, age.into()));
             assert_eq!(bench.take_reports(), []);
             bench.take_head(3, (3, 0), (2, age.into()));
-            assert_eq!(bench.take_reports(), [told(3)]);
+            assert_eq!(bench.take_reports(), [delivered(3)]);
         }
     }
 
@@ -142,13 +145,13 @@ mod signed {
     fn message_with_a_false_age_is_reported() {
         let mut bench = disputed(Config::lan());
         let copies = [1, 2].map(|sequence| bench.copy(sequence));
-        assert_eq!(bench.reports(copies), [told(1), told(2), told(3)]);
+        assert_eq!(bench.reports(copies), [delivered(1), delivered(2), delivered(3)]);
     }
 
     #[test]
     fn unconfirmed_age_leaves_a_gap() {
         let mut bench = disputed(Config::lan());
         bench.pass(bench.world.config.broadcast.hold);
-        assert_eq!(bench.take_reports(), [Gap(1, 2), told(3)]);
+        assert_eq!(bench.take_reports(), [Gap(1, 2), delivered(3)]);
     }
 }

@@ -29,7 +29,7 @@ fn publish(bench: &mut Bench, payload: &[u8]) -> Vec<Sent> {
 /// Lets a member acknowledge a message.
 fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
     let copy_ack = CopyAck { origin: bench.name(0).short, sequence: sequence as u32 };
-    bench.broadcast.on_received(
+    bench.broadcast.on_copy_acks(
         &mut bench.world.cx(),
         (member, Load::NONE),
         [copy_ack].into_iter(),
@@ -128,7 +128,7 @@ fn acknowledgement_ends_the_delegation() {
 }
 
 #[test]
-fn silent_member_is_shunned_for_a_while() {
+fn silent_member_is_avoided_for_a_while() {
     let mut bench = Bench::new(30);
     let silent = publish(&mut bench, b"x")[0].0;
     let chosen = |bench: &mut Bench| {

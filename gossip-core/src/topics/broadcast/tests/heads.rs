@@ -13,7 +13,7 @@ const WINDOW: u64 = 30_000;
 const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 /// Returns a node that has run for ten minutes.
-fn veteran(config: Config) -> Bench {
+fn long_running(config: Config) -> Bench {
     let mut bench = Bench::with(config, 9);
     bench.pass(Duration::from_secs(600));
     bench
@@ -25,7 +25,7 @@ fn receive(bench: &mut Bench, message: JournalMessage<'_>) -> Option<JournalDraf
 
 /// Returns the head that the node has of member 1.
 fn head(bench: &Bench) -> u64 {
-    bench.broadcast.journal.window.get(&bench.name(1)).map_or(0, |origin| origin.shared())
+    bench.broadcast.journal.window.get(&bench.name(1)).map_or(0, |origin| origin.head_in_sum())
 }
 
 /// Returns the answer to the request of a member that needs nothing from an age on.
@@ -42,16 +42,16 @@ fn answer(bench: &mut Bench, holes: &[(u64, u16)], max_age: u32) -> (Vec<(u64, u
 #[test]
 fn expired_head_is_a_gap_unless_it_is_older_than_the_node() {
     for (age, reports) in [(WINDOW, vec![Gap(1, 5)]), (700_000, vec![])] {
-        let mut bench = veteran(Config::lan());
+        let mut bench = long_running(Config::lan());
         bench.take_head(2, (5, age), (0, 0));
         assert_eq!((bench.take_reports(), bench.requests(), head(&bench)), (reports, vec![], 5));
-        assert_eq!(bench.reports([bench.copy(6)]), [told(6)]);
+        assert_eq!(bench.reports([bench.copy(6)]), [delivered(6)]);
     }
 }
 
 #[test]
 fn head_brings_a_request_for_all_that_has_not_expired() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     bench.take_head(2, (9_000, 1_000), (3, WINDOW));
     assert_eq!(bench.take_reports(), [Gap(1, 3)]);
     assert_eq!(bench.requests(), [(id(2), vec![(4, 9_000)])]);
@@ -65,8 +65,8 @@ fn head_brings_a_request_for_all_that_has_not_expired() {
 #[test]
 fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
     for (sender, reports) in [(1, vec![Gap(2, 3)]), (2, vec![])] {
-        let mut bench = veteran(Config::lan());
-        assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [told(1)]);
+        let mut bench = long_running(Config::lan());
+        assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [delivered(1)]);
         bench.take_head(sender, (4, 0), (3, 0));
         let gaps = bench.take_reports().into_iter().filter(|report| matches!(report, Gap(..)));
         assert_eq!(gaps.collect::<Vec<_>>(), reports);
@@ -75,7 +75,7 @@ fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
 
 #[test]
 fn head_says_whether_its_old_number_is_dropped() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     bench.take(bench.copy(1));
     let mut old_after = |millis| {
         bench.pass(Duration::from_millis(millis));
@@ -105,7 +105,7 @@ fn head_that_nobody_serves_is_a_gap_after_its_own_hold() {
 
 #[test]
 fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     for sequence in 1..=200 {
         let age = if sequence <= 50 { 20_000 } else { 0 };
         bench.take(MessageCopy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
@@ -119,7 +119,7 @@ fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
 
 #[test]
 fn holes_take_turns_where_a_request_cannot_name_all() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     (1..=60).for_each(|number| _ = bench.take(bench.copy(2 * number)));
     bench.pass(Duration::from_secs(2));
     let firsts: Vec<_> = bench.requests().iter().map(|(_, holes)| holes[0].0).take(3).collect();
@@ -128,9 +128,9 @@ fn holes_take_turns_where_a_request_cannot_name_all() {
 
 #[test]
 fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
-    for (is_mixed, reports) in [(false, vec![]), (true, vec![told(5)])] {
-        let mut bench = veteran(Config::lan());
-        if is_mixed {
+    for (has_legacy_member, reports) in [(false, vec![]), (true, vec![delivered(5)])] {
+        let mut bench = long_running(Config::lan());
+        if has_legacy_member {
             bench.downgrade(7);
         }
         assert_eq!(bench.reports([MessageCopy { recent: 0, ..bench.copy(5) }]), reports);
@@ -139,14 +139,14 @@ fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
 
 #[test]
 fn node_that_runs_out_of_room_says_so_once() {
-    let mut bench = veteran(Config::lan().with(|config| config.broadcast.max_origins = 4));
+    let mut bench = long_running(Config::lan().with(|config| config.broadcast.max_origins = 4));
     let publish = |bench: &mut Bench, origin| {
         bench.reports([MessageCopy { origin: bench.name(origin), ..bench.copy(1) }])
     };
-    (1..=4).for_each(|origin| assert_eq!(publish(&mut bench, origin), [told(1)]));
+    (1..=4).for_each(|origin| assert_eq!(publish(&mut bench, origin), [delivered(1)]));
     bench.pass(Duration::from_secs(60));
-    assert_eq!(publish(&mut bench, 5), [Gap(0, 0), told(1)]);
-    assert_eq!(publish(&mut bench, 6), [told(1)]);
+    assert_eq!(publish(&mut bench, 5), [Gap(0, 0), delivered(1)]);
+    assert_eq!(publish(&mut bench, 6), [delivered(1)]);
     assert_eq!(publish(&mut bench, 4), [], "a retired origin stays until its room is needed");
     bench.take_head(2, (1, 60_000), (0, 0));
     assert_eq!((bench.take_reports(), head(&bench)), (vec![], 0), "it is not taught again");
@@ -154,8 +154,8 @@ fn node_that_runs_out_of_room_says_so_once() {
 
 #[test]
 fn horizon_is_adopted_unless_it_is_younger_than_the_window() {
-    let mut bench = veteran(Config::lan());
-    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    let mut bench = long_running(Config::lan());
+    assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
     bench.pass(Duration::from_secs(60));
     let mut adopt = |age| {
         bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), age);
@@ -169,7 +169,7 @@ fn horizon_is_adopted_unless_it_is_younger_than_the_window() {
 
 #[test]
 fn difference_that_stays_is_compared_seldom() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     let mut compares = |sum| {
         bench.world.wait(1_000);
         receive(&mut bench, JournalMessage::Sum { sum: [sum; 8], horizon: 0 }).is_some()
@@ -181,18 +181,18 @@ fn difference_that_stays_is_compared_seldom() {
 
 #[test]
 fn forged_generation_mutes_no_member() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     let forged = Author { id: id(1), epoch: 1 << 40, nonce: 0, credentials: &[][..] };
     bench.take_head_of(2, forged, (1, 0), (0, 0));
     let origin = name_of(&bench.world.table, forged).unwrap();
-    assert_eq!(bench.reports([MessageCopy { origin, ..bench.copy(1) }]), [told(1)]);
+    assert_eq!(bench.reports([MessageCopy { origin, ..bench.copy(1) }]), [delivered(1)]);
     bench.world.wait(1);
-    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
 }
 
 #[test]
 fn horizon_that_moved_during_a_sleep_is_reported() {
-    let mut bench = veteran(Config::lan());
+    let mut bench = long_running(Config::lan());
     for _ in 0..2 {
         bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), WINDOW);
         assert_eq!(bench.take_reports(), [Gap(0, 0)]);
@@ -202,8 +202,8 @@ fn horizon_that_moved_during_a_sleep_is_reported() {
 
 #[test]
 fn head_from_before_the_horizon_stays_out_of_the_sum() {
-    let mut bench = veteran(Config::lan());
-    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    let mut bench = long_running(Config::lan());
+    assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
     bench.pass(Duration::from_secs(100));
     bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), WINDOW);
     bench.take_head(2, (5, 90_000), (0, 0));

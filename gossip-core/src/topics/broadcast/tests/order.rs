@@ -23,8 +23,8 @@ fn message_waits_for_those_before_it() {
     let mut bench = Bench::new(3);
     let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two, four]), []);
-    assert_eq!(bench.reports([one]), [told(1), told(2)]);
-    assert_eq!(bench.reports([three, three, one]), [told(3), told(4)]);
+    assert_eq!(bench.reports([one]), [delivered(1), delivered(2)]);
+    assert_eq!(bench.reports([three, three, one]), [delivered(3), delivered(4)]);
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn unordered_message_waits_for_nothing() {
     let mut bench = Bench::new(3);
     let [one, two, three] =
         [1, 2, 3].map(|number| MessageCopy { order: Order::None, ..bench.copy(number) });
-    assert_eq!(bench.reports([three, one, two]), [told(3), told(1), told(2)]);
+    assert_eq!(bench.reports([three, one, two]), [delivered(3), delivered(1), delivered(2)]);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn waiting_message_is_found_behind_others() {
     let [one, two] = [1, 2].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two]), []);
     assert_eq!(bench.reports(elsewhere), []);
-    assert_eq!(bench.reports([one]), [told(1), told(2)]);
+    assert_eq!(bench.reports([one]), [delivered(1), delivered(2)]);
 }
 
 #[test]
@@ -54,19 +54,19 @@ fn mixed_orders_keep_the_order_of_ordered_messages() {
     let mut bench = Bench::new(3);
     let unordered = [2, 3].map(|number| MessageCopy { order: Order::None, ..bench.copy(number) });
     let [one, four] = [1, 4].map(|number| bench.copy(number));
-    assert_eq!(bench.reports(unordered), [told(2), told(3)]);
+    assert_eq!(bench.reports(unordered), [delivered(2), delivered(3)]);
     assert_eq!(bench.reports([four]), []);
-    assert_eq!(bench.reports([one]), [told(1), told(4)]);
+    assert_eq!(bench.reports([one]), [delivered(1), delivered(4)]);
 }
 
 #[test]
-fn hole_is_told_once_after_its_hold() {
+fn hole_is_reported_once_after_its_hold() {
     let mut bench = Bench::new(3);
     let [one, four] = [1, 4].map(|number| bench.copy(number));
-    assert_eq!(bench.reports([one, four]), [told(1)]);
+    assert_eq!(bench.reports([one, four]), [delivered(1)]);
     bench.pass(HOLD);
     bench.pass(Duration::from_secs(1));
-    assert_eq!(bench.take_reports(), [Gap(2, 3), told(4)]);
+    assert_eq!(bench.take_reports(), [Gap(2, 3), delivered(4)]);
     let [two, three] = [2, 3].map(|number| bench.copy(number));
     assert_eq!(bench.reports([three, two]), [], "too late");
     assert_eq!(bench.world.stats.broadcast.lost, 2);
@@ -77,20 +77,20 @@ fn hole_on_another_topic_is_no_gap() {
     let mut bench = Bench::new(3);
     let one = bench.copy(1);
     let three = MessageCopy { predecessor: 2, ..bench.copy(3) };
-    assert_eq!(bench.reports([one, three]), [told(1), told(3)]);
+    assert_eq!(bench.reports([one, three]), [delivered(1), delivered(3)]);
     bench.pass(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), []);
     assert_eq!(bench.world.stats.broadcast.lost, 1);
 }
 
 #[test]
-fn fragments_are_put_together_in_any_order() {
+fn fragments_are_reassembled_in_any_order() {
     let mut bench = Bench::new(3);
     let fragments = [0, 1, 2].map(|index| fragment(bench.copy(1 + index), index, index as u32, 3));
     let [one, two, three] = fragments;
     let four = MessageCopy { predecessor: 1, ..bench.copy(4) };
     assert_eq!(bench.reports([four, three, one]), []);
-    assert_eq!(bench.reports([two]), [Told(1, b"123".to_vec()), told(4)]);
+    assert_eq!(bench.reports([two]), [Told(1, b"123".to_vec()), delivered(4)]);
 }
 
 #[test]
@@ -98,9 +98,9 @@ fn fragment_behind_a_whole_message_is_no_part_of_it() {
     let mut bench = Bench::new(3);
     let [one, three] = [1, 3].map(|number| bench.copy(number));
     let two = fragment(bench.copy(2), 1, 0, 1);
-    assert_eq!(bench.reports([one, two]), [told(1)]);
+    assert_eq!(bench.reports([one, two]), [delivered(1)]);
     let four = fragment(bench.copy(4), 1, 0, 1);
-    assert_eq!(bench.reports([four, three]), [told(3)]);
+    assert_eq!(bench.reports([four, three]), [delivered(3)]);
     assert_eq!(bench.broadcast.journal.window.get(&bench.name(1)).unwrap().waiting_bytes, 0);
 }
 
@@ -161,7 +161,7 @@ fn gap_counts_messages() {
     let mut bench = Bench::new(3);
     // The numbers 2 to 5 were a payload, and number 6 a message.
     let [one, seven] = [bench.copy(1), behind(bench.copy(7), 3)];
-    assert_eq!(bench.reports([one, seven]), [told(1)]);
+    assert_eq!(bench.reports([one, seven]), [delivered(1)]);
     bench.pass(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [Gap(2, 3), Told(4, b"7".to_vec())]);
     assert_eq!(bench.world.stats.broadcast.lost, 5);
@@ -193,21 +193,21 @@ fn message_that_ends_a_hole_finds_room() {
     assert_eq!(bench.reports([one]).len(), 1);
     for number in 0..1_024 {
         let copy = MessageCopy { recent: 98 + 2 * number, ..unordered(&bench, 100 + 2 * number) };
-        assert_eq!(bench.take(copy), Taken::Here);
+        assert_eq!(bench.take(copy), Outcome::Accepted);
     }
     let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
-    assert_eq!(bench.take(MessageCopy { recent: 38, ..refused }), Taken::Refused);
+    assert_eq!(bench.take(MessageCopy { recent: 38, ..refused }), Outcome::Refused);
     // The origin still has number 50, and nothing before it.
     let says = MessageCopy { recent: 2_097, ..unordered(&bench, 2_147) };
-    assert_eq!(bench.take(says), Taken::Here);
-    assert_eq!(bench.take(last), Taken::Here);
+    assert_eq!(bench.take(says), Outcome::Accepted);
+    assert_eq!(bench.take(last), Outcome::Accepted);
 }
 
 #[test]
 fn false_count_hides_no_gap() {
     let mut bench = Bench::new(3);
     let [one, four] = [bench.copy(1), behind(bench.copy(4), 2)];
-    assert_eq!(bench.reports([one, four]), [told(1)]);
+    assert_eq!(bench.reports([one, four]), [delivered(1)]);
     bench.pass(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"4".to_vec())]);
 }
@@ -222,7 +222,7 @@ fn complete_payload_between_two_holes_is_reported() {
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
     bench.take_head(2, (5, 0), (4, 0));
-    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), told(5)]);
+    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), delivered(5)]);
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn payload_that_began_before_subscription_is_not_reported() {
     bench.broadcast.journal.unsubscribe(NEWS);
     assert_eq!(bench.reports([first]), []);
     bench.broadcast.journal.subscribe(NEWS);
-    assert_eq!(bench.reports([last, three]), [told(3)]);
+    assert_eq!(bench.reports([last, three]), [delivered(3)]);
 }
 
 #[test]
@@ -244,17 +244,17 @@ fn payload_without_a_beginning_holds_nothing_up() {
     let three = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(3) };
     assert_eq!(bench.reports([last, three]), []);
     bench.take_head(2, (3, 0), (1, 5_000));
-    assert_eq!(bench.take_reports(), [told(3)]);
+    assert_eq!(bench.take_reports(), [delivered(3)]);
 }
 
 #[test]
-fn former_life_stays_repairable_until_a_later_one_is_reported() {
+fn former_generation_stays_repairable_until_a_later_one_is_reported() {
     let mut bench = Bench::new(3);
     let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two, four]), []);
     bench.renew(1, 1);
-    assert_eq!(bench.reports([one]), [told(1), told(2)]);
-    assert_eq!(bench.reports([bench.copy(1)]), [told(1)]);
+    assert_eq!(bench.reports([one]), [delivered(1), delivered(2)]);
+    assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
     assert_eq!(bench.reports([three]), [Gap(3, 3), Gap(4, 4)]);
 }
 
@@ -266,26 +266,26 @@ fn lost_numbers_are_counted_without_overflow() {
         let one = MessageCopy { origin, ..bench.copy(1) };
         let last = MessageCopy { origin, recent: 0, ..bench.copy(MAX_SEQUENCE) };
         let missing = Gap(2, MAX_SEQUENCE - 1);
-        assert_eq!(bench.reports([one, last]), [told(1), missing, Told(1 << 62, vec![])]);
+        assert_eq!(bench.reports([one, last]), [delivered(1), missing, Told(1 << 62, vec![])]);
     }
     assert_eq!(bench.world.stats.broadcast.lost, u64::MAX);
 }
 
 #[test]
-fn forged_names_mute_no_origin() {
+fn forged_haves_mute_no_origin() {
     let mut bench = Bench::new(3);
     let forged = Have { origin: bench.name(1), high: 1 << 61, count: 0, age: 0 };
-    let hear = |bench: &mut Bench| bench.hear(1, forged);
+    let take_have = |bench: &mut Bench| bench.take_have(1, forged);
     // Before the first message, and after it.
-    assert_eq!(hear(&mut bench), Taken::Here);
+    assert_eq!(take_have(&mut bench), Outcome::Accepted);
     let [one, two] = [1, 2].map(|number| bench.copy(number));
-    assert_eq!(bench.reports([one]), [told(1)]);
-    assert_eq!(hear(&mut bench), Taken::Here);
-    assert_eq!(bench.reports([two]), [told(2)]);
+    assert_eq!(bench.reports([one]), [delivered(1)]);
+    assert_eq!(take_have(&mut bench), Outcome::Accepted);
+    assert_eq!(bench.reports([two]), [delivered(2)]);
     bench.pass(Duration::from_secs(5));
     assert_eq!(bench.take_reports(), []);
     let three = bench.copy(3);
-    assert_eq!(bench.reports([three]), [told(3)]);
+    assert_eq!(bench.reports([three]), [delivered(3)]);
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
         let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
         for member in 1..=3 {
             let copy_ack = CopyAck { origin: cx.table.local().short, sequence: sequence as u32 };
-            bench.broadcast.on_received(cx, (id(member), Load::NONE), [copy_ack].into_iter());
+            bench.broadcast.on_copy_acks(cx, (id(member), Load::NONE), [copy_ack].into_iter());
         }
         let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)
@@ -312,14 +312,14 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
 fn pause_of_this_node_gives_nothing_up() {
     let mut bench = Bench::new(3);
     let [one, three] = [1, 3].map(|number| bench.copy(number));
-    assert_eq!(bench.reports([one, three]), [told(1)]);
+    assert_eq!(bench.reports([one, three]), [delivered(1)]);
     let pause = Duration::from_secs(10);
     bench.world.now = bench.world.now + pause;
     bench.broadcast.postpone(pause);
     bench.pass(Duration::from_secs(1));
     assert_eq!(bench.take_reports(), []);
     let two = bench.copy(2);
-    assert_eq!(bench.reports([two]), [told(2), told(3)]);
+    assert_eq!(bench.reports([two]), [delivered(2), delivered(3)]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::member::Level;
 use crate::wire::Items;
 
 /// Returns the questions that the node sends: the member asked, and its part of the ring.
-fn questions(bench: &mut Bench) -> Vec<(NodeId, Range)> {
+fn sent_checks(bench: &mut Bench) -> Vec<(NodeId, Range)> {
     let question = |(to, draft)| match draft {
         BroadcastDraft::StabilityCheck { range, .. } => Some((to, range)),
         _ => None,
@@ -40,11 +40,11 @@ fn publish(bench: &mut Bench) {
 }
 
 /// Publishes and leaves, so that the node asks whether all have the message.
-fn call(bench: &mut Bench) -> Vec<(NodeId, Range)> {
+fn check(bench: &mut Bench) -> Vec<(NodeId, Range)> {
     bench.sent();
     publish(bench);
     bench.broadcast.leave(&mut bench.world.cx());
-    questions(bench)
+    sent_checks(bench)
 }
 
 /// Returns the part of the ring that is one member.
@@ -56,13 +56,13 @@ fn only(bench: &Bench, member: u32) -> Range {
 #[test]
 fn origin_keeps_messages_until_all_parts_have_answered() {
     let mut bench = Bench::new(30);
-    let asked = call(&mut bench);
+    let asked = check(&mut bench);
     assert_eq!(asked.len(), 5);
     for (member, _) in asked {
-        assert!(!bench.broadcast.is_heard());
+        assert!(!bench.broadcast.is_all_confirmed());
         answer(&mut bench, member, 1, false);
     }
-    assert!(bench.broadcast.is_heard());
+    assert!(bench.broadcast.is_all_confirmed());
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn old_messages_are_checked_only_for_members_without_heads() {
     let check = |bench: &mut Bench| {
         publish(bench);
         bench.pass(bench.world.config.broadcast.window / 2);
-        questions(bench).len()
+        sent_checks(bench).len()
     };
     assert_eq!(check(&mut bench), 0);
     bench.downgrade(7);
@@ -81,14 +81,14 @@ fn old_messages_are_checked_only_for_members_without_heads() {
 #[test]
 fn silent_member_is_replaced_and_a_waiting_one_is_not() {
     let mut bench = Bench::new(30);
-    let asked = call(&mut bench);
+    let asked = check(&mut bench);
     let (silent, part) = asked[2];
     let (waiting, _) = asked[3];
     let again: Vec<_> = (0..60)
         .flat_map(|_| {
             answer(&mut bench, waiting, 1, true);
             bench.pass(Duration::from_millis(20));
-            questions(&mut bench)
+            sent_checks(&mut bench)
         })
         .collect();
     assert!(again.iter().any(|(to, range)| *range == part && *to != silent));
@@ -98,28 +98,28 @@ fn silent_member_is_replaced_and_a_waiting_one_is_not() {
 #[test]
 fn dead_member_is_not_waited_for() {
     let mut bench = Bench::new(2);
-    for (member, _) in call(&mut bench) {
+    for (member, _) in check(&mut bench) {
         if member == id(1) {
             answer(&mut bench, member, 1, false);
         }
     }
-    assert!(!bench.broadcast.is_heard());
+    assert!(!bench.broadcast.is_all_confirmed());
     bench.world.accuse(2, Level::Dead, 9);
     bench.pass(Duration::from_millis(500));
-    assert!(bench.broadcast.is_heard());
+    assert!(bench.broadcast.is_all_confirmed());
 }
 
 #[test]
 fn late_member_is_waited_for_once() {
     let mut bench = Bench::new(2);
     let wait = |bench: &mut Bench| {
-        for (member, _) in call(bench) {
+        for (member, _) in check(bench) {
             if member == id(1) {
                 answer(bench, member, bench.own_last(), false);
             }
         }
         let begin = bench.world.now;
-        while !bench.broadcast.is_heard() {
+        while !bench.broadcast.is_all_confirmed() {
             bench.pass(Duration::from_millis(10));
             answer(bench, id(2), bench.own_last(), true);
         }
@@ -135,17 +135,17 @@ fn late_member_is_waited_for_once() {
 fn silent_member_is_waited_for_again_once_it_responds() {
     let mut bench = Bench::new(2);
     let wait = |bench: &mut Bench| {
-        call(bench);
+        check(bench);
         answer(bench, id(1), bench.own_last(), false);
         let begin = bench.world.now;
-        while !bench.broadcast.is_heard() {
+        while !bench.broadcast.is_all_confirmed() {
             bench.pass(Duration::from_millis(10));
         }
         bench.world.now.saturating_duration_since(begin)
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
-    bench.broadcast.on_received(&mut bench.world.cx(), (id(2), Load::NONE), core::iter::empty());
+    bench.broadcast.on_copy_acks(&mut bench.world.cx(), (id(2), Load::NONE), core::iter::empty());
     assert!(wait(&mut bench) >= Duration::from_secs(4));
 }
 
@@ -172,11 +172,11 @@ fn answer_for_one_part_is_none_for_another() {
     assert_eq!(answered(&mut bench), [id(2)]);
     let all = Range { first: ShortId(0), last: ShortId(u32::MAX) };
     ask(&mut bench, 1, all);
-    assert_eq!(questions(&mut bench).len(), 3);
+    assert_eq!(sent_checks(&mut bench).len(), 3);
 }
 
 #[test]
-fn answer_for_one_life_is_none_for_the_next() {
+fn answer_for_one_generation_is_none_for_the_next() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
     let one = bench.copy(1);
@@ -185,20 +185,20 @@ fn answer_for_one_life_is_none_for_the_next() {
     assert_eq!(answered(&mut bench), [id(2)]);
     bench.renew(1, 1);
     let have = Have { origin: bench.name(1), high: 1, count: 1, age: 0 };
-    bench.hear(2, have);
+    bench.take_have(2, have);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), []);
 }
 
 #[test]
-fn forged_name_of_this_node_keeps_it_from_nothing() {
+fn forged_have_of_this_node_keeps_it_from_nothing() {
     let mut bench = Bench::new(3);
     let have = Have { origin: bench.name(0), high: 60_000, count: 0, age: 0 };
-    bench.hear(2, have);
-    assert!(bench.broadcast.is_heard());
+    bench.take_have(2, have);
+    assert!(bench.broadcast.is_all_confirmed());
     publish(&mut bench);
-    for (member, _) in call(&mut bench) {
+    for (member, _) in check(&mut bench) {
         answer(&mut bench, member, 60_002, false);
     }
-    assert!(bench.broadcast.is_heard());
+    assert!(bench.broadcast.is_all_confirmed());
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::journal::message::{Ask, Asks};
 
 /// A window of ten messages with payloads of 288 bytes.
-fn narrow() -> Config {
+fn small_window() -> Config {
     Config::lan().with(|config| {
         config.broadcast.max_payload = 1_024;
         config.broadcast.window_bytes = 4_096;
@@ -33,7 +33,7 @@ fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
 
 #[test]
 fn oldest_messages_leave_a_full_window() {
-    let mut bench = Bench::with(narrow(), 3);
+    let mut bench = Bench::with(small_window(), 3);
     // Three origins take turns, so none of them fills half.
     for sequence in 1..=7 {
         for origin in 1..=3 {
@@ -49,7 +49,7 @@ fn oldest_messages_leave_a_full_window() {
 
 #[test]
 fn busy_origin_pushes_out_only_its_own_messages() {
-    let mut bench = Bench::with(narrow(), 3);
+    let mut bench = Bench::with(small_window(), 3);
     for sequence in 1..=5 {
         let copy = copy(&bench, 2, sequence);
         bench.take(copy);
@@ -64,7 +64,7 @@ fn busy_origin_pushes_out_only_its_own_messages() {
 
 #[test]
 fn last_message_that_made_room_and_stays_away_is_a_gap() {
-    let mut bench = Bench::with(narrow(), 3);
+    let mut bench = Bench::with(small_window(), 3);
     for sequence in 2..=20 {
         bench.take(MessageCopy { predecessor: 1, ..copy(&bench, 1, sequence) });
     }
@@ -93,7 +93,7 @@ fn message_that_came_late_is_not_passed_on_late() {
     let mut bench = Bench::new(3);
     bench.pass(Duration::from_secs(60));
     let copy = MessageCopy { age: 20_000, ..bench.copy(1) };
-    assert_eq!(bench.reports([copy]), [told(1)]);
+    assert_eq!(bench.reports([copy]), [delivered(1)]);
     bench.pass(Duration::from_millis(9_999));
     assert_eq!(kept(&mut bench, 1), [1]);
     bench.pass(Duration::from_millis(1));
@@ -101,14 +101,14 @@ fn message_that_came_late_is_not_passed_on_late() {
 }
 
 #[test]
-fn names_do_not_push_out_origins_with_messages() {
+fn haves_do_not_push_out_origins_with_messages() {
     let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
     let mut bench = Bench::with(config, 20);
     let one = bench.copy(1);
-    assert_eq!(bench.reports([one]), [told(1)]);
+    assert_eq!(bench.reports([one]), [delivered(1)]);
     for origin in 2..=20 {
         let have = Have { origin: bench.name(origin), high: 9, count: 9, age: 0 };
-        assert_eq!(bench.hear(2, have), Taken::Here);
+        assert_eq!(bench.take_have(2, have), Outcome::Accepted);
     }
     assert_eq!(bench.broadcast.journal.window.origins().len(), 1);
     assert_eq!(bench.reports([one]), [], "not twice");
@@ -120,7 +120,7 @@ fn heads_do_not_push_out_origins_with_messages() {
     let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
     let mut bench = Bench::with(config, 3);
     let one = bench.copy(1);
-    assert_eq!(bench.reports([one]), [told(1)]);
+    assert_eq!(bench.reports([one]), [delivered(1)]);
     for nonce in 0..20 {
         let author = Author { id: id(99), epoch: 1, nonce, credentials: &[][..] };
         bench.take_head_of(2, author, (9, 0), (0, 0));

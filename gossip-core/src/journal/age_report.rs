@@ -1,0 +1,109 @@
+//! Ages that end holes, and whose word counts for them: no signature covers an age.
+
+use core::time::Duration;
+
+use super::kept::{DatedSequence, published_at};
+use super::message::{MessageCopy, OriginName as Name};
+use super::{Host, Journal};
+
+/// The member from which a copy or a head came.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sender<P> {
+    /// `None` if the datagram does not show that.
+    pub(crate) peer: Option<P>,
+    /// Whether its word on ages suffices. It does if it is the origin or the only peer, and wherever members do not
+    /// sign: there a liar can forge the whole message.
+    pub(crate) is_trusted: bool,
+    pub(crate) is_origin: bool,
+}
+
+/// A peer's word that nobody will bring the numbers up to one.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AgeReport {
+    pub(super) upto: DatedSequence,
+    /// Whether they are older than this member. Otherwise they have expired, and become a gap.
+    pub(super) predates_start: bool,
+}
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Applies as much of a verdict as a trusted sender, or two others, have given. Returns whether that is all.
+    pub(super) fn on_age_report(
+        &mut self,
+        host: &mut impl Host,
+        name: Name,
+        report: AgeReport,
+        from: Sender<P>,
+    ) -> bool {
+        let Some(confirmed) = self.confirm_age(host, name, report, from) else { return false };
+        self.apply_age_report(host, name, confirmed);
+        confirmed.upto.sequence == report.upto.sequence
+    }
+
+    /// Returns whether this member does not believe yet that a copy is older than itself. Then the copy counts as a
+    /// name, and the first such one brings a request to another peer at once.
+    pub(super) fn needs_age_confirmation(
+        &mut self,
+        host: &impl Host,
+        copy: &MessageCopy<'_>,
+        from: Sender<P>,
+    ) -> bool {
+        let (now, name, sequence) = (host.now(), copy.origin, copy.sequence);
+        let published = published_at(now, copy.age.into());
+        let upto = DatedSequence { sequence, surplus: copy.surplus.total, published };
+        let is_deliverable = self.is_deliverable(name, upto);
+        let origin = self.window.get_mut(&name);
+        let Some(origin) = origin.filter(|it| !is_deliverable && !it.seen.contains(sequence))
+        else {
+            return false;
+        };
+        origin.seen.note_announced(now, sequence);
+        if self.wants.get(&name).is_none_or(|want| want.unconfirmed_report.is_none())
+            && let Some(want) = self.schedule_request(host, name, None, Duration::ZERO)
+        {
+            want.turn |= 1;
+        }
+        let confirmed =
+            self.confirm_age(host, name, AgeReport { upto, predates_start: true }, from);
+        confirmed
+            .is_none_or(|confirmed| !confirmed.predates_start || confirmed.upto.sequence < sequence)
+    }
+
+    /// Notes a verdict. Returns the part of it that is believed.
+    fn confirm_age(
+        &mut self,
+        host: &impl Host,
+        name: Name,
+        report: AgeReport,
+        from: Sender<P>,
+    ) -> Option<AgeReport> {
+        if from.is_trusted {
+            return Some(report);
+        }
+        let (peer, wait) = (from.peer?, 3 * self.max_request_interval(host));
+        let unconfirmed_report =
+            &mut self.schedule_request(host, name, None, wait)?.unconfirmed_report;
+        let first = unconfirmed_report.filter(|(first, _)| *first != peer).map(|(_, first)| first);
+        if first.is_none_or(|first| first.upto.sequence < report.upto.sequence) {
+            *unconfirmed_report = Some((peer, report));
+        }
+        let first = first?;
+        let lower = core::cmp::min_by_key(report.upto, first.upto, |dated| dated.sequence);
+        let upto =
+            DatedSequence { published: first.upto.published.max(report.upto.published), ..lower };
+        Some(AgeReport { upto, predates_start: first.predates_start && report.predates_start })
+    }
+
+    /// Ends the holes up to a number. Nothing is waived above a message that was owed: the age must be wrong.
+    fn apply_age_report(&mut self, host: &mut impl Host, name: Name, report: AgeReport) {
+        let AgeReport { upto, predates_start } = report;
+        let Some(origin) = self.window.get_mut(&name) else { return };
+        origin.last_evicted.raise(upto);
+        let skipped = upto.sequence.min(origin.deliver_from - 1);
+        if predates_start {
+            self.skip_history(host, name, skipped, upto.surplus);
+        }
+        if !predates_start || self.window.has_expired(host.now(), upto.published) {
+            self.give_up_through(host, name, upto);
+        }
+    }
+}
