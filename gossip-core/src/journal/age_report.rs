@@ -1,4 +1,4 @@
-//! Ages that end holes, and whose word counts for them: no signature covers an age.
+//! Reported ages that close holes. No signature covers an age, so an untrusted peer's report needs a second one.
 
 use core::time::Duration;
 
@@ -11,13 +11,13 @@ use super::{Host, Journal};
 pub(crate) struct Sender<P> {
     /// `None` if the datagram does not show that.
     pub(crate) peer: Option<P>,
-    /// Whether its word on ages suffices. It does if it is the origin or the only peer, and wherever members do not
-    /// sign: there a liar can forge the whole message.
+    /// Whether its age reports need no confirmation. That holds if it is the origin or the only peer, and wherever
+    /// members do not sign: there a liar can forge the whole message.
     pub(crate) is_trusted: bool,
     pub(crate) is_origin: bool,
 }
 
-/// A peer's word that nobody will bring the numbers up to one.
+/// A peer's report that the messages up to a number are too old to be fetched.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AgeReport {
     pub(super) upto: DatedSequence,
@@ -26,7 +26,8 @@ pub(super) struct AgeReport {
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Applies as much of a verdict as a trusted sender, or two others, have given. Returns whether that is all.
+    /// Applies as much of a report as a trusted sender, or two other peers, have confirmed. Returns whether that is
+    /// all.
     pub(super) fn on_age_report(
         &mut self,
         host: &mut impl Host,
@@ -39,8 +40,8 @@ impl<P: Copy + Eq> Journal<P> {
         confirmed.upto.sequence == report.upto.sequence
     }
 
-    /// Returns whether this member does not believe yet that a copy is older than itself. Then the copy counts as a
-    /// name, and the first such one brings a request to another peer at once.
+    /// Returns whether a copy claims to be older than this member, and that is unconfirmed. Then it counts only as a
+    /// `Have`, and the first such copy triggers a request to another peer at once.
     pub(super) fn needs_age_confirmation(
         &mut self,
         host: &impl Host,
@@ -68,7 +69,7 @@ impl<P: Copy + Eq> Journal<P> {
             .is_none_or(|confirmed| !confirmed.predates_start || confirmed.upto.sequence < sequence)
     }
 
-    /// Notes a verdict. Returns the part of it that is believed.
+    /// Notes a report. Returns the part of it that is confirmed.
     fn confirm_age(
         &mut self,
         host: &impl Host,
@@ -93,7 +94,7 @@ impl<P: Copy + Eq> Journal<P> {
         Some(AgeReport { upto, predates_start: first.predates_start && report.predates_start })
     }
 
-    /// Ends the holes up to a number. Nothing is waived above a message that was owed: the age must be wrong.
+    /// Closes the holes up to a number. Nothing is skipped silently above a deliverable message: the age must be wrong.
     fn apply_age_report(&mut self, host: &mut impl Host, name: Name, report: AgeReport) {
         let AgeReport { upto, predates_start } = report;
         let Some(origin) = self.window.get_mut(&name) else { return };

@@ -15,7 +15,7 @@ pub(crate) struct Author<C = Box<[u8]>> {
     pub(crate) id: NodeId,
     /// The epoch of a node. Zero in a swarm.
     pub(crate) epoch: u64,
-    /// A number that the process has drawn.
+    /// A random number of the process.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) nonce: u32,
     /// Where members sign: its public key, and its certificate if it has one.

@@ -12,8 +12,8 @@ use crate::wire::{Bytes, Writer};
 /// Bytes that answer one request or comparison.
 pub(crate) const ANSWER_BYTES: usize = 64 << 10;
 
-/// A message of a journal, not yet written. `max_age` is the age in milliseconds from which on the member that asks
-/// needs no message.
+/// A message of a journal, not yet written. `max_age` is the age in milliseconds from which on the requester needs no
+/// message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Draft {
     Buckets {
@@ -30,7 +30,7 @@ pub(crate) enum Draft {
         spans: Vec<Span>,
         max_age: u32,
     },
-    /// The answer to a request: copies, the last first; perhaps the head; and where to go on, unless that is zero.
+    /// The answer to a request: copies, the last first; perhaps the head; and where to continue, unless that is zero.
     Answer {
         origin: Name,
         spans: Vec<Span>,

@@ -1,8 +1,8 @@
 //! The anti-entropy of heads.
 //!
-//! Pings and acks carry a hash of all heads. A member that has another one sends a hash for each bucket, and gets the
-//! heads in the buckets that differ. So all members come to hold all heads, and each loss is a known hole. A member
-//! pulls all of this, so it need not be reachable.
+//! Pings and acks carry the *sum*, a checksum of all heads. A member whose sum differs sends a hash for each bucket,
+//! and gets the heads in the buckets that differ. So all members converge on the same heads, and each loss is a known
+//! hole. A member pulls all of this, so it need not be reachable.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,14 +18,14 @@ use crate::Instant;
 use crate::util::hash::HashKey;
 use crate::wire::{Items, Writer};
 
-/// A sum on which all have agreed for a window travels with one in so many pings and acks.
+/// A sum on which all have agreed for a window travels with one in this many pings and acks.
 const IDLE_SUM_INTERVAL: u64 = 8;
 
-/// A difference that has outlasted so many comparisons is compared only once in as many times. Such differences arise
+/// A difference that has outlasted this many comparisons is compared only once in as many times. Such differences arise
 /// where members accept different messages.
 const COMPARISONS_BEFORE_BACKOFF: u8 = 16;
 
-/// Bytes of a head, about, besides the credentials and the proof; and of a proof.
+/// Approximate bytes of a head, without the credentials and the proof; and of a proof.
 const HEAD_BYTES: usize = 48;
 const PROOF_BYTES: usize = 128;
 
@@ -55,7 +55,7 @@ impl Schedule {
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Returns a number that seems random, and differs between members.
+    /// Returns a pseudorandom number, which differs between members.
     pub(super) fn next_random(&mut self) -> u64 {
         self.schedule.random_counter += 1;
         hash(self.window.own, self.schedule.random_counter, 0)
@@ -66,7 +66,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.schedule.eager_until = now + self.window.time;
     }
 
-    /// Adds the sum to a ping or ack, if it is `needed` or its turn has come.
+    /// Adds the sum to a ping or ack, if it `is_needed` or its turn has come.
     pub(crate) fn write_sum(&mut self, now: Instant, is_needed: bool, writer: &mut Writer<'_>) {
         let sum = self.window.sum;
         if core::mem::replace(&mut self.schedule.announced, sum) != sum {
@@ -152,7 +152,7 @@ impl<P: Copy + Eq> Journal<P> {
         buckets.iter_mut().zip(hashes.iter()).for_each(|(bucket, theirs)| *bucket = theirs);
         self.fill_buckets(salt, buckets);
         let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
-        // Each answer completes a run of buckets, from another place on.
+        // Each answer completes a run of buckets, from another offset.
         let position =
             |origin: &Origin| origin.name.generation_tag.wrapping_sub(u32::from(salt) << 24);
         let mut differing: Vec<_> = self.origins_in_sum().filter(differs).collect();
@@ -188,7 +188,7 @@ impl<P: Copy + Eq> Journal<P> {
         })
     }
 
-    /// Returns whether a head needs a proof before [`on_head`](Self::on_head): it would tell of a new number.
+    /// Returns whether a head needs a proof before [`on_head`](Self::on_head): it would announce a new number.
     pub(crate) fn is_news(&self, name: Name, head: &Head<'_>) -> bool {
         self.window.get(&name).is_none_or(|origin| origin.is_news(head.last.sequence))
     }
@@ -228,7 +228,7 @@ impl<P: Copy + Eq> Journal<P> {
             // The numbers that are still missing are not from before this member's start.
             self.give_up_dropped(host, name);
         }
-        // The next comparison brings a second witness, and a young message may still be on its way.
+        // The next comparison brings a second age report, and a young message may still be in flight.
         let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
         let wait = match (is_accepted, is_overdue) {
             (false, _) => 3 * self.max_request_interval(host),

@@ -1,8 +1,8 @@
 //! Forgetting origins.
 //!
-//! A member that forgot a head on its own would be taught it again. So the member that runs out of room retires all
-//! heads that are older than the window, and this horizon travels with the sum. Each member that adopts it tells its
-//! application that it cannot exclude a loss. Retired heads stay until their room is needed.
+//! A member that forgot a head on its own would learn it again from its peers. So the member that runs out of room
+//! retires all heads that are older than the window, and this horizon travels with the sum. Each member that adopts it
+//! tells its application that it cannot exclude a loss. Retired heads stay until their room is needed.
 
 use core::time::Duration;
 
@@ -14,14 +14,14 @@ use super::{Host, Journal};
 use crate::Instant;
 use crate::wire::Writer;
 
-/// The times before which a member answers for nothing, in microseconds on its own clock.
+/// The times before which a member guarantees nothing, in microseconds on its own clock.
 #[derive(Clone, Debug)]
 pub(super) struct Horizon {
     /// Heads from before this time are retired.
     retired_before: Option<i64>,
-    /// The application is owed nothing from before this time: the start of the member, or the horizon.
+    /// Nothing from before this time is delivered: the start of the member, or the horizon.
     pub(super) deliver_since: i64,
-    /// When the application last heard that anything earlier may be lost, or started.
+    /// When the application was last warned that anything earlier may be lost, or started.
     warned: i64,
     /// By how much members may disagree about a time.
     margin: i64,
@@ -53,7 +53,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Enters the origin of a copy.
+    /// Inserts the origin of a copy.
     pub(crate) fn insert_origin(&mut self, host: &mut impl Host, name: Name, author: Author) {
         self.make_room_for_origin(host, true);
         self.window.insert(Origin::new(host.now(), name, author));
@@ -88,8 +88,8 @@ impl<P: Copy + Eq> Journal<P> {
         self.window.retire_before(at);
     }
 
-    /// Adds the head to the first copy after a silence that began before the horizon. Members that have forgotten the
-    /// origin would otherwise have to ask whether they missed what came before.
+    /// Adds the head to the first copy after an idle period that began before the horizon. Members that have forgotten
+    /// the origin would otherwise have to ask whether they missed what came before.
     pub(crate) fn write_comeback(
         &self,
         now: Instant,

@@ -18,7 +18,7 @@ use crate::wire::Rest;
 /// Bytes that a kept message counts besides its payload.
 pub(crate) const KEPT: usize = 112;
 
-/// Whether a member has passed a message on to the members for which it answers.
+/// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
     /// No copy has brought a duty yet.
@@ -27,7 +27,7 @@ pub(crate) enum Duty {
     DoneTwice,
     /// Nobody gets the message unless the application accepts it. Then copies go to the subtrees from this level on.
     HeldCopies(u8),
-    /// The same for a message that this member asked for: then names go there.
+    /// The same for a message that this member requested: then haves go there.
     HeldNames(u8),
 }
 
@@ -135,15 +135,15 @@ impl Kept {
         }
     }
 
-    /// Returns the turn of the tree: which member of a part passes the message on. It stays the same
-    /// for long, so that what is known of silent members stays useful. Fragments turn with each one,
-    /// so that all members send about as much as they receive (SplitStream, SOSP 2003).
+    /// Returns the rotation of the tree: which member of a part forwards the message. It stays the same for long, so
+    /// that what is known of silent members stays useful. It changes with each fragment, so that all members send about
+    /// as much as they receive (SplitStream, SOSP 2003).
     pub(crate) fn turn(&self) -> usize {
         let turn = if self.fragment.is_some() { self.sequence } else { self.sequence >> 12 };
         turn as usize % 16
     }
 
-    /// Returns the name of this message.
+    /// Returns the announcement of this message.
     pub(crate) fn have(&self, origin: OriginName, now: Instant) -> Have {
         let count = u16::try_from(self.recent + 1).unwrap_or(u16::MAX);
         Have { origin, high: self.sequence, count, age: self.age(now) }
@@ -170,7 +170,7 @@ impl Kept {
         base - self.surplus.total.saturating_sub(continued).min(base - 1)
     }
 
-    /// Returns the payload of a fragment, and its place in it.
+    /// Returns the [base](Self::base) of a fragment, and its position in the payload.
     pub(crate) fn base_and_fragment(&self) -> Option<(u64, Fragment)> {
         Some((self.base(), self.fragment?))
     }

@@ -1,8 +1,8 @@
-//! The lag: how long pushed copies are on their way at present.
+//! The lag: how long pushed copies currently take to arrive.
 //!
-//! Under load the fragments of a payload wait in the queues of different relays. A member that asked for each hole
-//! would fetch what is on its way, and add to the load (gossipsub met the same: arXiv 2505.17337). So a hole is not
-//! requested until it is older than the lag.
+//! Under load the fragments of a payload wait in the queues of different relays. A member that requested each hole
+//! would fetch what is in flight, and add to the load (gossipsub has the same problem: arXiv 2505.17337). So a hole is
+//! not requested until it is older than the lag.
 
 use core::time::Duration;
 
@@ -22,8 +22,8 @@ pub(crate) struct Lag {
 }
 
 impl Lag {
-    /// Notes the age of a new copy that was not requested, up to a `max`. It takes two old ones in a row, since a single
-    /// one is a retransmission.
+    /// Notes the age of a new copy that was not requested, up to a `max`. It takes two old ones in a row, since a
+    /// single one is a retransmission.
     pub(super) fn on_copy(&mut self, now: Instant, age: u32, is_trusted: bool, max: Duration) {
         let age = age.min(core::mem::replace(&mut self.last_age, age));
         let lag = age.saturating_add(age / 2);

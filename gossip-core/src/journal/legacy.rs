@@ -1,7 +1,7 @@
 //! All that only members without heads need: nodes of the minor versions 0 and 1, and the swarms of these releases.
 //!
 //! They learn of missing messages from summaries on pings and acks, and cannot tell a newcomer which numbers are older
-//! than it is. This file goes when their support ends.
+//! than it is. This file can be removed when their support ends.
 
 use core::time::Duration;
 
@@ -21,14 +21,14 @@ use crate::wire::kind::HAVE;
 const MAX_HAVES: usize = 16;
 const MAX_RECENT: usize = 64;
 
-/// Number of held messages and fragments behind which a member looks for none to name.
+/// Number of held messages and fragments that a member skips to find one to announce.
 const MAX_SKIPPED_HELD: usize = 1_024;
 
 /// Bytes of a filter for each origin, which hide one of sixteen missing messages, and at most.
 const BYTES_PER_ORIGIN: usize = 2;
 const MAX_FILTER: usize = 512;
 
-/// Number of messages that a newcomer asks for at once, of those before the first that it got.
+/// Number of messages that a newcomer requests at once, of those before the first that it got.
 const MAX_BACKLOG: u64 = 32;
 
 /// The summary of a swarm member: the newest message of each recent origin, as a Bloom filter with one hash. What one
@@ -51,13 +51,13 @@ impl Summary<'_> {
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Returns a random place among the origins, unless no message is kept.
+    /// Returns a random index into the origins, unless no message is kept.
     fn random_origin_index(&mut self) -> Option<usize> {
         (!self.window.is_empty())
             .then(|| (self.next_random() % self.window.origins().len() as u64) as usize)
     }
 
-    /// Returns the name of an origin's newest message that is not on its way any more, and has not expired.
+    /// Returns the [`Have`] for an origin's newest message that is no longer in flight, and has not expired.
     fn newest(&self, host: &impl Host, origin: &Origin) -> Option<Have> {
         let old =
             origin.kept.partition_point(|kept| kept.received + host.reorder_delay() <= host.now());
@@ -67,7 +67,7 @@ impl<P: Copy + Eq> Journal<P> {
         (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
     }
 
-    /// Writes the summary of a node: the origins of what arrived last, then others from a random place on.
+    /// Writes the summary of a node: the origins of what arrived last, then others from a random index on.
     pub(crate) fn write_haves(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
         let Some(start) = self.random_origin_index() else { return };
         let mut haves = SmallVec::<[Have; MAX_HAVES]>::new();
@@ -100,8 +100,8 @@ impl<P: Copy + Eq> Journal<P> {
         writer.put(kind, &Summary { max_age: self.max_age(host), salt, bits });
     }
 
-    /// Notes that the sender of a filter has no heads, unless it is known to have some. Returns the names of at most
-    /// `max` messages that it lacks.
+    /// Notes that the sender of a filter has no heads, unless it is known to have some. Returns haves for at most `max`
+    /// messages that it lacks.
     pub(crate) fn on_filter(
         &mut self,
         host: &impl Host,
@@ -128,7 +128,7 @@ impl<P: Copy + Eq> Journal<P> {
             .collect()
     }
 
-    /// Waives what an origin had dropped before the first copy that arrived, if `no_head_comes` to tell its age.
+    /// Skips what an origin had dropped before the first copy that arrived, if `no_head_comes` to report its age.
     pub(crate) fn skip_dropped(
         &mut self,
         host: &mut impl Host,
@@ -150,7 +150,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Lets a newcomer ask an old swarm member for the end of its first hole. The first message that is older than the
-    /// newcomer settles all before it, and such a member would begin with the oldest.
+    /// newcomer closes all holes before it, and such a member would begin with the oldest.
     pub(crate) fn narrow(&self, now: Instant, request: &mut Draft) {
         let Draft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;

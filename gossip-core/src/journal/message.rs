@@ -1,4 +1,4 @@
-//! The messages of broadcasts: copies, their acknowledgements, names, requests, stability checks and heads.
+//! The messages of broadcasts: copies, their acks, haves, requests, stability checks and heads.
 
 pub(crate) mod heads;
 
@@ -26,7 +26,7 @@ const REQUESTED: u8 = 64;
 /// Number of fragments of the largest payload.
 pub(crate) const MAX_FRAGMENTS: u32 = 1 << 16;
 
-/// The last sequence number. No origin comes so far.
+/// The last sequence number. No origin reaches it.
 pub(crate) const MAX_SEQUENCE: u64 = 1 << 62;
 
 /// A message of broadcasts.
@@ -60,44 +60,44 @@ impl<'a> Message<'a> {
     }
 }
 
-/// One life of an origin, as messages name it.
+/// An origin, as messages identify it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct OriginName {
     pub(crate) short: ShortId,
-    /// The target tag of the life.
+    /// The target tag of the generation.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) generation_tag: u32,
 }
 
 impl OriginName {
-    /// Returns all of its bits. In a swarm they are the place of a member among all others.
+    /// Returns all of its bits. In a swarm they are the position of a member among all others.
     #[inline]
     pub(crate) fn position(self) -> u64 {
         u64::from(self.short.0) << 32 | u64::from(self.generation_tag)
     }
 }
 
-/// The place of a copy in the tree of its message.
+/// The role of a copy in the tree of its message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
-    /// The receiver asked for the copy, and passes it on to nobody.
+    /// The receiver requested the copy, and does not forward it.
     Pulled,
     /// The same, but the receiver acknowledges it.
     Answer,
-    /// The receiver acknowledges the copy, and passes it on to nobody.
+    /// The receiver acknowledges the copy, and does not forward it.
     Leaf,
-    /// The receiver acknowledges the copy, and passes it on to these members.
+    /// The receiver acknowledges the copy, and forwards it to these members.
     Span(Span),
 }
 
 impl Part {
-    /// Returns whether the receiver asked for the copy.
+    /// Returns whether the receiver requested the copy.
     pub(crate) fn is_requested(self) -> bool {
         matches!(self, Self::Pulled | Self::Answer)
     }
 }
 
-/// The members for which the receiver of a copy answers.
+/// The members for which the receiver of a copy is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Span {
     /// All in a range.
@@ -142,7 +142,7 @@ impl Range {
         Self { first: ShortId(one.0.wrapping_add(1)), last: ShortId(one.0.wrapping_sub(1)) }
     }
 
-    /// Returns the ranges before and behind a place. If it is outside, the first is the whole range.
+    /// Returns the ranges before and after a short id. If it is outside, the first is the whole range.
     pub(crate) fn split(self, place: ShortId) -> (Option<Self>, Option<Self>) {
         let Self { first, last } = self;
         let from = |short: ShortId| short.0.wrapping_sub(first.0);
@@ -155,7 +155,7 @@ impl Range {
     }
 }
 
-/// The place of a fragment in a payload that is larger than a datagram.
+/// The position of a fragment in a payload that is larger than a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fragment {
     /// The number of messages of the origin from the first fragment to this one.
@@ -171,8 +171,8 @@ impl Fragment {
     }
 }
 
-/// Sequence numbers that continue a payload of several datagrams, in one life of an origin. Without them a sequence
-/// number is that of the message.
+/// The count of an origin's continuation fragments: all but the first of each payload. A sequence number minus the
+/// surplus is the message number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Surplus {
     /// How many, up to a number.
@@ -182,8 +182,8 @@ pub(crate) struct Surplus {
 }
 
 impl Surplus {
-    /// Reads what is behind a copy and its signature: nothing if the surplus is zero, or the copy comes from a
-    /// member that does not pass it on.
+    /// Reads what is behind a copy and its signature: nothing if the surplus is zero, or the copy comes from a member
+    /// that does not forward it.
     fn read(behind: &[u8]) -> Self {
         let mut reader = Reader(behind.get(size_of::<Signature>()..).unwrap_or(behind));
         let mut count = || reader.varint().unwrap_or(0);
@@ -329,7 +329,7 @@ pub(crate) struct CopyAck {
     pub(crate) sequence: u32,
 }
 
-/// Receipts for one member.
+/// Acks for one member.
 pub(crate) type CopyAcks = SmallVec<[CopyAck; 2]>;
 
 impl CopyAck {
@@ -353,7 +353,7 @@ impl CopyAck {
     }
 }
 
-/// The name of a message that the sender holds, and of those before it.
+/// Announces a message that the sender holds, and those before it, like gossipsub's IHAVE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Have {
     pub(crate) origin: OriginName,
@@ -445,8 +445,7 @@ impl<'a> Asks<'a> {
     }
 }
 
-/// A question of an origin, or of a member that passes it on: has everybody in the range all messages up to a
-/// number?
+/// An origin's stability check, perhaps forwarded: do all members in the range have all messages up to a number?
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StabilityCheck<'a> {
     pub(crate) origin: OriginName,

@@ -27,12 +27,12 @@ pub(crate) struct Piece<'a> {
     pub(crate) payload: &'a [u8],
 }
 
-/// The sequence numbers that one life of a member has used.
+/// The sequence numbers that one generation of a member has used.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Numbering {
     pub(crate) last: u64,
-    /// The numbers up to it that continue a payload, and whether they are counted: from the first
-    /// payload on for which all members pass them on.
+    /// The numbers up to it that continue a payload, and whether they are counted: from the first payload on for which
+    /// all members forward the count.
     pub(crate) surplus: u64,
     pub(crate) has_surplus: bool,
 }
@@ -44,7 +44,7 @@ impl Numbering {
     }
 
     /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin. The messages
-    /// published `since` then count as recent: members ask for these.
+    /// published `since` then count as recent: members request these.
     pub(crate) fn number<'a>(
         &mut self,
         (since, now): (Instant, Instant),
@@ -79,7 +79,7 @@ impl Numbering {
     }
 }
 
-/// A payload that leaves in fragments.
+/// A payload that is sent in fragments.
 #[derive(Clone, Debug)]
 pub(crate) struct Large {
     pub(crate) header: MessageHeader,
@@ -117,7 +117,7 @@ impl Large {
     }
 
     /// Returns when the next fragment has to leave whatever the load. Members drop a payload that has stopped growing
-    /// for half of a `window`, and the fragment may be on its way for long.
+    /// for half of a `window`, and the fragment may be in flight for long.
     pub(crate) fn deadline(&self, window: Duration) -> Instant {
         self.sent_at + window / 8
     }

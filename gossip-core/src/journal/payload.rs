@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::ops::Deref;
 
-/// The payload of a kept message or fragment. The application shares it, if the processor can count references.
+/// The payload of a kept message or fragment. The application shares it, if the target has atomics.
 #[cfg(target_has_atomic = "ptr")]
 pub(crate) type Shared = alloc::sync::Arc<[u8]>;
 #[cfg(not(target_has_atomic = "ptr"))]
@@ -14,7 +14,7 @@ pub(crate) type Shared = alloc::boxed::Box<[u8]>;
 pub(crate) enum Payload {
     /// That of one datagram.
     Shared(Shared),
-    /// Put together from fragments.
+    /// Reassembled from fragments.
     Joined(Vec<u8>),
 }
 

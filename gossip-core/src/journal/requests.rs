@@ -1,7 +1,7 @@
 //! Requests for missing messages, and their answers.
 //!
 //! A request names whole holes. The answer brings the first 64 kB that are kept in them, the head if their front is
-//! missing, and the number at which the next request goes on at once. So expired numbers block nothing.
+//! missing, and the number at which the next request continues at once. So expired numbers block nothing.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,23 +18,23 @@ use crate::Instant;
 /// Number of holes in a request, if a datagram has room for them.
 pub(super) const MAX_SPANS: usize = 48;
 
-/// Number of requests in vain after which news of an origin no longer bring the timer forward.
+/// Number of unanswered requests after which an update about an origin no longer brings the timer forward.
 const EAGER_TRIES: u8 = 8;
 
 /// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
 const TRIES_PER_HOLD: u32 = 48;
 
-/// Number of requests for an origin of which only a name has come.
+/// Number of requests for an origin that is known only from a [`Have`].
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 
-/// Number of origins that a member asks for at a time, beyond which it believes no name of an unknown one. One peer can
+/// Number of origins with open requests beyond which a member ignores a [`Have`] of an unknown origin. One peer can
 /// take a sixteenth of that.
 const MAX_WANTS: usize = 1_024;
 
-/// The search for what is missing of an origin.
+/// The state of the requests for what is missing of an origin.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Want<P> {
-    /// The last peer that named or gave a later message, unless it has turned out to lack the same.
+    /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
     pub(crate) source: Option<P>,
     /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
     tries: u8,
@@ -46,9 +46,9 @@ pub(crate) struct Want<P> {
     answer_deadline: Instant,
     /// The number at which the next request begins. Where one cannot name all holes, they take turns.
     next: u64,
-    /// The number that was named, if the origin is unknown. Nobody vouches for it, so it stays out of the window.
+    /// The number that was announced, if the origin is unknown. It is unsigned, so it stays out of the window.
     announced: u64,
-    /// The verdict of a peer that waits for a second one.
+    /// A peer's age report that a second peer has yet to confirm.
     pub(super) unconfirmed_report: Option<(P, AgeReport)>,
 }
 
@@ -66,7 +66,7 @@ impl<P: Copy> Want<P> {
     };
 
     /// Returns the peer to ask: the source at first and while it brings anything, a `preferred` every other time, and
-    /// else all `peers` in turn, from a place that follows from a `salt`. So a search finds even a single holder.
+    /// else all `peers` in turn, from an offset that follows from a `salt`. So the requests find even a single holder.
     pub(crate) fn choose(
         &self,
         preferred: Option<P>,
@@ -79,7 +79,7 @@ impl<P: Copy> Want<P> {
         chosen.or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(peers.len())?))
     }
 
-    /// Returns whether the search waits for a second word on an age.
+    /// Returns whether an age report waits for a second peer to confirm it.
     pub(crate) fn is_age_unconfirmed(&self) -> bool {
         self.unconfirmed_report.is_some()
     }
@@ -97,7 +97,7 @@ impl<P: Copy + Eq> Journal<P> {
         (host.hold() / TRIES_PER_HOLD).max(2 * host.timeout())
     }
 
-    /// Sees to it that this member asks for what is missing of an origin, after a time at the latest.
+    /// Schedules a request for what is missing of an origin, after `wait` at the latest.
     pub(super) fn schedule_request(
         &mut self,
         host: &impl Host,
@@ -117,7 +117,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.wants.get_mut(&name)
     }
 
-    /// Goes on with the search after a copy was kept.
+    /// Reschedules the requests after a copy was kept.
     pub(super) fn on_arrival(
         &mut self,
         host: &impl Host,
@@ -152,7 +152,7 @@ impl<P: Copy + Eq> Journal<P> {
         wait: Duration,
     ) -> Option<Draft> {
         let want = self.schedule_request(host, name, from, wait.max(host.reorder_delay()))?;
-        // A peer whose verdict is in doubt would only repeat it.
+        // A peer whose age report is unconfirmed would only repeat it.
         let is_unconfirmed =
             want.unconfirmed_report.is_some_and(|(reporter, _)| Some(reporter) == from);
         let is_due = wait.is_zero()
@@ -162,9 +162,9 @@ impl<P: Copy + Eq> Journal<P> {
         is_due.then(|| self.build_request(host, name))?
     }
 
-    /// Handles the name of a message that a peer has. Returns the request for it if there is no need to `wait`.
+    /// Handles a peer's [`Have`]. Returns the request for it if there is no need to `wait`.
     ///
-    /// No signature covers a name, so it leads to requests and never to a gap.
+    /// No signature covers it, so it leads to requests and never to a gap.
     pub(crate) fn on_name(
         &mut self,
         host: &mut impl Host,
@@ -196,7 +196,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Gives up what has been missing for too long, and returns the next request that is due, with its origin and
-    /// its search.
+    /// state.
     pub(crate) fn poll_request(&mut self, host: &mut impl Host) -> Option<(Name, Draft, Want<P>)> {
         let now = host.now();
         while let Some((name, want)) = self.wants.pop(now) {
@@ -260,7 +260,7 @@ impl<P: Copy + Eq> Journal<P> {
     ) -> Option<Draft> {
         let front = asks.iter().next().filter(|_| *budget > 0)?;
         let (name, origin) = (front.origin, self.window.get(&front.origin)?);
-        // Nobody is to keep for another window what has had its time.
+        // Nobody is to keep for another window what has expired.
         let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
         let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
         let mut position = origin.count_too_old(now, max_age);

@@ -24,7 +24,7 @@ use crate::{Address, Event, Instant, NodeId, Status, time};
 pub(crate) struct Topics {
     pub(crate) broadcast: Dormant<Broadcast>,
     pub(crate) queries: Dormant<Queries>,
-    /// The acks for the copies in the present datagram.
+    /// The acks for the copies in the current datagram.
     copy_acks: CopyAcks,
 }
 

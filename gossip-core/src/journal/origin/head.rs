@@ -7,7 +7,7 @@ use super::Origin;
 use crate::Instant;
 use crate::journal::kept::{DatedSequence, Kept};
 
-/// The head of another member, while this one lacks its message.
+/// A head that a peer has reported, while this member lacks its message.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerHead {
     pub(crate) head: DatedSequence,
@@ -28,8 +28,8 @@ impl Origin {
         }
     }
 
-    /// Notes the head of another member. It becomes this member's own once the message has arrived or is given up: a
-    /// member announces no number for which it cannot answer.
+    /// Notes a peer's head. It becomes this member's own once the message has arrived or is given up: a member
+    /// announces no number that it cannot account for.
     pub(crate) fn note_head(&mut self, now: Instant, head: DatedSequence, proof: &[u8]) {
         if self.is_news(head.sequence) {
             self.peer_head = Some(Box::new(PeerHead { head, proof: proof.into(), noticed: now }));
@@ -47,7 +47,7 @@ impl Origin {
         sequence > peer_head.max(self.head.sequence) && !self.seen.contains(sequence)
     }
 
-    /// Adopts the head of another member if its number was given up.
+    /// Adopts the peer's head if its number was given up.
     pub(super) fn adopt_head(&mut self) {
         if let Some(peer_head) =
             self.peer_head.take_if(|peer_head| peer_head.head.sequence <= self.seen.floor())

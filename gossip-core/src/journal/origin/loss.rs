@@ -1,4 +1,4 @@
-//! Which payloads and topics are concerned when numbers of an origin are lost.
+//! Which payloads and topics are affected when numbers of an origin are lost.
 
 use smallvec::SmallVec;
 
@@ -7,12 +7,12 @@ use crate::journal::kept::Kept;
 use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
 
-/// Number of messages between two fragments behind which a node does not look for the second one.
+/// Number of kept messages that a node searches on each side of a hole for a fragment.
 const MAX_FRAGMENT_DISTANCE: usize = 64;
 
 impl Origin {
     /// Notes that numbers are lost, and gives up the payloads with fragments among them. Returns the topic and the
-    /// number of each that the application is to have and has not.
+    /// number of each that was still to be delivered.
     pub(crate) fn mark_lost(&mut self, lost: Span) -> SmallVec<[(Topic, u64); 2]> {
         self.last_lost = self.last_lost.max(lost.last);
         self.adopt_head();

@@ -1,4 +1,4 @@
-//! The messages of an origin that wait for a verdict of the application.
+//! The messages of an origin that wait for the application to validate them.
 
 use core::num::NonZeroU32;
 
@@ -9,7 +9,7 @@ use crate::Instant;
 use crate::journal::kept::Kept;
 
 impl Origin {
-    /// Returns the place of a message that waits with all of its fragments.
+    /// Returns the queue index of a message that waits with all of its fragments.
     fn complete_queue_index(&self, base: u64) -> Option<usize> {
         self.queue_index(base).ok().filter(|&position| self.waiting[position].missing == 0)
     }
@@ -19,7 +19,7 @@ impl Origin {
         self.complete_queue_index(base).is_some()
     }
 
-    /// Notes who has brought a part of a message, by a secret hash of its name.
+    /// Notes who has sent a fragment of a message, by a keyed hash of its name.
     pub(crate) fn note_sender(&mut self, base: u64, sender: u32) {
         let sender = NonZeroU32::MIN | sender;
         if let Ok(position) = self.queue_index(base) {
@@ -29,19 +29,19 @@ impl Origin {
         }
     }
 
-    /// Returns whether several members have brought the parts of a message.
+    /// Returns whether several peers have sent the fragments of a message.
     pub(crate) fn is_fragmented(&self, base: u64) -> bool {
         self.queue_index(base).is_ok_and(|position| self.waiting[position].is_fragmented)
     }
 
-    /// Returns a message that is whole, and waits for the verdict of the application.
+    /// Returns a complete message that waits for validation.
     pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
         let waiting = self.waiting[self.complete_queue_index(base)?];
         waiting.is_held.then(|| self.reassemble(now, waiting))
     }
 
-    /// Notes the verdict on a pending message, and returns the numbers of its parts. One that is not accepted keeps
-    /// its place in the order, as if the application had it.
+    /// Applies the validation result to a pending message, and returns its sequence numbers. A message that is not
+    /// accepted keeps its place in the order, as if it was delivered.
     pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
         let position =
             self.complete_queue_index(base).filter(|&position| self.waiting[position].is_held)?;

@@ -1,4 +1,4 @@
-//! The acknowledgements of fragments, which leave together.
+//! Delayed acks for fragments, which are sent in batches.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -19,8 +19,7 @@ const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 /// Number of acks that leave at once, the repeated ones included.
 const MAX_BATCH: usize = 18;
 
-/// The receipts that wait, and when they leave. A large payload would else take a datagram for each of its
-/// fragments.
+/// The delayed acks, and when they are due. A large payload would otherwise take a datagram for each of its fragments.
 #[derive(Clone, Debug)]
 pub(super) struct DelayedAcks {
     members: Vec<(NodeId, CopyAcks)>,
@@ -39,8 +38,8 @@ impl DelayedAcks {
 }
 
 impl Broadcast {
-    /// Acknowledges a fragment soon. If it `is_relayed` and fragments are sparse, the ack leaves at once: later it would
-    /// follow the copies into the queue of a slow uplink.
+    /// Acknowledges a fragment soon. If it `is_relayed` and fragments are sparse, the ack leaves at once: later it
+    /// would follow the copies into the queue of a slow uplink.
     pub(crate) fn acknowledge<A>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -69,7 +68,7 @@ impl Broadcast {
         }
     }
 
-    /// Sends the receipts that have waited.
+    /// Sends the delayed acks that are due.
     pub(super) fn send_copy_acks<A>(&mut self, cx: &mut Context<'_, A>) {
         if self.copy_acks.due.is_some_and(|due| due <= cx.now) {
             self.copy_acks.due = None;

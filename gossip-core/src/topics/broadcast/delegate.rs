@@ -1,5 +1,5 @@
-//! The way of a message around the ring: a node cuts its part into smaller ones, and sends the message
-//! to a member of each, which does the same with it.
+//! The path of a message around the ring: a node cuts its part into smaller ones, and sends the message to a member of
+//! each, which does the same with it.
 //!
 //! Delegation over a ring is known from broadcast in distributed hash tables. Here the routing table
 //! is the whole membership, so a tree needs neither links nor upkeep.
@@ -82,7 +82,7 @@ impl Broadcast {
         part: Ring,
         last: Option<NodeId>,
     ) -> Option<NodeId> {
-        // A span of zones may hold the origin, which passes nothing on a second time.
+        // A span of zones may hold the origin, which forwards nothing a second time.
         let other = |id: &NodeId| *id != packet.route.origin;
         let first = usize::from(packet.route.turn) + STEP * usize::from(packet.tries);
         if part.is_single(cx.table) {

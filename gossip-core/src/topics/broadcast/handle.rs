@@ -60,7 +60,7 @@ impl Topics {
     }
 
     /// Takes a copy. Its range counts only if it comes from where a live member is: a forged source must not make this
-    /// node pass on what others sent.
+    /// node forward what others sent.
     fn on_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,

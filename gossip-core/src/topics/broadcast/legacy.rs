@@ -8,8 +8,8 @@ pub(crate) fn has_old_member<A: Address>(table: &Table<A>) -> bool {
     table.live().any(|slot| !slot.member.claim.supports_heads())
 }
 
-/// Returns whether a live member has the minor version 0. It gives up what comes faster than it keeps it, and passes
-/// no surplus on.
+/// Returns whether a live member has the minor version 0. It gives up what comes faster than it keeps it, and does not
+/// forward the surplus.
 pub(crate) fn has_member_without_checks<A: Address>(table: &Table<A>) -> bool {
     table.live().any(|slot| !slot.member.claim.answers_stability_checks())
 }

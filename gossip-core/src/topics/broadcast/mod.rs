@@ -7,7 +7,7 @@
 //!   gets its part.
 //! - *Stability checks*: an origin publishes no more than a window beyond what all members have.
 //!
-//! Order, gaps and the anti-entropy that finds what the ring missed are the business of the [journal](crate::journal).
+//! The [journal](crate::journal) handles order, gaps and the anti-entropy that finds what the ring missed.
 
 mod copy_acks;
 mod delegate;
@@ -52,14 +52,14 @@ use crate::{
 /// The outcome of a copy that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The message is here. A copy that was pushed is acknowledged.
+    /// This node has the message. A copy that was pushed is acknowledged.
     Accepted,
-    /// There is no room for it, or nobody vouches for its age. It comes again.
+    /// There is no room for it, or its age is unconfirmed. It is fetched again.
     Refused,
-    /// This node does not know the origin, or not in this life.
+    /// This node does not know the origin, or not this generation of it.
     UnknownOrigin,
-    /// The origin is this node, which never published the message. It would be ignored unless this node
-    /// begins a new life.
+    /// The origin is this node, which never published the message. It would be ignored unless this node begins a new
+    /// generation.
     NeedsNewGeneration,
 }
 
@@ -135,8 +135,8 @@ impl Broadcast {
         Outcome::Accepted
     }
 
-    /// Passes on a message that this node had already, if the copy brings the first span for it. A small one also
-    /// gets a second: after a lost ack two members cut the same part, and each may leave members to the other.
+    /// Forwards a message that this node had already, if the copy brings the first span for it. A small one also gets a
+    /// second: after a lost ack two members cut the same part, and each may leave members to the other.
     fn on_repeated<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -155,7 +155,7 @@ impl Broadcast {
         self.forward(cx, packet, span, ring::PARTS);
     }
 
-    /// Handles acknowledgements of copies, the latest last.
+    /// Handles acks of copies, the latest last.
     pub(crate) fn on_copy_acks<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -193,7 +193,7 @@ impl Broadcast {
         known.or_else(|| find_origin(table, name).map(|member| member.id))
     }
 
-    /// Does the same, and enters the origin into the journal.
+    /// Does the same, and inserts the origin into the journal.
     fn origin_or_insert<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -278,7 +278,7 @@ impl<A: Address> Host for Context<'_, A> {
     }
 }
 
-/// Returns the member whose present generation has a name.
+/// Returns the member whose current generation has a name.
 fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member<A>> {
     table.of_generation(name.short, name.generation_tag)
 }

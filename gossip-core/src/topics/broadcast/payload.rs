@@ -14,36 +14,36 @@ use crate::{Address, Config, Instant};
 /// Time between two checks of whether fragments may leave.
 const TICK: Duration = Duration::from_millis(5);
 
-/// Pace of repair, in bytes per second, below which it also binds payloads: such a link is slow.
+/// Anti-entropy rate limit, in bytes per second, below which it also limits payloads: the link has little bandwidth.
 const SLOW_LINK_RATE: u32 = 1 << 20;
 
-/// Bytes of a payload of which the first fragment leaves ahead of the others: members hear from it that this
-/// node sends much, and those that do the same leave it its share.
+/// Payload size above which the first fragment is sent ahead of the others: members learn from it that this node sends
+/// much, and those that do the same leave it its share.
 const EARLY_FRAGMENT_THRESHOLD: usize = 64 << 10;
 
 /// Time since its last fragment for which an origin counts as one that sends payloads.
 const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Time for which this node lets another one go first that sends nothing.
+/// Time for which this node yields to another origin that has stopped sending.
 const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The fragments that leave: one payload after the other.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stream {
     pub(super) large: Option<Large>,
-    /// Its pace in bytes per second, if that is bounded.
+    /// Its rate limit in bytes per second, if it has one.
     pub(super) rate_limit: Option<u32>,
     /// When to look at it again.
     pub(super) next_timeout: Option<Instant>,
     /// When the last fragment left.
     sent_at: Option<Instant>,
     pacer: Pacer,
-    /// Bytes that may be under way, as of the last look.
+    /// Bytes that may be in flight, as of the last tick.
     in_flight_limit: usize,
 }
 
 impl Stream {
-    /// Returns the bytes that may be under way, if that is bounded.
+    /// Returns the bytes that may be in flight, if that is bounded.
     pub(super) fn room(&self) -> usize {
         if self.large.is_some() { self.in_flight_limit } else { usize::MAX }
     }
@@ -59,7 +59,7 @@ pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - MessageCopy::OVERHEAD - signature
 }
 
-/// Returns the pace of fragments in bytes per second, if anything but receipts bounds it: a slow link, or old
+/// Returns the rate limit of fragments in bytes per second, if anything but acks bounds their rate: a slow link, or old
 /// members.
 pub(super) fn rate_limit<A>(cx: &Context<'_, A>, has_legacy_member: bool) -> Option<u32> {
     let rate = cx.config.repair.bytes_per_second;
@@ -118,8 +118,8 @@ impl Broadcast {
             (0, Some(cx.now + pause));
     }
 
-    /// Returns the bytes that may be under way from this node: its share of half of the window of others.
-    /// A payload may exceed that when it has its turn, so each gets through.
+    /// Returns the bytes that may be in flight from this node: its share of half of the window of others. A payload may
+    /// exceed that when it has its turn, so each gets through.
     fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
         let Some(large) = &self.publisher.stream.large else { return 0 };
         let own = cx.table.local().member.id;
@@ -130,12 +130,12 @@ impl Broadcast {
             let is_before = other.queue_position().is_some_and(|place| place < (large.base, own));
             before += u32::from(is_before && last_fragment_at + STALL_TIMEOUT > cx.now);
         }
-        // Where nothing moves, those that wait go on one after the other.
+        // Where nothing moves, the waiting origins proceed one after the other.
         let since =
             cx.now.saturating_duration_since(self.publisher.stream.sent_at.unwrap_or(cx.now));
         let has_turn = since >= STALL_TIMEOUT * before;
         if has_turn && self.last_unconfirmed().is_none() {
-            // All that is under way waits for this payload: it has to leave whatever there is beside it.
+            // All that is in flight waits for this payload: it has to leave whatever there is beside it.
             return usize::MAX;
         }
         let share = cx.config.broadcast.window_bytes / 2 / streams;

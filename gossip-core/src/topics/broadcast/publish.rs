@@ -23,7 +23,7 @@ use crate::membership::context::Context;
 use crate::signed::Statement;
 use crate::{Address, CommandError, Event, Instant, NodeId, time};
 
-/// Number of own messages that not all members have. A name on the wire counts at most 65,535.
+/// Number of own messages that not all members have. A `Have` on the wire counts at most 65,535.
 const MAX_UNCONFIRMED: usize = 60_000;
 
 /// Number of topics of which a node remembers the last message, for the order.
@@ -42,7 +42,7 @@ pub(super) struct Publisher {
     /// The last message of all topics that are not among them any more.
     forgotten: u64,
     pub(super) stream: Stream,
-    /// The members that lacked some at the end of the last stability check, and when their excuse ends.
+    /// The members that lacked some at the end of the last stability check, and until when checks do not wait for them.
     pub(super) late: ShortIds,
     pub(super) exempt_until: Instant,
     /// The members that ignored a stability check of this node, and have not responded since.
@@ -122,8 +122,8 @@ impl Broadcast {
         Ok(number)
     }
 
-    /// Returns whether this node may publish a message of some datagrams: not too much is on its way, and not too
-    /// much is kept because some members may lack it. A quarter of that is for messages of one datagram.
+    /// Returns whether this node may publish a message of some datagrams: not too much is in flight, and not too much
+    /// is kept because some members may lack it. A quarter of that is for messages of one datagram.
     fn has_room<A: Address>(&self, cx: &Context<'_, A>, count: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
         let most = if count > 1 { window / 4 * 3 } else { window };
@@ -167,7 +167,7 @@ impl Broadcast {
         let mut packet = delegate::packet(cx.now, (id, name), &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);
-        // A fragment crosses the uplink once, to a member of its own turn. So does any message if the uplink is full.
+        // A fragment crosses the uplink once, to a relay that rotates. So does any message if the uplink is full.
         let uses_one_relay = fragment.is_some() || self.sender.congested_rate().is_some();
         self.forward(
             cx,
@@ -222,8 +222,8 @@ impl Broadcast {
         (high > self.publisher.confirmed).then_some(high)
     }
 
-    /// Returns whether this node should ask now whether all have its messages: it needs the room, it leaves, or they
-    /// are old and a member knows no heads.
+    /// Returns whether a stability check is due: this node needs the room, it leaves, or they are old and a member
+    /// knows no heads.
     pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
         let Publisher { unconfirmed_bytes, is_leaving, numbering, .. } = self.publisher;
         let room = cx.config.broadcast.window_bytes.min(self.publisher.stream.room());
@@ -249,7 +249,7 @@ impl Broadcast {
         self.checks.get(&self.journal.window.own).is_some_and(Check::is_open)
     }
 
-    /// Returns when to look at the own messages again: when some are to be dropped, or asked for.
+    /// Returns when to look at the own messages again: when some are to be dropped, or checked.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
         let first = self.journal.window.own()?.kept.front()?;
         let has_open_check = self.has_open_check();
@@ -261,7 +261,7 @@ impl Broadcast {
         ])
     }
 
-    /// Asks at once whether all have the messages of this node, which is about to leave.
+    /// Starts a stability check at once, because this node is about to leave.
     pub(crate) fn leave<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.publisher.is_leaving = true;
         self.start_check(cx);
@@ -272,7 +272,7 @@ impl Broadcast {
         self.publisher.stream.large.is_none() && self.pending().len() == 0
     }
 
-    /// Counts from 1 again if this node has begun a new life.
+    /// Counts from 1 again if this node has begun a new generation.
     fn begin_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
         let (former, generation_tag) = (self.journal.window.own, cx.table.local_tag());
         if former.generation_tag != generation_tag {
@@ -283,14 +283,14 @@ impl Broadcast {
         }
     }
 
-    /// Returns whether a name is that of this node in its present life.
+    /// Returns whether a name is that of this node in its current generation.
     pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
         self.begin_generation(cx);
         name == self.journal.window.own
     }
 
-    /// Handles the copy, the name or the head of a message of this node. If another node made it up, this node
-    /// continues above it: members ignore smaller numbers.
+    /// Handles a copy, a have or a head of this node's own message. If another node forged it, this node continues
+    /// above it: members ignore smaller numbers.
     pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Outcome {
         if sequence <= self.publisher.numbering.last {
             return Outcome::Accepted;

@@ -1,4 +1,4 @@
-//! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and whose word counts.
+//! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and who is trusted.
 
 use super::delegate::{estimate, packet};
 use super::{Broadcast, Outcome, find_origin, timeout};
@@ -33,7 +33,7 @@ impl Broadcast {
         }
     }
 
-    /// Handles the name of a message that a member holds.
+    /// Handles a member's announcement of a message that it holds.
     pub(crate) fn on_have<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -41,7 +41,7 @@ impl Broadcast {
         from: NodeId,
     ) -> Outcome {
         if self.is_own(cx, have.origin) {
-            // Nobody has signed a name.
+            // A `Have` is not signed.
             let is_accepted = have.is_valid() && cx.table.proofs.is_none();
             return if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted };
         }
@@ -58,7 +58,7 @@ impl Broadcast {
         Outcome::Accepted
     }
 
-    /// Handles a head, which is proven if it is news.
+    /// Handles a head, which has been verified if it is new.
     pub(crate) fn on_head<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,

@@ -16,7 +16,7 @@ pub(crate) const PARTS: usize = 5;
 /// Sixteenths of a part from the member of one try to that of the next.
 pub(crate) const STEP: usize = 3;
 
-/// A span as this node sees it: places in an order of the table. Those of members may cross the last one.
+/// A span as this node sees it: positions in an order of the table. Those of members may cross the last one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ring {
     order: Order,
@@ -194,8 +194,8 @@ impl Ring {
     /// Returns the live member nearest to a place, in `sixteenths` of the way, that `fits`. This node
     /// itself is never one.
     ///
-    /// Among zones it is one of this node's own, or else of another zone with each [`STEP`]. Each node enters a zone at a
-    /// place of its own, so that no member carries all that crosses.
+    /// Among zones it is one of this node's own, or else of another zone with each [`STEP`]. Each node enters a zone at
+    /// a place of its own, so that no member carries all that crosses.
     pub(crate) fn nearest<A: Address>(
         self,
         table: &Table<A>,

@@ -11,7 +11,7 @@ use crate::transport::source::Source;
 use crate::wire::Reader;
 
 impl Topics {
-    /// Returns whether a signed node believes a message. It checks no signature after a wrong one.
+    /// Returns whether a signed node accepts a message. It checks no signature after a wrong one.
     pub(super) fn is_proven<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -1,12 +1,12 @@
 //! Stability checks: an origin asks whether all members have its messages.
 //!
-//! The question goes around the ring as messages do: each node asks a member of each part of its range,
-//! and answers once it has everything up to a number itself and its parts have answered. So an origin needs
-//! two small datagrams per member for a whole window of messages, and no state per member.
+//! The check goes around the ring as messages do: each node asks a member of each part of its range, and answers once
+//! it has everything up to a number itself and its parts have answered. So an origin needs two small datagrams per
+//! member for a whole window of messages, and no state per member.
 //!
-//! Nobody is waited for without end: neither the dead, nor a member that is late for longer than the origin
-//! has patience. The origin does not wait for such a member again until it has caught up, or, if the member was
-//! silent and not slow, until it responds again. Either excuse ends with the window.
+//! Nobody is waited for indefinitely: neither the dead, nor a member that is late for longer than [`max_wait`]. The
+//! origin does not wait for such a member again until it has caught up, or, if the member was silent and not slow,
+//! until it responds again. Either exemption ends with the window.
 
 use core::time::Duration;
 
@@ -26,10 +26,10 @@ use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId};
 
-/// Number of questions to a member until this node asks another one for its part.
+/// Number of checks sent to a member until this node asks another one for its part.
 const MAX_TRIES: u8 = 3;
 
-/// Number of answers of a member that still waits after which the pause before the next question doubles no more.
+/// Number of times that the retry interval doubles while a member answers that it still waits.
 const MAX_BACKOFF_EXPONENT: u8 = 6;
 
 /// Number of probe intervals for which an origin waits for a member that is late. A dead one is noticed
@@ -121,7 +121,7 @@ impl Check {
         }
     }
 
-    /// Gives everybody more time: this node has paused.
+    /// Extends all timeouts by a pause of this node.
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.end = self.end + pause;
         self.branches.iter_mut().for_each(|branch| branch.ask_at = branch.ask_at + pause);
@@ -134,7 +134,7 @@ impl Check {
         }
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
-            // The origin lists silent members apart: one that returns is behind, and would stay excused for that.
+            // The origin lists silent members apart: one that returns is behind, and would stay exempt for that.
             let is_listed_apart = self.parent.is_none() && branch.is_silent();
             if !branch.has_answered && !is_listed_apart {
                 self.note_late(cx.table.short(&branch.to));
@@ -150,14 +150,14 @@ impl Check {
         self.end <= now || is_ready && self.branches.iter().all(|branch| branch.has_answered)
     }
 
-    /// Asks the parts of the ring that have not answered in time. `silent` members get one question.
+    /// Asks the parts of the ring that have not answered in time. `silent` members are asked once.
     fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName, silent: &[NodeId]) {
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
             if branch.has_answered || branch.ask_at > cx.now {
                 continue;
             }
-            // A late member gets one question, so that it can say that it has caught up.
+            // A late member is asked once, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.excused.contains(&asked);
             let is_skipped = is_exempt || branch.tries > 0 && silent.contains(&branch.to);
@@ -175,7 +175,7 @@ impl Check {
             branch.tries = if is_other { 1 } else { branch.tries.saturating_add(1) };
             branch.waits = if is_other { 0 } else { branch.waits };
             branch.to = to;
-            // The answer of a part takes a few round trips.
+            // The answer of a part takes a few RTTs.
             branch.ask_at = cx.now + timeout::for_any_member(cx) * 3 * u32::from(branch.tries);
             cx.send(to, BroadcastDraft::StabilityCheck { origin, range: branch.range });
         }
@@ -213,7 +213,7 @@ impl Broadcast {
         }
     }
 
-    /// Handles the question of a member.
+    /// Handles a stability check from a member.
     pub(crate) fn on_stability_check<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -225,7 +225,7 @@ impl Broadcast {
         if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
             return;
         }
-        // The same question again, perhaps of another member, gets the same answer.
+        // The same check again, perhaps from another member, gets the same answer.
         if let Some(check) =
             self.checks.get_mut(&origin).filter(|check| check.is_about(high, range))
         {
@@ -267,7 +267,7 @@ impl Broadcast {
             return;
         }
         if answer.is_waiting {
-            // Its answer comes unasked, so a question only replaces one that was lost.
+            // Its answer comes unasked, so a retry only replaces one that was lost.
             branch.waits = (branch.waits + 1).min(MAX_BACKOFF_EXPONENT);
             let left = check.end.saturating_duration_since(cx.now);
             let pause = ack_timeout * (1 << branch.waits);
@@ -280,7 +280,7 @@ impl Broadcast {
         self.advance_check(cx, origin);
     }
 
-    /// Goes on with the stability checks that are due.
+    /// Advances the stability checks that are due.
     pub(super) fn advance_due_checks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((origin, check)) = self.checks.pop(cx.now) {
             if !check.is_over {
@@ -291,7 +291,7 @@ impl Broadcast {
         self.start_check(cx);
     }
 
-    /// Looks whether this node has what a stability check asks for, after a message of the origin arrived.
+    /// Advances a stability check if this node now has all that it asks for, after a message of the origin arrived.
     pub(super) fn advance_check_if_caught_up<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -338,8 +338,8 @@ impl Broadcast {
         }
     }
 
-    /// Writes the question to a part of the ring, behind the name of the last message that it is about: the
-    /// receiver may not know yet that it lacks something.
+    /// Writes the check for a part of the ring, after a [`Have`] for the last message that it covers: the receiver may
+    /// not know yet that it lacks something.
     pub(super) fn write_stability_check<A: Address>(
         &self,
         cx: &Context<'_, A>,

@@ -35,11 +35,11 @@ struct Bench {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Report {
     /// A payload, and its sequence number.
-    Told(u64, Vec<u8>),
+    Delivered(u64, Vec<u8>),
     Gap(u64, u64),
 }
 
-use self::Report::{Gap, Told};
+use self::Report::{Delivered, Gap};
 
 impl Bench {
     fn new(peers: u32) -> Self {
@@ -57,7 +57,7 @@ impl Bench {
         Self { world, broadcast }
     }
 
-    /// Returns the name of a member in its present life.
+    /// Returns the name of a member in its current generation.
     fn name(&self, origin: u32) -> OriginName {
         let short = self.world.table.short(&id(origin));
         let incarnation = self.world.table.get(&id(origin)).unwrap().member.incarnation();
@@ -95,7 +95,7 @@ impl Bench {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
     }
 
-    /// Takes the name of a message from a member.
+    /// Takes a have from a member.
     fn take_have(&mut self, member: u32, have: Have) -> Outcome {
         self.broadcast.on_have(&mut self.world.cx(), have, id(member))
     }
@@ -157,7 +157,7 @@ impl Bench {
         self.sent()
     }
 
-    /// Begins a new life of a member.
+    /// Begins a new generation of a member.
     fn renew(&mut self, member: u32, nonce: u32) {
         let (now, mut claim) = (self.world.now, claim(member, 0));
         claim.incarnation.nonce = nonce;
@@ -173,7 +173,7 @@ impl Bench {
     fn take_reports(&mut self) -> Vec<Report> {
         let report = |event| match event {
             Event::Topic(TopicEvent::Published { topic: NEWS, sequence, payload, .. }) => {
-                Some(Told(sequence, payload))
+                Some(Delivered(sequence, payload))
             }
             Event::Topic(TopicEvent::Gap { topic: NEWS, first, last, .. }) => {
                 Some(Gap(first, last))
@@ -197,5 +197,5 @@ impl Bench {
 
 /// Returns a report of a message whose payload is its number.
 fn delivered(sequence: u64) -> Report {
-    Told(sequence, alloc::vec![b'0' + sequence as u8])
+    Delivered(sequence, alloc::vec![b'0' + sequence as u8])
 }

@@ -1,4 +1,4 @@
-//! How long a node waits for members to which it has no RTT of their own.
+//! How long a node waits for members whose RTT it has not measured.
 
 use core::time::Duration;
 

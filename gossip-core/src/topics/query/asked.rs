@@ -15,11 +15,11 @@ pub(super) const MAX_OPEN_PER_MEMBER: usize = 64;
 /// Bytes of all answers that a node keeps in case they get lost.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Time after which an answer has arrived, if another one needs its room.
+/// Time after which an answer counts as delivered, and may be evicted to make room.
 const ANSWER_RETENTION: Duration = Duration::from_secs(300);
 
-/// Time for which a question is remembered after its end. One that was long on its way is not a new one, nor
-/// one that got lost and that a member passes on later.
+/// Time for which a question is remembered after its end. A delayed or retransmitted copy must not count as a new
+/// question.
 const QUESTION_RETENTION: Duration = Duration::from_secs(60);
 
 /// The state of a question.
@@ -80,7 +80,7 @@ pub(super) enum Outcome {
     Refused,
 }
 
-/// The reason why an answer is not taken.
+/// The reason why an answer is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AnswerError {
     /// The asker waits no longer, or has the answer.
@@ -98,8 +98,8 @@ impl Questions {
         crate::time::earliest([self.all.next(), self.due.next()])
     }
 
-    /// Handles a question. Its answer may leave from `due` on. One without time says that the query is over,
-    /// perhaps before the question itself arrives.
+    /// Handles a question. Its answer may leave from `due` on. A zero `timeout` says that the query is over, perhaps
+    /// before the question itself arrives.
     pub(super) fn on_question(
         &mut self,
         now: Instant,
@@ -134,7 +134,7 @@ impl Questions {
         }
     }
 
-    /// Makes a place for a question of a member. Returns `false` if too many are open.
+    /// Makes room for a question of a member. Returns `false` if too many are open.
     fn make_room(&mut self, now: Instant, from: NodeId) -> bool {
         let is_open_of_member =
             |id: &QuestionId, entry: &Entry| id.from == from && entry.is_open(now);
@@ -143,7 +143,7 @@ impl Questions {
             && let Some(first) =
                 self.earliest_by(|id, entry| is_open_of_member(id, entry).then_some(entry.end))
         {
-            // The asker has given up one of them, and the news of it got lost.
+            // The asker has given up one of them, and the cancellation got lost.
             self.close(now, &first);
         }
         if self.all.len() >= MAX_QUESTIONS {

@@ -30,8 +30,8 @@ impl Topics {
         let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
         let cx = &mut base.cx();
         let published = self.broadcast.publish(cx, Topic::QUERIES, &question, Order::None);
-        // If a question cannot leave now, the members are asked one by one later, as if it got lost. Its end
-        // is told only once.
+        // If a question cannot leave now, the members are asked one by one later, as if it got lost. A cancellation is
+        // sent only once.
         if published.is_err() && is_over {
             for slot in cx.table.peers(Group::Topics) {
                 cx.send(slot.member.id, QueryDraft::Question { id });

@@ -32,7 +32,7 @@ pub(crate) struct Question<'a> {
     pub(crate) topic: Topic,
     /// Milliseconds over which the receivers spread their answers.
     pub(crate) spread: u32,
-    /// Milliseconds until the asker waits no longer. A question without any calls off an earlier one.
+    /// Milliseconds until the asker waits no longer. Zero cancels an earlier question.
     pub(crate) timeout: u32,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
@@ -42,8 +42,8 @@ impl Question<'_> {
     /// Bytes of the longest question, besides its payload.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 5 + 5 + 3;
 
-    /// Returns the question that calls off another one. On its topic no application answers, also where it
-    /// is taken for a new question.
+    /// Returns the question that cancels another one. On its topic no application answers, also where it is taken for a
+    /// new question.
     pub(crate) const fn cancellation(id: u32) -> Self {
         Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[] }
     }

@@ -1,9 +1,8 @@
 //! Queries: a question to some or all members, and an end that names those that did not answer.
 //!
-//! A question to many members travels as a message to all. Each member answers the asker directly, at
-//! a random moment of a spread: otherwise thousands of answers would overflow the asker's socket
-//! buffer. The asker asks the silent ones again. A query ends as soon as each member has answered,
-//! declined, left or died.
+//! A question to many members travels as a message to all. Each member answers the asker directly, after a random delay
+//! (the *spread*): otherwise thousands of answers would overflow the asker's socket buffer. The asker retries the
+//! silent members. A query ends as soon as each member has answered, declined, left or died.
 
 mod asked;
 pub(crate) mod encode;
@@ -37,7 +36,7 @@ use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
 /// Number of members up to which each gets a question of its own.
 const MAX_UNICAST_TARGETS: usize = 64;
 
-/// Time over which one member's answer is spread: a socket buffer of the usual size takes the others.
+/// Spread for each member that is asked, at which a socket buffer of the usual size takes the answers.
 const SPREAD_PER_MEMBER: Duration = Duration::from_micros(20);
 
 /// Longest time until the end of a query: 49 days, the milliseconds that a question has room for.
@@ -110,7 +109,7 @@ impl Queries {
         }
     }
 
-    /// Asks members. `times` are the time until the end, and the one that an answer may take on its way.
+    /// Asks members. `times` are the timeouts of the whole query and of a single answer.
     pub(crate) fn ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -200,7 +199,7 @@ impl Queries {
         self.on_question(cx, cx.table.local().member.id, Question::cancellation(id.0));
     }
 
-    /// Returns the question of a query, or the one that calls it off if it has ended.
+    /// Returns the question of a query, or the one that cancels it if it has ended.
     pub(crate) fn question(&self, now: Instant, id: u32) -> Question<'_> {
         self.get(id).map_or(Question::cancellation(id), |open| open.question(now))
     }
@@ -270,7 +269,7 @@ impl Queries {
         Ok(())
     }
 
-    /// Sends an answer to the asker: by request if it is too large for a datagram.
+    /// Sends an answer to the asker: over a stream if it is too large for a datagram.
     fn send_answer<A: Address>(&mut self, cx: &mut Context<'_, A>, question: QuestionId) {
         let Some(answer) = self.kept_answer(&question) else { return };
         let (to, len) = (question.from, answer.map_or(0, <[u8]>::len));
@@ -315,7 +314,7 @@ impl Queries {
         self.finish(cx);
     }
 
-    /// Handles the end of a member: it will not answer, and waits for no answers.
+    /// Handles a member that has died or left: it will not answer, and waits for no answers.
     pub(crate) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
         self.asked.on_gone(cx.now, member);
         self.open.iter_mut().for_each(|open| open.on_gone(member));
@@ -326,7 +325,7 @@ impl Queries {
         self.open.iter().find(|open| open.id == id)
     }
 
-    /// Reports the ends of queries that have come.
+    /// Reports the queries that have ended.
     fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some(index) = self.open.iter().position(|open| open.has_ended(cx.now)) {
             cx.emit(Event::Query(self.open.remove(index).finish()));
@@ -350,7 +349,7 @@ impl Timer for Queries {
     }
 }
 
-/// Returns the largest answer: 64 KiB, or without requests as much as fits into a datagram.
+/// Returns the largest answer: 64 KiB, or without streams as much as fits into a datagram.
 pub(crate) fn max_answer(config: &Config) -> usize {
     if config.requests.enabled {
         let room = config.requests.max_frame - SEAL - ENVELOPE - HEADER - 1 - Answer::OVERHEAD;

@@ -14,7 +14,7 @@ use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::{Address, Instant, NodeId};
 
-/// Longest time until the asker asks the silent members again.
+/// Longest time between two retries.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Time for which a member of minor version 0 surely remembers a question.
@@ -31,7 +31,7 @@ pub(super) struct Plan {
     pub(super) timeout: Duration,
     /// The time over which members spread their answers.
     pub(super) spread: Duration,
-    /// The time from a question to its answer.
+    /// The time within which a member should answer.
     pub(super) response_timeout: Duration,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct OpenQuery {
     answered: usize,
     declined: usize,
     started: Instant,
-    /// When the silent members are asked again, and the time from then to the next time.
+    /// When the silent members are asked again, and the current backoff.
     retry_at: Instant,
     retry_interval: Duration,
 }
@@ -149,7 +149,7 @@ impl OpenQuery {
         self.ask_each(cx, |slot| is_young || remembers_questions(slot));
     }
 
-    /// Sets the time of the next repetition: before the end, so that the last answers arrive, too.
+    /// Sets the time of the next retry: before the end, so that the last answers arrive, too.
     fn schedule_retry(&mut self, now: Instant, retry_interval: Duration) {
         let left = self.deadline().saturating_duration_since(now);
         self.retry_at = now + retry_interval.min(left * 3 / 4).max(self.plan.response_timeout);
@@ -168,7 +168,7 @@ impl OpenQuery {
         self.stop_waiting_for(&id, Progress::Gone);
     }
 
-    /// Returns the place of a member, if it is pending.
+    /// Returns the index of a member, if it is pending.
     pub(super) fn pending(&self, member: &NodeId) -> Option<usize> {
         let index = self.members.binary_search_by_key(member, |(id, _)| *id).ok();
         index.filter(|&index| self.members[index].1 == Progress::Pending)

@@ -34,7 +34,7 @@ fn ask(world: &mut World, queries: &mut Queries, from: u32, number: u32) -> Ques
 }
 
 /// Returns the number of questions that have reached the application since the last call.
-fn heard(world: &mut World) -> usize {
+fn received_questions(world: &mut World) -> usize {
     let is_question = |event: &&Event<u32>| matches!(event, Event::Query(QueryEvent::Asked { .. }));
     world.reported().iter().filter(is_question).count()
 }
@@ -94,7 +94,7 @@ fn question_that_its_end_overtook_asks_nobody() {
     world.wait(30_000);
     queries.on_timeout(&mut world.cx());
     let question = ask(&mut world, &mut queries, 1, 7);
-    assert_eq!(heard(&mut world), 0);
+    assert_eq!(received_questions(&mut world), 0);
     let answered = queries.answer(&mut world.cx(), question, Some(b"!"));
     assert_eq!(answered, Err(CommandError::QuestionOver));
 }
@@ -107,13 +107,13 @@ fn full_memory_forgets_the_question_that_was_closed_first() {
         queries.answer(&mut world.cx(), question, None).unwrap();
         world.wait(1);
     }
-    assert_eq!(heard(&mut world), 1_024);
+    assert_eq!(received_questions(&mut world), 1_024);
     let short = ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
     queries.answer(&mut world.cx(), short, None).unwrap();
     ask(&mut world, &mut queries, 1, 2_001);
-    assert_eq!(heard(&mut world), 2);
+    assert_eq!(received_questions(&mut world), 2);
     ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
-    assert_eq!(heard(&mut world), 0);
+    assert_eq!(received_questions(&mut world), 0);
 }
 
 #[test]
@@ -137,10 +137,10 @@ fn question_ends_with_its_asker() {
     };
     assert_eq!(answer(&mut world, &mut queries, question), Err(CommandError::QuestionOver));
     assert_eq!(answer(&mut world, &mut queries, other), Ok(()));
-    assert_eq!(heard(&mut world), 2);
+    assert_eq!(received_questions(&mut world), 2);
     // The asker was declared dead in error, and still waits.
     ask(&mut world, &mut queries, 1, 7);
-    assert_eq!(heard(&mut world), 0);
+    assert_eq!(received_questions(&mut world), 0);
     assert_eq!(answer(&mut world, &mut queries, question), Ok(()));
 }
 

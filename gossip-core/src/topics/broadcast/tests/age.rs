@@ -77,7 +77,7 @@ mod signed {
         bench
     }
 
-    /// Returns a bench that has the third message of member 1, and the word of member 2 that the second is old. The
+    /// Returns a bench that has the third message of member 1, and the report of member 2 that the second is old. The
     /// node asks the origin at once.
     fn disputed(config: Config) -> Bench {
         let mut bench = signed(config);

@@ -1,4 +1,4 @@
-//! The way of copies around the ring, and what a node does about silence.
+//! The path of copies around the ring, and what a node does about silence.
 
 use alloc::collections::BTreeSet;
 

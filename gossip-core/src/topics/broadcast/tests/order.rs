@@ -90,7 +90,7 @@ fn fragments_are_reassembled_in_any_order() {
     let [one, two, three] = fragments;
     let four = MessageCopy { predecessor: 1, ..bench.copy(4) };
     assert_eq!(bench.reports([four, three, one]), []);
-    assert_eq!(bench.reports([two]), [Told(1, b"123".to_vec()), delivered(4)]);
+    assert_eq!(bench.reports([two]), [Delivered(1, b"123".to_vec()), delivered(4)]);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn payload_that_left_the_window_is_one_gap() {
     assert_eq!(bench.reports([late]), [Gap(1, 1)]);
     bench.pass(window);
     let next = MessageCopy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
-    assert_eq!(bench.reports([next]), [Told(2, b"4".to_vec())]);
+    assert_eq!(bench.reports([next]), [Delivered(2, b"4".to_vec())]);
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn others_may_come_between_fragments() {
     let first = fragment(bench.copy(1), 0, 0, 2);
     let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
     let last = fragment(bench.copy(3), 2, 1, 2);
-    assert_eq!(bench.reports([last, between, first]), [Told(1, b"13".to_vec())]);
+    assert_eq!(bench.reports([last, between, first]), [Delivered(1, b"13".to_vec())]);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn loss_between_fragments_spares_their_payload() {
     bench.pass(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [], "number 2 was on another topic");
     assert_eq!(bench.world.stats.broadcast.lost, 1);
-    assert_eq!(bench.reports([last]), [Told(1, b"134".to_vec())]);
+    assert_eq!(bench.reports([last]), [Delivered(1, b"134".to_vec())]);
 }
 
 #[test]
@@ -151,7 +151,11 @@ fn payload_without_a_fragment_is_a_gap_of_one_message() {
         let rest = fragments.into_iter().filter(|copy| copy.sequence != lost);
         assert_eq!(bench.reports(rest.chain([four, five])), []);
         bench.pass(Duration::from_secs(3));
-        assert_eq!(bench.take_reports(), [Gap(1, 1), Told(3, b"5".to_vec())], "without {lost}");
+        assert_eq!(
+            bench.take_reports(),
+            [Gap(1, 1), Delivered(3, b"5".to_vec())],
+            "without {lost}"
+        );
         assert_eq!(bench.reports([fragments[lost as usize - 1]]), []);
     }
 }
@@ -163,14 +167,14 @@ fn gap_counts_messages() {
     let [one, seven] = [bench.copy(1), behind(bench.copy(7), 3)];
     assert_eq!(bench.reports([one, seven]), [delivered(1)]);
     bench.pass(Duration::from_secs(3));
-    assert_eq!(bench.take_reports(), [Gap(2, 3), Told(4, b"7".to_vec())]);
+    assert_eq!(bench.take_reports(), [Gap(2, 3), Delivered(4, b"7".to_vec())]);
     assert_eq!(bench.world.stats.broadcast.lost, 5);
 }
 
 #[test]
 fn copy_without_its_surplus_gets_that_of_its_neighbour() {
     let mut bench = Bench::new(3);
-    // A payload took the numbers 1 to 3. An old member has passed on number 5.
+    // A payload took the numbers 1 to 3. An old member has forwarded number 5.
     let payload = [0, 1, 2]
         .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
     let [four, six] = [4, 6].map(|number| behind(bench.copy(number), 2));
@@ -178,7 +182,7 @@ fn copy_without_its_surplus_gets_that_of_its_neighbour() {
     let five = bench.copy(5);
     let reports = bench.reports(payload.into_iter().chain([four, five, six]));
     let numbers = reports.into_iter().map(|report| match report {
-        Told(number, _) => number,
+        Delivered(number, _) => number,
         Gap(..) => 0,
     });
     assert_eq!(numbers.collect::<Vec<_>>(), [1, 2, 3, 4]);
@@ -209,7 +213,7 @@ fn false_count_hides_no_gap() {
     let [one, four] = [bench.copy(1), behind(bench.copy(4), 2)];
     assert_eq!(bench.reports([one, four]), [delivered(1)]);
     bench.pass(Duration::from_secs(3));
-    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"4".to_vec())]);
+    assert_eq!(bench.take_reports(), [Gap(1, 1), Delivered(2, b"4".to_vec())]);
 }
 
 #[test]
@@ -222,7 +226,10 @@ fn complete_payload_between_two_holes_is_reported() {
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
     bench.take_head(2, (5, 0), (4, 0));
-    assert_eq!(bench.take_reports(), [Gap(1, 1), Told(2, b"23".to_vec()), Gap(4, 4), delivered(5)]);
+    assert_eq!(
+        bench.take_reports(),
+        [Gap(1, 1), Delivered(2, b"23".to_vec()), Gap(4, 4), delivered(5)]
+    );
 }
 
 #[test]
@@ -266,7 +273,7 @@ fn lost_numbers_are_counted_without_overflow() {
         let one = MessageCopy { origin, ..bench.copy(1) };
         let last = MessageCopy { origin, recent: 0, ..bench.copy(MAX_SEQUENCE) };
         let missing = Gap(2, MAX_SEQUENCE - 1);
-        assert_eq!(bench.reports([one, last]), [delivered(1), missing, Told(1 << 62, vec![])]);
+        assert_eq!(bench.reports([one, last]), [delivered(1), missing, Delivered(1 << 62, vec![])]);
     }
     assert_eq!(bench.world.stats.broadcast.lost, u64::MAX);
 }
@@ -325,7 +332,7 @@ fn pause_of_this_node_gives_nothing_up() {
 #[test]
 fn no_message_takes_the_number_of_a_payload_that_waits() {
     let mut bench = Bench::new(30);
-    // As many fragments as may be on their way, which nobody acknowledges.
+    // As many fragments as may be in flight, which nobody acknowledges.
     let mut publish = |topic, len| {
         let cx = &mut bench.world.cx();
         bench.broadcast.publish(cx, topic, &vec![7; len], Order::Fifo)

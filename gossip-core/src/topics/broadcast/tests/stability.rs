@@ -1,4 +1,4 @@
-//! Stability checks: questions, answers, and members for which nobody waits.
+//! Stability checks, their answers, and members for which nobody waits.
 
 use super::*;
 use crate::id::ShortId;
@@ -6,7 +6,7 @@ use crate::journal::message::{Range, StabilityAnswer, StabilityCheck};
 use crate::member::Level;
 use crate::wire::Items;
 
-/// Returns the questions that the node sends: the member asked, and its part of the ring.
+/// Returns the checks that the node sends: the member asked, and its part of the ring.
 fn sent_checks(bench: &mut Bench) -> Vec<(NodeId, Range)> {
     let question = |(to, draft)| match draft {
         BroadcastDraft::StabilityCheck { range, .. } => Some((to, range)),
@@ -128,7 +128,7 @@ fn late_member_is_waited_for_once() {
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!(wait(&mut bench) <= Duration::from_secs(2), "it is excused");
     bench.pass(bench.world.config.broadcast.window);
-    assert!(wait(&mut bench) >= Duration::from_secs(4), "the excuse ends with the window");
+    assert!(wait(&mut bench) >= Duration::from_secs(4), "the exemption ends with the window");
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn oldest_messages_leave_a_full_window() {
     for sequence in 1..=7 {
         for origin in 1..=3 {
             let copy = copy(&bench, origin, sequence);
-            assert_eq!(bench.reports([copy]), [Told(sequence, PAYLOAD.to_vec())]);
+            assert_eq!(bench.reports([copy]), [Delivered(sequence, PAYLOAD.to_vec())]);
         }
     }
     assert_eq!(bench.world.stats.broadcast.evicted, 21 - 10);
