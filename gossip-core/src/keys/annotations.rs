@@ -2,7 +2,7 @@
 
 use super::ReplicatedKeys;
 use super::store::Holder;
-use super::store::reserved::{ANNOUNCED, ROUND_TRIPS};
+use super::store::reserved::{KEYRING, ZONE_RTTS};
 use crate::member::Annotation;
 use crate::membership::Membership;
 use crate::membership::effect::Effect;
@@ -10,8 +10,8 @@ use crate::{Address, Scope};
 
 fn key_of(annotation: Annotation) -> &'static [u8] {
     match annotation {
-        Annotation::Keyring => ANNOUNCED,
-        Annotation::ZoneRtts => ROUND_TRIPS,
+        Annotation::Keyring => KEYRING,
+        Annotation::ZoneRtts => ZONE_RTTS,
     }
 }
 
@@ -33,10 +33,10 @@ impl ReplicatedKeys {
     }
 
     /// Enters the annotations that may have changed into the member table.
-    pub(crate) fn share_annotations<A: Address>(&mut self, base: &mut Membership<A>) {
+    pub(crate) fn update_annotations<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(id) = self.store.reserved_changes.pop() {
             for annotation in [Annotation::Keyring, Annotation::ZoneRtts] {
-                let value = self.store.hidden(Holder::Owner(id), key_of(annotation));
+                let value = self.store.value_of(Holder::Owner(id), key_of(annotation));
                 if base.state.table.annotate(&id, annotation, value) && value.is_some() {
                     base.cx().push(Effect::Annotated { id, annotation });
                 }

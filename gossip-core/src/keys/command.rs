@@ -6,8 +6,8 @@ use core::time::Duration;
 use super::ReplicatedKeys;
 use super::message::KeyRecord;
 use super::store::reserved::is_reserved;
-use super::store::saved::aged;
-use super::store::{Holder, KeyChange, KeyMerge, Refusal, Saved, saved};
+use super::store::saved::with_added_age;
+use super::store::{Holder, KeyChange, KeyMerge, Refusal, Saved, read_saved};
 use crate::id::ShortId;
 use crate::membership::Membership;
 use crate::signed::Signature;
@@ -87,7 +87,7 @@ impl ReplicatedKeys {
         away: Duration,
     ) -> Result<usize, CommandError> {
         base.ensure_running()?;
-        let entries = saved(bytes);
+        let entries = read_saved(bytes);
         if entries.clone().any(|entry| entry.is_none()) {
             return Err(CommandError::Malformed);
         }
@@ -101,7 +101,7 @@ impl ReplicatedKeys {
                 continue;
             }
             let holder = Holder::Last(record.writer.short());
-            match self.store.merge(base.state.now, holder, &aged(record, away)) {
+            match self.store.merge(base.state.now, holder, &with_added_age(record, away)) {
                 KeyMerge::Changed(change) => {
                     restored += 1;
                     self.on_key_change(base, change, None, None);
@@ -110,7 +110,7 @@ impl ReplicatedKeys {
                     self.on_key_refused(base, refusal);
                     refused.push(record);
                 }
-                KeyMerge::Known | KeyMerge::Ghost | KeyMerge::NeedsValue { .. } => {}
+                KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}
             }
         }
         // The history knows the keys, so it comes behind them.
@@ -120,7 +120,7 @@ impl ReplicatedKeys {
             }
         }
         // Nobody removed these. If one has expired only because the wall clock is wrong, the others still have it.
-        refused.iter().for_each(|record| self.store.unsee(base.state.now, record));
+        refused.iter().for_each(|record| self.store.forget_version(base.state.now, record));
         Ok(restored)
     }
 
@@ -135,7 +135,7 @@ impl ReplicatedKeys {
     }
 
     pub(crate) fn is_clock_wrong<A: Address>(&self, base: &Membership<A>) -> bool {
-        self.clocks.are_most(self.clock_differences(base).count())
+        self.clocks.is_majority(self.clock_differences(base).count())
     }
 
     /// Takes the wall clock, which has just made a step of this many milliseconds.
@@ -151,7 +151,7 @@ impl ReplicatedKeys {
 
     /// Draws a new name for the writes of shared keys.
     pub(crate) fn reseed(&mut self, entropy: &[u8; 32]) {
-        self.store.rename(ShortId(Rng::new(entropy, "writer").next_u32()));
+        self.store.set_writer_name(ShortId(Rng::new(entropy, "writer").next_u32()));
     }
 }
 

@@ -16,76 +16,80 @@ use crate::wire::Writer;
 use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
 
 /// Time between two messages with this node's clock, but for the first ones after it was set.
-const PERIOD: Duration = Duration::from_secs(60);
+const SEND_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Number of clocks that this node remembers, the last that it heard of, and number of first messages.
-const HEARD: usize = 16;
+const MAX_CLOCKS: usize = 16;
 
 /// The wall clocks of others, as far as this node knows them.
 #[derive(Clone, Debug)]
-pub(crate) struct Clocks {
+pub(crate) struct PeerClocks {
     /// The milliseconds by which the clock of each is ahead of this node's.
-    heard: VecDeque<(NodeId, i64)>,
+    offsets: VecDeque<(NodeId, i64)>,
     /// Number of messages with this node's clock since it was set, and when the next one is due.
-    told: usize,
+    sent: usize,
     due: Instant,
     /// The difference from which on two clocks differ.
-    drift: Duration,
+    max_drift: Duration,
     /// Whether the application knows that stamps are far ahead of the wall clocks.
     has_reported_stamps: bool,
 }
 
-impl Clocks {
-    pub(crate) fn new(now: Instant, drift: Duration) -> Self {
-        Self { heard: VecDeque::new(), told: 0, due: now, drift, has_reported_stamps: false }
+impl PeerClocks {
+    pub(crate) fn new(now: Instant, max_drift: Duration) -> Self {
+        Self { offsets: VecDeque::new(), sent: 0, due: now, max_drift, has_reported_stamps: false }
     }
 
-    fn is_far(&self, ahead: i64) -> bool {
-        u128::from(ahead.unsigned_abs()) > self.drift.as_millis()
+    fn exceeds_drift(&self, ahead: i64) -> bool {
+        u128::from(ahead.unsigned_abs()) > self.max_drift.as_millis()
     }
 
     /// Notes the clock of a member. Returns by how much it was ahead before, if that is known.
-    fn hear(&mut self, id: NodeId, ahead: i64) -> Option<i64> {
-        let known = self.heard.iter().position(|(heard, _)| *heard == id);
-        let before = known.and_then(|known| self.heard.remove(known));
-        if self.heard.len() >= HEARD {
+    fn record_offset(&mut self, id: NodeId, ahead: i64) -> Option<i64> {
+        let known = self.offsets.iter().position(|(peer, _)| *peer == id);
+        let before = known.and_then(|known| self.offsets.remove(known));
+        if self.offsets.len() >= MAX_CLOCKS {
             // One that agrees makes room: of the others the application has heard.
-            let agrees = self.heard.iter().position(|(_, ahead)| !self.is_far(*ahead));
-            self.heard.remove(agrees.unwrap_or(0));
+            let agrees = self.offsets.iter().position(|(_, ahead)| !self.exceeds_drift(*ahead));
+            self.offsets.remove(agrees.unwrap_or(0));
         }
-        self.heard.push_back((id, ahead));
+        self.offsets.push_back((id, ahead));
         before.map(|(_, ahead)| ahead)
     }
 
     /// Iterates over the clocks that differ from that of this node, each with the milliseconds by which it is
     /// ahead.
     pub(crate) fn differing(&self) -> impl Iterator<Item = (NodeId, i64)> {
-        self.heard.iter().copied().filter(|(_, ahead)| self.is_far(*ahead))
+        self.offsets.iter().copied().filter(|(_, ahead)| self.exceeds_drift(*ahead))
     }
 
     /// Returns whether `count` clocks are most of those that this node has heard of.
-    pub(crate) fn are_most(&self, count: usize) -> bool {
-        2 * count > self.heard.len()
+    pub(crate) fn is_majority(&self, count: usize) -> bool {
+        2 * count > self.offsets.len()
     }
 
     /// Asks for the clocks of others after a step of this node's own. It was set, or the machine slept and the
     /// others have advanced as well.
     pub(crate) fn on_step<A: Address>(&mut self, cx: &mut Context<'_, A>, step: i64) {
-        if !self.is_far(step) {
+        if !self.exceeds_drift(step) {
             return;
         }
-        (self.told, self.due) = (0, cx.now);
-        for (id, _) in &self.heard {
+        (self.sent, self.due) = (0, cx.now);
+        for (id, _) in &self.offsets {
             cx.send(*id, KeysDraft::Clock { asks: true });
         }
     }
 
     /// Adds this node's clock to a ping, if it is time.
-    pub(crate) fn tell<A: Address>(&mut self, cx: &StoreContext<'_, A>, writer: &mut Writer<'_>) {
+    pub(crate) fn write_clock_if_due<A: Address>(
+        &mut self,
+        cx: &StoreContext<'_, A>,
+        writer: &mut Writer<'_>,
+    ) {
         if self.due <= cx.now && write_clock(cx, false, writer) {
-            self.told += 1;
-            let is_known = self.told >= HEARD;
-            self.due = cx.now + if is_known { PERIOD } else { Duration::ZERO };
+            self.sent += 1;
+            let is_known = self.sent >= MAX_CLOCKS;
+            self.due = cx.now + if is_known { SEND_INTERVAL } else { Duration::ZERO };
         }
     }
 
@@ -98,7 +102,7 @@ impl Clocks {
     ) {
         let clock = &cx.store.clock;
         if cx.store.history.len() > 0
-            && clock.is_ahead(cx.now, clock.reading(cx.now), self.drift)
+            && clock.is_ahead(cx.now, clock.reading(cx.now), self.max_drift)
             && to.is_some_and(|to| !cx.table.is_verified(&to))
         {
             write_clock(cx, false, writer);
@@ -114,8 +118,9 @@ impl Clocks {
     ) {
         let Some(own) = cx.store.clock.wall(cx.now) else { return };
         let ahead = difference(own, clock.millis);
-        let differed = self.hear(from, ahead).is_some_and(|before| self.is_far(before));
-        let differs = self.is_far(ahead);
+        let differed =
+            self.record_offset(from, ahead).is_some_and(|before| self.exceeds_drift(before));
+        let differs = self.exceeds_drift(ahead);
         if differs && !differed {
             cx.emit(Event::Detector(DetectorEvent::ClockDiffers { id: from, ahead }));
         } else if differed && !differs {
@@ -132,7 +137,7 @@ impl Clocks {
     /// Reports once that the hybrid clock is far ahead of a wall clock that a peer has confirmed.
     fn check_stamps<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let lead = cx.store.clock.lead(cx.now, cx.store.clock.reading(cx.now));
-        let ahead = lead.filter(|&lead| lead > 0 && self.is_far(lead));
+        let ahead = lead.filter(|&lead| lead > 0 && self.exceeds_drift(lead));
         let was_reported = core::mem::replace(&mut self.has_reported_stamps, ahead.is_some());
         if let Some(ahead) = ahead.filter(|_| !was_reported) {
             cx.emit(Event::Key(KeyEvent::StampsAhead { ahead: ahead.unsigned_abs() }));

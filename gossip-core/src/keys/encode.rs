@@ -15,7 +15,7 @@ use crate::{Address, Instant};
 
 /// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page lists all
 /// of them even so. The history of the writer itself has no gaps, and closes those of others as it spreads.
-const RECENT: Duration = Duration::from_secs(10);
+const BUSY_WRITER_TIME: Duration = Duration::from_secs(10);
 const FEW_GAPS: usize = 64;
 
 impl KeysDraft {
@@ -26,7 +26,7 @@ impl KeysDraft {
         writer: &mut Writer<'_>,
     ) -> bool {
         match self {
-            Self::Question { from } => write_question(cx, *from, writer),
+            Self::Question { from } => write_history_request(cx, *from, writer),
             &mut Self::Page { from, has_same_history, has_same_keys } => {
                 let mut scratch = core::mem::take(&mut cx.transport.scratch);
                 write_page(cx, from, has_same_history, has_same_keys, writer, &mut scratch);
@@ -42,7 +42,7 @@ impl KeysDraft {
 }
 
 /// Writes the question for the page that begins at a place.
-fn write_question<A>(cx: &StoreContext<'_, A>, from: Place, writer: &mut Writer<'_>) {
+fn write_history_request<A>(cx: &StoreContext<'_, A>, from: Place, writer: &mut Writer<'_>) {
     writer.put(HISTORY, &page(cx, false, Some(from), &[]));
 }
 
@@ -56,7 +56,8 @@ fn write_page<A: Address>(
     scratch: &mut Vec<u8>,
 ) {
     let extent_of = |of: &Sequence, changed: Instant, gaps: usize| {
-        let (is_recent, is_live) = (cx.now < changed + RECENT, has_live_owner(cx.table, of));
+        let (is_recent, is_live) =
+            (cx.now < changed + BUSY_WRITER_TIME, has_live_owner(cx.table, of));
         if of.is_shared && has_same_history || is_live && !is_recent {
             Extent::Nothing
         } else if is_live || is_recent && gaps > FEW_GAPS && !has_same_keys {

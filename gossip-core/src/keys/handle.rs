@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, Message, Piece};
-use super::pieces::PIECES;
+use super::pieces::PIECES_PER_REQUEST;
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
@@ -37,7 +37,7 @@ impl ReplicatedKeys {
                     KeyRecord::take(&mut rest).and_then(|_| rest.array())
                 };
                 if !base.is_signed()
-                    || !source.has_forged && self.is_proven_key(base, &record, signature)
+                    || !source.has_forged && self.verify_key_record(base, &record, signature)
                 {
                     self.on_key(base, &record, source, reply);
                 }
@@ -45,7 +45,7 @@ impl ReplicatedKeys {
             Message::Want(want) => on_want(&mut base.cx(), Set::Keys, want, source, reply),
             Message::History(page) => self.on_history(base, &page, source, reply),
             Message::Clock(clock) => {
-                self.on_reading(base, clock.stamp);
+                self.on_clock_reading(base, clock.stamp);
                 if let Some(from) = source.member.filter(|_| source.is_verified) {
                     self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
                 }
@@ -56,17 +56,20 @@ impl ReplicatedKeys {
     }
 
     /// Moves the hybrid clock to the reading of a peer. A newcomer repeats the writes that it made without knowing it.
-    pub(crate) fn on_reading<A: Address>(
+    pub(crate) fn on_clock_reading<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         reading: ClockReading,
     ) {
-        let Some(stamp) = reading.0.filter(|&stamp| !self.is_muted(base, stamp)) else { return };
+        let Some(stamp) = reading.0.filter(|&stamp| !self.is_refused_by_old_peers(base, stamp))
+        else {
+            return;
+        };
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
-        self.store.clock.see(now, stamp);
+        self.store.clock.observe(now, stamp);
         if self.convergence.take_lacks_clock() {
             for slot in 0..self.store.records.slots() as u32 {
-                if let Some(change) = self.store.repeat_write(now, slot, stamp, drift) {
+                if let Some(change) = self.store.restamp_write(now, slot, stamp, drift) {
                     self.on_key_change(base, change, Some(0), None);
                 }
             }
@@ -111,7 +114,7 @@ impl ReplicatedKeys {
         if holder == Holder::Owner(base.local_id()) {
             return self.on_own_key(base, record);
         }
-        if record.writer.is_shared() && self.is_muted(base, record.stamp) {
+        if record.writer.is_shared() && self.is_refused_by_old_peers(base, record.stamp) {
             return self.on_key_refused(base, Refusal::Implausible);
         }
         if let message::Value::Absent(len) = record.value
@@ -128,8 +131,8 @@ impl ReplicatedKeys {
         let is_rumor = record.round != NOT_A_RUMOR;
         let round = is_rumor.then(|| record.round.saturating_add(1));
         match self.store.merge(base.state.now, holder, record) {
-            KeyMerge::Ghost => {
-                let merge = self.answer_ghost(base, holder, record, source, reply);
+            KeyMerge::Zombie => {
+                let merge = self.on_zombie(base, holder, record, source, reply);
                 self.on_key_merge(base, merge, Some(0), source);
             }
             merge => self.on_key_merge(base, merge, round, source),
@@ -143,7 +146,11 @@ impl ReplicatedKeys {
 
     /// Returns whether nodes of minor version 0 refuse a stamp, since it is far ahead of their clocks, and there are
     /// some. To accept it would move the clock of this node, and mute all that it writes in their eyes.
-    fn is_muted<A: Address>(&mut self, base: &mut Membership<A>, stamp: u64) -> bool {
+    fn is_refused_by_old_peers<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        stamp: u64,
+    ) -> bool {
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         let is_ahead = self.store.clock.is_ahead(now, stamp, drift);
         if is_ahead && self.old_peers.0 <= now {
@@ -163,7 +170,7 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
     ) {
         match merge {
-            KeyMerge::Known | KeyMerge::Ghost => base.state.stats.keys.known += 1,
+            KeyMerge::Known | KeyMerge::Zombie => base.state.stats.keys.known += 1,
             KeyMerge::Changed(change) => {
                 base.state.stats.keys.learned += 1;
                 self.on_key_change(base, change, round, source.member);
@@ -181,7 +188,7 @@ impl ReplicatedKeys {
 
     /// Removes a key that somebody brought back. But an owner knows better which keys it has: it may have been
     /// away for so long that this node forgot them. In a signed cluster only the owner can remove its keys, and is asked.
-    fn answer_ghost<A: Address>(
+    fn on_zombie<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         holder: Holder,
@@ -192,25 +199,25 @@ impl ReplicatedKeys {
         let now = base.state.now;
         if let Holder::Owner(id) = holder {
             let is_signed = base.state.table.proofs.is_some();
-            let is_its_word = source.member == Some(id);
+            let is_from_owner = source.member == Some(id);
             let is_proven =
                 source.is_verified || is_signed && base.state.table.is_live_at(&id, source.address);
-            let lives =
+            let is_live =
                 base.state.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
             // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
-            let is_harmless = is_signed && !lives && is_reserved(record.key);
-            if lives && is_its_word && is_proven || is_harmless {
+            let is_harmless = is_signed && !is_live && is_reserved(record.key);
+            if is_live && is_from_owner && is_proven || is_harmless {
                 return self.store.put(now, holder, record);
             }
             if is_signed {
-                if lives && !is_its_word && reply.take_question() {
+                if is_live && !is_from_owner && reply.take_question() {
                     self.ask_owner(base, id, record);
                 }
-                return KeyMerge::Refused(Refusal::Ended);
+                return KeyMerge::Refused(Refusal::Expired);
             }
         }
         base.state.stats.keys.buried += 1;
-        self.store.bury(now, holder, record)
+        self.store.remove_again(now, holder, record)
     }
 
     /// Asks the owner for a key that has ended here. If the owner has removed it, it learns from the record that
@@ -242,11 +249,11 @@ impl ReplicatedKeys {
             }
             KeyMerge::Refused(refusal) => {
                 self.on_key_refused(base, refusal);
-                if refusal != Refusal::Ended && base.begin_generation() {
+                if refusal != Refusal::Expired && base.begin_generation() {
                     base.state.stats.keys.renewed += 1;
                 }
             }
-            KeyMerge::Known | KeyMerge::Ghost | KeyMerge::NeedsValue { .. } => {
+            KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {
                 base.state.stats.keys.known += 1;
             }
         }
@@ -280,7 +287,7 @@ impl ReplicatedKeys {
             }
             Refusal::Quota => stats.over_quota += 1,
             Refusal::Implausible => stats.implausible += 1,
-            Refusal::Ended => stats.ended += 1,
+            Refusal::Expired => stats.ended += 1,
         }
     }
 
@@ -294,13 +301,13 @@ impl ReplicatedKeys {
         from: Option<NodeId>,
     ) {
         let KeyChange { slot, was_shown, is_same, evicted } = change;
-        self.keep_signature(base, slot);
+        self.store_signature(base, slot);
         self.on_keys_changed(base);
         if let Some(round) = round {
             self.replication.rumors.spread(&mut base.cx(), &self.store, slot, round, from);
         }
         let is_shown = self.store.records.slot(slot).is_shown();
-        let (owner, key) = self.store.name(slot);
+        let (owner, key) = self.store.key_name(slot);
         if is_shown && !is_same {
             base.emit(Event::Key(KeyEvent::Changed { owner, key }));
         } else if was_shown && !is_shown {
@@ -328,7 +335,11 @@ impl ReplicatedKeys {
 
     /// Takes the keys of a member that is back after its end as they come: this node forgot them, and has seen their
     /// versions. The member removes those that it has no more.
-    pub(crate) fn trust_owner<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
+    pub(crate) fn forget_owner_history<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        id: &NodeId,
+    ) {
         let Some(slot) = base.state.table.get(id) else { return };
         let generation_tag = base.state.table.target_tag(id, slot.member.incarnation());
         let owner = KeyWriter::Owner { short: slot.short, generation_tag };
@@ -353,7 +364,7 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
     ) {
         if let Some(to) = source.member.filter(|_| source.is_verified) {
-            base.cx().send(to, KeysDraft::Pieces { next: want, left: PIECES });
+            base.cx().send(to, KeysDraft::Pieces { next: want, left: PIECES_PER_REQUEST });
         }
     }
 
@@ -370,7 +381,7 @@ impl ReplicatedKeys {
         let Some(value) = value else { return };
         let record = KeyRecord { value: message::Value::Whole(&value), ..piece.record };
         let signature = || -> Option<Signature> { Reader(piece.signature).array() };
-        if base.state.table.proofs.is_none() || self.is_proven_key(base, &record, signature) {
+        if base.state.table.proofs.is_none() || self.verify_key_record(base, &record, signature) {
             self.on_key(base, &record, source, reply);
         }
     }

@@ -20,19 +20,19 @@ impl ReplicatedKeys {
     ) {
         if base.state.table.is_outside(&seed, Group::Keys) {
             self.rejoin_at.get_or_insert(base.state.now);
-            return self.seek_seed(base);
+            return self.request_welcome(base);
         }
         self.rejoin_at = None;
         self.replication.reconciler.catch_up_if_different();
-        self.on_reading(base, stamp);
+        self.on_clock_reading(base, stamp);
         self.convergence.fall_behind(&StoreContext::new(base, &self.store), stamp.0.map(|_| seed));
     }
 
     /// Asks a member with keys for a welcome, if that is due.
-    pub(super) fn seek_seed<A: Address>(&mut self, base: &mut Membership<A>) {
+    pub(super) fn request_welcome<A: Address>(&mut self, base: &mut Membership<A>) {
         let State { now, ref config, ref table, .. } = base.state;
         if self.rejoin_at.is_some_and(|at| at <= now)
-            && let Some(peer) = self.convergence.draw_peer(table)
+            && let Some(peer) = self.convergence.sample_peer(table)
         {
             self.rejoin_at = Some(now + config.detector.probe_timeout);
             base.rejoin(peer);

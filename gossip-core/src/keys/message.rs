@@ -15,7 +15,7 @@ const SHARED: u8 = 1;
 const DELETED: u8 = 2;
 const TTL: u8 = 4;
 const WITHOUT_VALUE: u8 = 8;
-const LONG: u8 = 16;
+const LONG_TTL: u8 = 16;
 const COUNTED: u8 = 32;
 
 /// A message about keys.
@@ -196,14 +196,14 @@ impl<'a> KeyRecord<'a> {
             Value::Whole(reader.slice(len as usize)?)
         };
         let deleted = has(DELETED);
-        let is_plain = !deleted || ttl.is_none() && value == Value::Whole(&[]);
-        let more = if has(LONG) && ttl == Some(u32::MAX) {
+        let is_valid = !deleted || ttl.is_none() && value == Value::Whole(&[]);
+        let more = if has(LONG_TTL) && ttl == Some(u32::MAX) {
             u64::from_le_bytes(*reader.0.last_chunk()?)
         } else {
             0
         };
         let more = More(more);
-        is_plain.then_some(Self { round, age, writer, stamp, deleted, ttl, more, key, value })
+        is_valid.then_some(Self { round, age, writer, stamp, deleted, ttl, more, key, value })
     }
 
     /// Returns the fields that the owner signs with the value.
@@ -223,7 +223,7 @@ impl<'a> KeyRecord<'a> {
             | flag(self.writer.counts(), COUNTED)
             | flag(self.deleted, DELETED)
             | flag(self.ttl.is_some(), TTL)
-            | flag(self.more != More(0), LONG)
+            | flag(self.more != More(0), LONG_TTL)
             | flag(matches!(self.value, Value::Absent(_)), WITHOUT_VALUE)
     }
 }

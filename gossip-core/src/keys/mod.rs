@@ -24,7 +24,7 @@ pub(crate) mod transfer;
 
 use context::StoreContext;
 use convergence::Convergence;
-use drift::Clocks;
+use drift::PeerClocks;
 use message::Message;
 use pieces::Pieces;
 use store::{OwnWriter, Store};
@@ -58,7 +58,7 @@ pub(crate) struct ReplicatedKeys {
     convergence: Dormant<Convergence>,
     pieces: Dormant<Pieces>,
     transfer: Transfer,
-    clocks: Clocks,
+    clocks: PeerClocks,
     survey: Survey,
     /// When to ask a member with keys for a welcome, if the last seed had none.
     rejoin_at: Option<Instant>,
@@ -84,7 +84,7 @@ impl ReplicatedKeys {
             convergence: Dormant::new(Convergence::new(now, entropy)),
             pieces: Dormant::new(Pieces::new(now)),
             transfer: Transfer::new(now),
-            clocks: Clocks::new(now, config.keys.max_clock_drift),
+            clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
             rejoin_at: None,
             old_peers: (now, false),
@@ -104,14 +104,14 @@ impl ReplicatedKeys {
     ) {
         let has_keys = base.state.table.is_live_in(&id, Group::Keys);
         if has_keys {
-            self.seek_seed(base);
+            self.request_welcome(base);
         }
         if change.before == Some(Status::Dead) && has_keys {
             self.convergence.fall_behind(&StoreContext::new(base, &self.store), None);
         }
         self.void_keys(base, id);
         if change.before.is_none() && change.after.is_live() {
-            self.trust_owner(base, &id);
+            self.forget_owner_history(base, &id);
         }
     }
 }
@@ -159,7 +159,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::Probed { id } => self.check_zone(base, id),
             Notice::Digest { from, digest } if !base.state.table.is_outside(&from, Group::Keys) => {
                 self.replication.on_digest(&mut base.cx(), &self.store, from, digest);
-                self.on_keys_contact(base, from, digest);
+                self.on_peer_digest(base, from, digest);
             }
             Notice::Exchange { with, prefer_request } => {
                 self.begin_exchange(base, with, prefer_request);
@@ -171,7 +171,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             }
             Notice::RequestFailed { request } => self.on_request_failed(base, request),
             Notice::Joined { seed, stamp } => self.on_joined(base, seed, stamp),
-            Notice::NewGeneration if self.store.renew(base.state.table.local_tag()) => {
+            Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
             }
@@ -203,9 +203,9 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             self.pieces.on_timeout(&mut base.cx());
         }
         if is_round_due {
-            self.converge(base);
+            self.on_round_due(base);
         }
-        self.seek_seed(base);
+        self.request_welcome(base);
         self.survey_zones(base);
     }
 
@@ -248,7 +248,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         }
         let cx = &StoreContext::new(base, &self.store);
         if is_ping {
-            self.clocks.tell(cx, writer);
+            self.clocks.write_clock_if_due(cx, writer);
         }
         self.clocks.write_for_newcomer(cx, to, writer);
     }

@@ -17,16 +17,16 @@ use crate::wire::keys::PieceWant;
 use crate::{Address, Instant, NodeId};
 
 /// Number of pieces that a node sends for one request.
-pub(super) const PIECES: u8 = 16;
+pub(super) const PIECES_PER_REQUEST: u8 = 16;
 
 /// Number of requests without an answer after which a node gives a value up. Repair finds it again.
-const MAX_SILENCES: u8 = 5;
+const MAX_TIMEOUTS: u8 = 5;
 
 /// Number of values that may wait for their turn.
 const MAX_WANTED: usize = 64;
 
 /// Time for which a node fetches large values in pieces after a request for one has failed.
-const DOUBT: Duration = Duration::from_secs(60);
+const FALLBACK_TIME: Duration = Duration::from_secs(60);
 
 /// A writer, and the stamp of the version.
 type Version = (KeyWriter, u64);
@@ -44,11 +44,11 @@ pub(crate) struct Pieces {
     expected: u8,
     /// Whether it has asked again for a lost one that has not come since.
     has_gap: bool,
-    silences: u8,
+    timeouts: u8,
     /// When the node asks again.
     due: Instant,
     /// Until when requests are in doubt.
-    doubted: Instant,
+    fallback_until: Instant,
 }
 
 impl Pieces {
@@ -59,15 +59,15 @@ impl Pieces {
             value: Vec::new(),
             expected: 0,
             has_gap: false,
-            silences: 0,
+            timeouts: 0,
             due: now,
-            doubted: now,
+            fallback_until: now,
         }
     }
 
     /// Returns whether a request for a large value has failed lately.
-    pub(crate) fn doubts_requests(&self, now: Instant) -> bool {
-        now < self.doubted
+    pub(crate) fn requests_fail(&self, now: Instant) -> bool {
+        now < self.fallback_until
     }
 
     /// Adds a piece. Returns whether to ask for more at once: after the last one that was requested, or the first
@@ -79,7 +79,7 @@ impl Pieces {
             return first > len && !core::mem::replace(&mut self.has_gap, true);
         }
         self.value.extend_from_slice(bytes);
-        (self.has_gap, self.silences, self.due) = (false, 0, due);
+        (self.has_gap, self.timeouts, self.due) = (false, 0, due);
         self.expected = self.expected.saturating_sub(1);
         self.expected == 0
     }
@@ -96,7 +96,7 @@ impl Pieces {
         from: NodeId,
         key: ShortId,
     ) {
-        self.doubted = cx.now + DOUBT;
+        self.fallback_until = cx.now + FALLBACK_TIME;
         self.fetch(cx, from, key);
     }
 
@@ -110,14 +110,14 @@ impl Pieces {
         if wanted.len() < MAX_WANTED && wanted.iter().all(|(_, wanted)| *wanted != key) {
             wanted.push_back((from, key));
             if wanted.len() == 1 {
-                self.want(cx);
+                self.request_pieces(cx);
             }
         }
     }
 
-    fn want<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    fn request_pieces<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let Some(&(from, of)) = self.wanted.front() else { return };
-        self.expected = PIECES;
+        self.expected = PIECES_PER_REQUEST;
         self.due = cx.now + cx.config.detector.probe_timeout;
         cx.send(from, KeysDraft::WantPieces(PieceWant { of, first: self.value.len() as u32 }));
     }
@@ -139,44 +139,44 @@ impl Pieces {
         let version = (record.writer, record.stamp);
         if self.is_replaced_by(version) {
             // A value that changes all the time lets others pass.
-            self.turn();
-            self.want(cx);
+            self.rotate_queue();
+            self.request_pieces(cx);
             return None;
         }
         let due = cx.now + cx.config.detector.probe_timeout;
-        let asks = self.add(due, version, at.first, bytes);
+        let needs_request = self.add(due, version, at.first, bytes);
         let is_whole = self.value.len() == record.value.len();
         let value = is_whole.then(|| core::mem::take(&mut self.value));
         if is_whole {
-            self.end();
+            self.finish_value();
         }
-        if asks || is_whole {
-            self.want(cx);
+        if needs_request || is_whole {
+            self.request_pieces(cx);
         }
         value
     }
 
     /// Turns to the next value. The first one begins anew after all others.
-    fn turn(&mut self) {
+    fn rotate_queue(&mut self) {
         self.wanted.rotate_left(1);
         self.version = None;
         self.value = Vec::new();
-        (self.has_gap, self.silences) = (false, 0);
+        (self.has_gap, self.timeouts) = (false, 0);
     }
 
     /// Drops the value that is coming, and turns to the next one.
-    fn end(&mut self) {
-        self.turn();
+    fn finish_value(&mut self) {
+        self.rotate_queue();
         self.wanted.pop_back();
     }
 
     /// Asks again for what has not come.
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.silences += 1;
-        if self.silences > MAX_SILENCES {
-            self.end();
+        self.timeouts += 1;
+        if self.timeouts > MAX_TIMEOUTS {
+            self.finish_value();
         }
-        self.want(cx);
+        self.request_pieces(cx);
     }
 }
 

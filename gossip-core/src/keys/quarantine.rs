@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 use super::ReplicatedKeys;
 use super::store::quarantine::Quarantine;
 use super::store::reserved::RESTORED;
-use super::store::{Holder, Saved, Scope, saved};
+use super::store::{Holder, Saved, Scope, read_saved};
 use crate::membership::Membership;
 use crate::{Address, Event, KeyEvent, Member, NodeId};
 
 /// Number of contacts with equal keys before the decision. The first peers may be catching up themselves. The contacts
 /// need not come in a row, which busy writers would prevent.
-const AGREEMENTS: u8 = 8;
+const MIN_AGREEMENTS: u8 = 8;
 
 /// Minimum time between two contacts that count, because a join causes a burst of them.
-const SPACING: Duration = Duration::from_millis(500);
+const AGREEMENT_SPACING: Duration = Duration::from_millis(500);
 
 /// The value of [`RESTORED`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ impl ReplicatedKeys {
         bytes: &[u8],
         written_at: u64,
     ) -> bool {
-        let keys = saved(bytes).map(|entry| match entry {
+        let keys = read_saved(bytes).map(|entry| match entry {
             Some(Saved::Key(record)) => Some(record),
             _ => None,
         });
@@ -64,10 +64,10 @@ impl ReplicatedKeys {
         let Some(quarantine) = &mut self.store.quarantine else { return };
         if base.state.now >= quarantine.next_count {
             quarantine.agreements = quarantine.agreements.saturating_add(1);
-            quarantine.next_count = base.state.now + SPACING;
+            quarantine.next_count = base.state.now + AGREEMENT_SPACING;
         }
         let Quarantine { written_at, has_common_key, agreements, .. } = *quarantine;
-        if agreements < AGREEMENTS {
+        if agreements < MIN_AGREEMENTS {
             return;
         }
         // The live member with the latest file decides first. Its announcement can overtake its keys, so only its own
@@ -75,7 +75,7 @@ impl ReplicatedKeys {
         let live = self.restored_members(base).filter(|(member, _)| member.status().is_live());
         let latest = live.max_by_key(|(_, restored)| restored.written_at);
         if let Some((member, restored)) = latest
-            && self.store.is_later(restored.written_at, written_at)
+            && self.store.is_beyond_grace(restored.written_at, written_at)
             && !(restored.is_released && member.id == with)
         {
             let member = member.id;
@@ -89,7 +89,8 @@ impl ReplicatedKeys {
         let store = &mut self.store;
         store.quarantine = None;
         let slots = store.quarantined_slots();
-        let is_outlived = ran_until.is_none_or(|ran_until| store.is_later(ran_until, written_at));
+        let is_outlived =
+            ran_until.is_none_or(|ran_until| store.is_beyond_grace(ran_until, written_at));
         if is_outlived && (has_common_key || slots.is_empty()) {
             self.drop_keys(base, &slots);
             self.announce_restored(base, None);
@@ -105,7 +106,7 @@ impl ReplicatedKeys {
         base: &'a Membership<A>,
     ) -> impl Iterator<Item = (&'a Member<A>, Restored)> {
         base.state.table.members().filter_map(|member| {
-            let value = self.store.hidden(Holder::Owner(member.id), RESTORED)?;
+            let value = self.store.value_of(Holder::Owner(member.id), RESTORED)?;
             Some((member, postcard::from_bytes(value).ok()?))
         })
     }

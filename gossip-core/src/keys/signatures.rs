@@ -12,7 +12,7 @@ use crate::{Address, Scope};
 impl ReplicatedKeys {
     /// Returns whether the record of a key is known, or signed by its owner. Others need no signature: shared
     /// keys, keys of unknown owners, and records without a value, which the node requests.
-    pub(crate) fn is_proven_key<A: Address>(
+    pub(crate) fn verify_key_record<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         record: &KeyRecord<'_>,
@@ -29,7 +29,7 @@ impl ReplicatedKeys {
     }
 
     /// Signs a key that this node owns, or keeps the signature of another owner.
-    pub(crate) fn keep_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
+    pub(crate) fn store_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
         let Some(proofs) = &base.state.table.proofs else { return };
         let store = &mut self.store;
         let own = store.holder(Scope::Own);
@@ -50,7 +50,7 @@ impl ReplicatedKeys {
         for slot in 0..self.store.records.slots() as u32 {
             let store = &self.store;
             if store.records.get(slot).is_some_and(|held| store.owner(held) == own) {
-                self.keep_signature(base, slot);
+                self.store_signature(base, slot);
             }
         }
     }

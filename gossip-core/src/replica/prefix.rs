@@ -25,7 +25,7 @@ impl Prefix {
     /// Returns the first `digits` digits of `first`, at most all of them.
     pub(crate) fn new(first: u32, digits: u8) -> Self {
         let digits = digits.min(DIGITS);
-        Self { first: first & !below(digits), digits }
+        Self { first: first & !suffix_mask(digits), digits }
     }
 
     /// Returns the prefix of one short id.
@@ -47,7 +47,7 @@ impl Prefix {
 
     /// Returns the first and the last short id with this prefix.
     pub(crate) fn range(self) -> (ShortId, ShortId) {
-        (ShortId(self.first), ShortId(self.first | below(self.digits)))
+        (ShortId(self.first), ShortId(self.first | suffix_mask(self.digits)))
     }
 
     pub(crate) fn digits(self) -> u8 {
@@ -74,7 +74,7 @@ pub(super) fn digit(short: ShortId, digits: u8) -> usize {
 }
 
 /// Returns the bits of a short id after its first `digits` digits.
-fn below(digits: u8) -> u32 {
+fn suffix_mask(digits: u8) -> u32 {
     u32::MAX.checked_shr(4 * u32::from(digits)).unwrap_or(0)
 }
 

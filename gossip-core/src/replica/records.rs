@@ -115,9 +115,9 @@ impl<E: Entry> Records<E> {
         self.slots[slot as usize].as_mut().expect("indexed slots are taken")
     }
 
-    /// Returns the slot of the record with this short id that `is_it` accepts.
-    pub(crate) fn find(&self, short: ShortId, is_it: impl Fn(&E) -> bool) -> Option<u32> {
-        self.trie.find(short).find(|&slot| is_it(self.slot(slot)))
+    /// Returns the slot of the record with this short id that `is_match` accepts.
+    pub(crate) fn find(&self, short: ShortId, is_match: impl Fn(&E) -> bool) -> Option<u32> {
+        self.trie.find(short).find(|&slot| is_match(self.slot(slot)))
     }
 
     /// Returns the number of records with this short id, expired ones included.

@@ -143,13 +143,13 @@ impl Trie {
     }
 
     /// Returns the leaf of a short id, and changes number and sum of all nodes above it.
-    fn leaf_mut(&mut self, short: ShortId, more: usize, difference: u64) -> &mut Leaf {
+    fn leaf_mut(&mut self, short: ShortId, len_difference: usize, difference: u64) -> &mut Leaf {
         let (mut node, mut digits) = (&mut self.root, 0);
         loop {
             match node {
                 Node::Leaf(leaf) => return leaf,
                 Node::Inner(inner) => {
-                    inner.len = inner.len.wrapping_add(more);
+                    inner.len = inner.len.wrapping_add(len_difference);
                     inner.total = inner.total.wrapping_add(difference);
                     node = &mut inner.children[digit(short, digits)];
                 }
@@ -158,11 +158,11 @@ impl Trie {
         }
     }
 
-    /// Returns the first node above a short id that `is_it` accepts, or its leaf, with the number of digits
+    /// Returns the first node above a short id that `is_match` accepts, or its leaf, with the number of digits
     /// of its prefix.
-    fn node_mut(&mut self, short: ShortId, is_it: impl Fn(&Node) -> bool) -> (&mut Node, u8) {
+    fn node_mut(&mut self, short: ShortId, is_match: impl Fn(&Node) -> bool) -> (&mut Node, u8) {
         let (mut node, mut digits) = (&mut self.root, 0);
-        while !is_it(node)
+        while !is_match(node)
             && let Node::Inner(inner) = node
         {
             node = &mut inner.children[digit(short, digits)];

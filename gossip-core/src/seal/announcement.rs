@@ -28,7 +28,7 @@ impl<'a> Announcement<'a> {
     }
 
     /// Returns whether the member may have to know what others accept: it has several keys, or reads plain datagrams.
-    pub(crate) fn has_choice(self) -> bool {
+    pub(crate) fn needs_negotiation(self) -> bool {
         self.0.first() != Some(&(SealMode::Require as u8))
             || self.0.len() > 1 + size_of::<SealKeyId>()
     }
@@ -42,13 +42,17 @@ impl<'a> Announcement<'a> {
 impl Seal {
     /// Returns the key that silent members accept: the one that this node holds alone, or did before a rotation.
     /// Otherwise they could not have been members.
-    pub(crate) fn key_of_the_silent(&self) -> Option<SealKeyId> {
-        if self.has_choice() { self.rotation.common } else { Some(self.keys.first()?.key.id()) }
+    pub(crate) fn implicit_key(&self) -> Option<SealKeyId> {
+        if self.needs_negotiation() {
+            self.rotation.implicit_key
+        } else {
+            Some(self.secrets.first()?.key.id())
+        }
     }
 
     /// Returns what this node announces.
     pub(crate) fn announcement(&self) -> impl Iterator<Item = u8> {
-        let ids = self.keys.iter().flat_map(|held| held.key.id().0);
+        let ids = self.secrets.iter().flat_map(|entry| entry.key.id().0);
         [self.mode as u8].into_iter().chain(ids)
     }
 }

@@ -33,17 +33,19 @@ impl Cipher {
     pub(super) fn seal(
         &self,
         nonce: &[u8; NONCE],
-        around: &[u8],
+        associated_data: &[u8],
         text: &mut [u8],
     ) -> [u8; SEAL_TAG] {
         let tag = match self {
             Self::XChaCha(cipher) => {
-                cipher.encrypt_inout_detached(nonce.into(), around, text.into())
+                cipher.encrypt_inout_detached(nonce.into(), associated_data, text.into())
             }
             #[cfg(feature = "seal-aes")]
-            Self::Aes(cipher) => {
-                cipher.encrypt_inout_detached(short(nonce).into(), around, text.into())
-            }
+            Self::Aes(cipher) => cipher.encrypt_inout_detached(
+                short_nonce(nonce).into(),
+                associated_data,
+                text.into(),
+            ),
         };
         // Only texts of gigabytes are refused.
         tag.map_or([0; SEAL_TAG], Into::into)
@@ -53,18 +55,24 @@ impl Cipher {
     pub(super) fn open(
         &self,
         nonce: &[u8; NONCE],
-        around: &[u8],
+        associated_data: &[u8],
         text: &mut [u8],
         tag: &[u8; SEAL_TAG],
     ) -> bool {
         let opened = match self {
-            Self::XChaCha(cipher) => {
-                cipher.decrypt_inout_detached(nonce.into(), around, text.into(), tag.into())
-            }
+            Self::XChaCha(cipher) => cipher.decrypt_inout_detached(
+                nonce.into(),
+                associated_data,
+                text.into(),
+                tag.into(),
+            ),
             #[cfg(feature = "seal-aes")]
-            Self::Aes(cipher) => {
-                cipher.decrypt_inout_detached(short(nonce).into(), around, text.into(), tag.into())
-            }
+            Self::Aes(cipher) => cipher.decrypt_inout_detached(
+                short_nonce(nonce).into(),
+                associated_data,
+                text.into(),
+                tag.into(),
+            ),
         };
         opened.is_ok()
     }
@@ -72,7 +80,7 @@ impl Cipher {
 
 /// Returns the part of a nonce that AES-256-GCM-SIV takes. The whole nonce is authenticated besides.
 #[cfg(feature = "seal-aes")]
-fn short(nonce: &[u8; NONCE]) -> &[u8; 12] {
+fn short_nonce(nonce: &[u8; NONCE]) -> &[u8; 12] {
     nonce.last_chunk().expect("it has 24 bytes")
 }
 

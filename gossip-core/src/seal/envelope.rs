@@ -97,8 +97,10 @@ impl<A: Address> Envelopes<A> for Seal {
         };
         let receiver = Receiver {
             member: slot.map(generation_tag),
-            place: slot.map_or(0, |slot| place(table, &slot.member, address)),
-            announced: to.filter(|_| self.has_choice()).and_then(|id| Announcement::of(table, &id)),
+            place: slot.map_or(0, |slot| session_selector(table, &slot.member, address)),
+            announced: to
+                .filter(|_| self.needs_negotiation())
+                .and_then(|id| Announcement::of(table, &id)),
             answered,
             is_manual: slot
                 .is_some_and(|slot| !slot.member.has_keys() || !table.local().member.has_keys()),
@@ -123,7 +125,7 @@ impl<A: Address> Envelopes<A> for Seal {
 /// A member has two. The private one is for the address that it claims, and for the one from which it has answered
 /// behind a NAT. All other addresses share the second: anybody can replay or redirect a query from there, and a session
 /// for each would flush the member's replay windows.
-fn place<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
+fn session_selector<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
     let (hash, claimed) = (table.address_hash(address), &member.claim.address);
     if address == claimed {
         hash

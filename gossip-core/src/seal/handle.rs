@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::key::SealKey;
 use super::message::{KeyShare, Message};
 use super::ring::{SealError, SealMode};
-use super::{Announcement, Held, Seal};
+use super::{Announcement, KeyringEntry, Seal};
 use crate::events::seal::SealEvent;
 use crate::id::SealKeyId;
 use crate::member::{Annotation, Slot};
@@ -35,11 +35,11 @@ pub struct SealKeyStatus {
 
 impl Seal {
     pub(crate) fn key_statuses<A: Address>(&self, base: &Membership<A>) -> Vec<SealKeyStatus> {
-        let status = |(index, held): (usize, &Held)| SealKeyStatus {
-            key: held.key.clone(),
+        let status = |(index, entry): (usize, &KeyringEntry)| SealKeyStatus {
+            key: entry.key.clone(),
             is_primary: index == 0,
-            last_used: held.last_used,
-            missing: self.lacking(base, held.key.id()).map(Member::id).collect(),
+            last_used: entry.last_used,
+            missing: self.members_lacking(base, entry.key.id()).map(Member::id).collect(),
         };
         self.keys().iter().enumerate().map(status).collect()
     }
@@ -55,10 +55,10 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_known = self.keys().iter().any(|held| held.key.id() == id);
+        let is_known = self.keys().iter().any(|entry| entry.key.id() == id);
         if is_known
             && !force
-            && let Some((members, first)) = count(self.lacking(base, id))
+            && let Some((members, first)) = count_members(self.members_lacking(base, id))
         {
             return Err(SealError::NotAccepted { members, first });
         }
@@ -71,11 +71,12 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_spare = self.keys().iter().skip(1).any(|held| held.key.id() == id);
+        let is_spare = self.keys().iter().skip(1).any(|entry| entry.key.id() == id);
         if is_spare
             && !force
-            && let Some((members, first)) =
-                count(live_peers(base).filter(|member| !self.shares_key(base, member, Some(id))))
+            && let Some((members, first)) = count_members(
+                live_peers(base).filter(|member| !self.shares_key(base, member, Some(id))),
+            )
         {
             return Err(SealError::LastCommonKey { members, first });
         }
@@ -96,7 +97,7 @@ impl Seal {
         if mode == SealMode::Require
             && self.effective_mode() < mode
             && !force
-            && let Some((members, first)) = count(live_peers(base).filter(plain))
+            && let Some((members, first)) = count_members(live_peers(base).filter(plain))
         {
             return Err(SealError::NotSealing { members, first });
         }
@@ -107,7 +108,7 @@ impl Seal {
     pub(crate) fn on_keyring_changed<A: Address>(&mut self, base: &mut Membership<A>) {
         base.state.transport.overhead =
             if self.effective_mode() == SealMode::Plain { 0 } else { SEAL - CHECK };
-        self.rotation.announces |= !self.is_off() && self.has_choice();
+        self.rotation.announces |= !self.is_off() && self.needs_negotiation();
         if self.rotation.announces && base.state.table.local().member.has_keys() {
             base.cx().push(Effect::Annotate {
                 annotation: Annotation::Keyring,
@@ -126,7 +127,7 @@ impl Seal {
             return;
         }
         let is_old = |slot: &Slot<A>| !slot.member.claim.supports_implicit_keyring();
-        if Announcement::of(&base.state.table, member).is_some_and(Announcement::has_choice)
+        if Announcement::of(&base.state.table, member).is_some_and(Announcement::needs_negotiation)
             || base.state.table.get(member).is_some_and(is_old)
         {
             self.rotation.announces = true;
@@ -143,7 +144,7 @@ impl Seal {
     ) -> bool {
         match Announcement::of(&base.state.table, &member.id()) {
             Some(announced) => announced.accepts(key),
-            None => self.key_of_the_silent() == Some(key),
+            None => self.implicit_key() == Some(key),
         }
     }
 
@@ -154,12 +155,12 @@ impl Seal {
         member: &Member<A>,
         besides: Option<SealKeyId>,
     ) -> bool {
-        let mut others = self.keys().iter().map(|held| held.key.id());
+        let mut others = self.keys().iter().map(|entry| entry.key.id());
         others.any(|id| Some(id) != besides && self.accepts(base, member, id))
     }
 
     /// Returns the live members that may lack a key.
-    fn lacking<'a, A: Address>(
+    fn members_lacking<'a, A: Address>(
         &'a self,
         base: &'a Membership<A>,
         key: SealKeyId,
@@ -168,17 +169,17 @@ impl Seal {
     }
 
     /// Adds the keys to pass on that the receiver has not announced, if the datagram is sealed.
-    pub(crate) fn pass_keys_on<A: Address>(
+    pub(crate) fn write_key_shares<A: Address>(
         &self,
         base: &Membership<A>,
         writer: &mut Writer<'_>,
         receiver: Option<NodeId>,
     ) {
-        if !writer.is_sealed() || self.shared().next().is_none() {
+        if !writer.is_sealed() || self.keys_to_share().next().is_none() {
             return;
         }
         let announced = receiver.and_then(|id| Announcement::of(&base.state.table, &id));
-        for key in self.shared() {
+        for key in self.keys_to_share() {
             if announced.is_some_and(|announced| !announced.accepts(key.id())) {
                 writer.put(KEY_SHARE, &KeyShare::of(key));
             }
@@ -198,7 +199,7 @@ impl Seal {
             return;
         };
         let id = key.id();
-        if self.wants(id) && self.add(key).is_ok() {
+        if self.would_learn(id) && self.add(key).is_ok() {
             base.emit(Event::Seal(SealEvent::KeyLearned { id }));
             self.on_keyring_changed(base);
         }
@@ -219,15 +220,15 @@ impl Seal {
         }
         let has_announced =
             |member: &Member<A>| Announcement::of(&base.state.table, &member.id()).is_some();
-        if self.rotation.common.is_some()
-            && (!self.has_choice() || live_peers(base).all(has_announced))
+        if self.rotation.implicit_key.is_some()
+            && (!self.needs_negotiation() || live_peers(base).all(has_announced))
         {
-            self.rotation.common = None;
+            self.rotation.implicit_key = None;
         }
         if !self.is_automatic || base.state.table.live().len() == 0 {
             return;
         }
-        let accepted = self.newest().filter(|id| self.lacking(base, *id).next().is_none());
+        let accepted = self.newest().filter(|id| self.members_lacking(base, *id).next().is_none());
         if let Some(id) = self.rotation.confirm(accepted)
             && self.promote(id).is_ok()
         {
@@ -238,7 +239,9 @@ impl Seal {
 }
 
 /// Returns the number of members and the id of the first, if there are any.
-fn count<'a, A: 'a>(mut members: impl Iterator<Item = &'a Member<A>>) -> Option<(usize, NodeId)> {
+fn count_members<'a, A: 'a>(
+    mut members: impl Iterator<Item = &'a Member<A>>,
+) -> Option<(usize, NodeId)> {
     let first = members.next()?.id();
     Some((1 + members.count(), first))
 }
@@ -282,6 +285,6 @@ impl<A: Address> Protocol<A> for Seal {
         _: bool,
         writer: &mut Writer<'_>,
     ) {
-        self.pass_keys_on(base, writer, to);
+        self.write_key_shares(base, writer, to);
     }
 }

@@ -47,10 +47,10 @@ const HEAD: usize = ENVELOPE + SEAL_MARKS;
 const MAX_REMOVED: usize = 32;
 
 /// Words of the window of datagrams: at least 960 of a sender, to whatever members, may overtake another.
-const DATAGRAMS: usize = 16;
+const DATAGRAM_WINDOW_WORDS: usize = 16;
 
 /// Words of the window of requests: a large one may take seconds.
-const REQUESTS: usize = 64;
+const REQUEST_WINDOW_WORDS: usize = 64;
 
 /// Number of sessions with a window for their requests.
 const MAX_REQUESTERS: usize = 1_024;
@@ -78,14 +78,14 @@ pub(crate) struct Receiver<'a> {
 
 /// A key in use.
 #[derive(Clone, Debug)]
-pub(crate) struct Held {
+pub(crate) struct KeyringEntry {
     pub(crate) key: SealKey,
     cipher: Cipher,
     /// When bytes sealed with it last came.
     pub(crate) last_used: Option<Instant>,
 }
 
-impl Held {
+impl KeyringEntry {
     fn new(key: SealKey) -> Self {
         Self { cipher: Cipher::new(&key), key, last_used: None }
     }
@@ -95,7 +95,7 @@ impl Held {
 #[derive(Clone, Debug)]
 pub(crate) struct Seal {
     /// The primary key is the first one. An open cluster has no key.
-    keys: Vec<Held>,
+    secrets: Vec<KeyringEntry>,
     mode: SealMode,
     pub(crate) is_automatic: bool,
     rotation: Rotation,
@@ -105,10 +105,10 @@ pub(crate) struct Seal {
     newest: Option<SealKeyId>,
     removed: VecDeque<SealKeyId>,
     session: Session,
-    pub(crate) datagrams: Windows<DATAGRAMS>,
-    requests: Windows<REQUESTS>,
+    pub(crate) datagrams: Windows<DATAGRAM_WINDOW_WORDS>,
+    requests: Windows<REQUEST_WINDOW_WORDS>,
     /// The key with which each member last sealed, noted as long as there is a choice.
-    heard: HashMap<ShortId, SealKeyId, HashKey>,
+    peer_keys: HashMap<ShortId, SealKeyId, HashKey>,
     max_members: usize,
     rng: Rng,
 }
@@ -123,9 +123,9 @@ impl Seal {
         secret: HashKey,
         max_members: usize,
     ) -> Self {
-        let max_closed = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS;
+        let max_evicted = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS;
         Self {
-            keys: ring.keys.into_iter().map(Held::new).collect(),
+            secrets: ring.keys.into_iter().map(KeyringEntry::new).collect(),
             mode: ring.mode,
             is_automatic: ring.is_automatic,
             rotation: Rotation::default(),
@@ -133,9 +133,9 @@ impl Seal {
             newest: None,
             removed: VecDeque::new(),
             session: Session::new(entropy, process),
-            datagrams: Windows::new(max_members, max_closed, secret),
-            requests: Windows::new(max_members.min(MAX_REQUESTERS), max_closed, secret),
-            heard: HashMap::with_hasher(secret),
+            datagrams: Windows::new(max_members, max_evicted, secret),
+            requests: Windows::new(max_members.min(MAX_REQUESTERS), max_evicted, secret),
+            peer_keys: HashMap::with_hasher(secret),
             max_members,
             rng: Rng::new(entropy, "seal"),
         }
@@ -143,7 +143,7 @@ impl Seal {
 
     /// Returns whether this node has no key.
     pub(crate) fn is_off(&self) -> bool {
-        self.keys.is_empty()
+        self.secrets.is_empty()
     }
 
     pub(crate) fn mode(&self) -> SealMode {
@@ -151,8 +151,8 @@ impl Seal {
     }
 
     /// Returns the keys, the primary one first.
-    pub(crate) fn keys(&self) -> &[Held] {
-        &self.keys
+    pub(crate) fn keys(&self) -> &[KeyringEntry] {
+        &self.secrets
     }
 
     /// Returns the key that was added last and has never been the primary one.
@@ -166,7 +166,7 @@ impl Seal {
     }
 
     fn position(&self, id: SealKeyId) -> Option<usize> {
-        self.keys.iter().position(|held| held.key.id() == id)
+        self.secrets.iter().position(|entry| entry.key.id() == id)
     }
 
     /// Draws new nonces, after the memory of this process was copied or restored.
@@ -179,15 +179,15 @@ impl Seal {
         match self.mode {
             _ if self.is_off() => false,
             SealMode::Plain => false,
-            SealMode::Prefer => self.heard.contains_key(&sender),
+            SealMode::Prefer => self.peer_keys.contains_key(&sender),
             SealMode::Require => true,
         }
     }
 
     /// Returns why a member without keys refuses sealed bytes.
     pub(crate) fn refusal_without_keys(bytes: &[u8], cluster: [u8; 4]) -> Reject {
-        match bytes.first_chunk().map(|head| Marks::read(head, cluster)) {
-            Some(Ok(marks)) => Reject::UnknownKey(marks.key),
+        match bytes.first_chunk().map(|head| Header::read(head, cluster)) {
+            Some(Ok(header)) => Reject::UnknownKey(header.key),
             Some(Err(reject)) => reject,
             None => Reject::TooShort,
         }
@@ -204,7 +204,7 @@ impl Seal {
     ) -> Result<Unsealed<'b>, Reject> {
         let (head, rest) = bytes.split_first_chunk_mut::<HEAD>().ok_or(Reject::TooShort)?;
         let (text, tag) = rest.split_last_chunk_mut::<SEAL_TAG>().ok_or(Reject::TooShort)?;
-        let Marks { sender, key: id, nonce } = Marks::read(head, cluster)?;
+        let Header { sender, key: id, nonce } = Header::read(head, cluster)?;
         let index = self.position(id).ok_or(Reject::UnknownKey(id))?;
         let origin = Origin::read(&nonce);
         let is_for_us = origin.target == generation_tag || matches!(channel, Channel::Reply(_));
@@ -216,15 +216,15 @@ impl Seal {
         if is_for_us && !self.is_new(channel, &origin) {
             return Err(Reject::Replayed);
         }
-        let held = &mut self.keys[index];
-        if !held.cipher.open(&nonce, &around(head, channel), text, tag) {
+        let entry = &mut self.secrets[index];
+        if !entry.cipher.open(&nonce, &associated_data(head, channel), text, tag) {
             return Err(Reject::Forged(id));
         }
         if is_for_us {
-            held.last_used = Some(now);
-            self.note(now, channel, &origin);
-            if self.has_choice() {
-                self.note_key(sender, id);
+            entry.last_used = Some(now);
+            self.mark_seen(now, channel, &origin);
+            if self.needs_negotiation() {
+                self.record_peer_key(sender, id);
             }
         }
         Ok(Unsealed { sender, messages: text, form: Protection::Sealed(id), is_for_us, tag: *tag })
@@ -239,7 +239,7 @@ impl Seal {
         }
     }
 
-    fn note(&mut self, now: Instant, channel: Channel, origin: &Origin) {
+    fn mark_seen(&mut self, now: Instant, channel: Channel, origin: &Origin) {
         match channel {
             Channel::Datagram => self.datagrams.mark(now, origin.session, origin.number),
             Channel::Request => self.requests.mark(now, origin.session, origin.number),
@@ -248,20 +248,20 @@ impl Seal {
     }
 
     /// Returns whether the form of what this node sends depends on the receiver.
-    pub(crate) fn has_choice(&self) -> bool {
-        self.mode != SealMode::Require || self.keys.len() > 1
+    pub(crate) fn needs_negotiation(&self) -> bool {
+        self.mode != SealMode::Require || self.secrets.len() > 1
     }
 
-    fn note_key(&mut self, sender: ShortId, id: SealKeyId) {
-        if self.heard.len() >= self.max_members && !self.heard.contains_key(&sender) {
-            self.heard.clear();
+    fn record_peer_key(&mut self, sender: ShortId, id: SealKeyId) {
+        if self.peer_keys.len() >= self.max_members && !self.peer_keys.contains_key(&sender) {
+            self.peer_keys.clear();
         }
-        self.heard.insert(sender, id);
+        self.peer_keys.insert(sender, id);
     }
 
     /// Returns the marks of the next datagram or frame, or `None` if it goes without a seal.
     pub(crate) fn marks(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealMarks> {
-        let id = self.choose(receiver, channel)?;
+        let id = self.choose_key(receiver, channel)?;
         let generation_tag = receiver.member.map_or(0, |(_, generation_tag)| generation_tag);
         let nonce = self.session.next(generation_tag, receiver.place, !channel.is_datagram());
         let mut marks = [0; SEAL_MARKS];
@@ -271,8 +271,8 @@ impl Seal {
     }
 
     /// Returns the key for a receiver, or `None` for no seal.
-    fn choose(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealKeyId> {
-        let primary = self.keys.first()?.key.id();
+    fn choose_key(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealKeyId> {
+        let primary = self.secrets.first()?.key.id();
         if self.mode == SealMode::Plain {
             return None;
         }
@@ -281,8 +281,8 @@ impl Seal {
             // goes once, and asks whether the seed is of this cluster.
             let is_plain = self.mode == SealMode::Prefer && self.rng.next_u32() & 1 == 0;
             let is_primary = !channel.is_datagram() || self.rng.next_u32() & 1 == 0;
-            let index = if is_primary { 0 } else { self.rng.below(self.keys.len()) };
-            return (!is_plain).then(|| self.keys[index].key.id());
+            let index = if is_primary { 0 } else { self.rng.below(self.secrets.len()) };
+            return (!is_plain).then(|| self.secrets[index].key.id());
         }
         let is_held = |id: &SealKeyId| self.holds(*id);
         // A node that slept through a rotation reads the key that it used itself.
@@ -295,15 +295,16 @@ impl Seal {
             return answered.or(Some(primary));
         }
         let announced = receiver.announced.and_then(|announced| {
-            let held = || self.keys.iter().map(|held| held.key.id());
-            held().find(|id| announced.accepts(*id))
+            let own_ids = || self.secrets.iter().map(|entry| entry.key.id());
+            own_ids().find(|id| announced.accepts(*id))
         });
-        let heard = || {
+        let last_used = || {
             let (short, _) = receiver.member?;
-            self.heard.get(&short).copied().filter(is_held)
+            self.peer_keys.get(&short).copied().filter(is_held)
         };
-        let common = self.rotation.common.filter(|id| receiver.announced.is_none() && is_held(id));
-        let known = answered.or(announced).or_else(heard).or(common);
+        let implicit =
+            self.rotation.implicit_key.filter(|id| receiver.announced.is_none() && is_held(id));
+        let known = answered.or(announced).or_else(last_used).or(implicit);
         if self.mode == SealMode::Require { known.or(Some(primary)) } else { known }
     }
 
@@ -315,9 +316,13 @@ impl Seal {
         let Some((text, tag)) = rest.split_last_chunk_mut::<SEAL_TAG>() else {
             return [0; SEAL_TAG];
         };
-        let marks = Marks::of(head);
-        if let Some(index) = self.position(marks.key) {
-            *tag = self.keys[index].cipher.seal(&marks.nonce, &around(head, channel), text);
+        let header = Header::of(head);
+        if let Some(index) = self.position(header.key) {
+            *tag = self.secrets[index].cipher.seal(
+                &header.nonce,
+                &associated_data(head, channel),
+                text,
+            );
         }
         *tag
     }
@@ -327,38 +332,43 @@ impl Seal {
         if self.holds(key.id()) {
             return Err(SealError::Known);
         }
-        if self.keys.len() == MAX_KEYS {
+        if self.secrets.len() == MAX_KEYS {
             return Err(SealError::Full);
         }
         if self.is_off() {
             // The first key of a running node changes nothing that it sends.
             self.mode = SealMode::Plain;
         }
-        self.rotation.common = self.key_of_the_silent();
+        self.rotation.implicit_key = self.implicit_key();
         self.removed.retain(|removed| *removed != key.id());
         self.newest = Some(key.id());
-        self.keys.push(Held::new(key));
+        self.secrets.push(KeyringEntry::new(key));
         Ok(())
     }
 
     /// Returns the keys to pass on: the primary one and the newest, if they are shareable. An older one may
     /// be on its way out.
-    pub(crate) fn shared(&self) -> impl Iterator<Item = &SealKey> {
-        let is_current =
-            |(index, held): &(usize, &Held)| *index == 0 || Some(held.key.id()) == self.newest;
-        let current = self.keys.iter().enumerate().filter(is_current).map(|(_, held)| &held.key);
+    pub(crate) fn keys_to_share(&self) -> impl Iterator<Item = &SealKey> {
+        let is_current = |(index, entry): &(usize, &KeyringEntry)| {
+            *index == 0 || Some(entry.key.id()) == self.newest
+        };
+        let current =
+            self.secrets.iter().enumerate().filter(is_current).map(|(_, entry)| &entry.key);
         current.filter(|key| key.is_shareable())
     }
 
     /// Returns whether this node would learn a key from another member.
-    pub(crate) fn wants(&self, id: SealKeyId) -> bool {
-        self.learns && !self.holds(id) && !self.removed.contains(&id) && self.keys.len() < MAX_KEYS
+    pub(crate) fn would_learn(&self, id: SealKeyId) -> bool {
+        self.learns
+            && !self.holds(id)
+            && !self.removed.contains(&id)
+            && self.secrets.len() < MAX_KEYS
     }
 
     /// Makes a key the primary one.
     pub(crate) fn promote(&mut self, id: SealKeyId) -> Result<(), SealError> {
         let index = self.position(id).ok_or(SealError::Unknown(id))?;
-        self.keys[..=index].rotate_right(1);
+        self.secrets[..=index].rotate_right(1);
         self.newest.take_if(|newest| *newest == id);
         Ok(())
     }
@@ -368,7 +378,7 @@ impl Seal {
         match self.position(id).ok_or(SealError::Unknown(id))? {
             0 => Err(SealError::Primary),
             index => {
-                self.keys.remove(index);
+                self.secrets.remove(index);
                 self.newest.take_if(|newest| *newest == id);
                 self.removed.truncate(MAX_REMOVED - 1);
                 self.removed.push_front(id);
@@ -391,13 +401,13 @@ impl Seal {
 }
 
 /// The marks at the beginning of sealed bytes.
-struct Marks {
+struct Header {
     sender: ShortId,
     key: SealKeyId,
     nonce: [u8; NONCE],
 }
 
-impl Marks {
+impl Header {
     fn read(head: &[u8; HEAD], cluster: [u8; 4]) -> Result<Self, Reject> {
         if head[1..5] == cluster { Ok(Self::of(head)) } else { Err(Reject::Cluster) }
     }
@@ -414,15 +424,15 @@ impl Marks {
 
 /// Returns the data that a seal authenticates besides the messages: all bytes before them, and the
 /// carrier.
-fn around(head: &[u8; HEAD], channel: Channel) -> [u8; HEAD + 1 + SEAL_TAG] {
-    let mut around = [0; HEAD + 1 + SEAL_TAG];
-    around[..HEAD].copy_from_slice(head);
+fn associated_data(head: &[u8; HEAD], channel: Channel) -> [u8; HEAD + 1 + SEAL_TAG] {
+    let mut associated_data = [0; HEAD + 1 + SEAL_TAG];
+    associated_data[..HEAD].copy_from_slice(head);
     let (number, request) = match channel {
         Channel::Datagram => (0, [0; SEAL_TAG]),
         Channel::Request => (1, [0; SEAL_TAG]),
         Channel::Reply(request) => (2, request),
     };
-    around[HEAD] = number;
-    around[HEAD + 1..].copy_from_slice(&request);
-    around
+    associated_data[HEAD] = number;
+    associated_data[HEAD + 1..].copy_from_slice(&request);
+    associated_data
 }

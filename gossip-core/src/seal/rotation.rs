@@ -12,7 +12,7 @@ pub(super) struct Rotation {
     /// Whether this node has ended its silence.
     pub(super) announces: bool,
     /// The only key before the rotation, until all members have ended their silence.
-    pub(super) common: Option<SealKeyId>,
+    pub(super) implicit_key: Option<SealKeyId>,
     /// The key that all members accepted.
     accepted: Option<SealKeyId>,
 }

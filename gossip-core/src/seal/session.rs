@@ -40,7 +40,12 @@ impl Session {
     }
 
     /// Returns the next nonce for a life of a receiver, or 0 for an unknown one, at a place.
-    pub(super) fn next(&mut self, generation_tag: u32, place: u64, is_frame: bool) -> [u8; NONCE] {
+    pub(super) fn next(
+        &mut self,
+        generation_tag: u32,
+        selector: u64,
+        is_frame: bool,
+    ) -> [u8; NONCE] {
         if self.datagrams.max(self.frames) == FRAME - 2 {
             self.renew(&[]);
         }
@@ -49,7 +54,7 @@ impl Session {
         let number = *counter | if is_frame { FRAME } else { 0 };
         let mut nonce = [0; NONCE];
         nonce[..4].copy_from_slice(&generation_tag.to_le_bytes());
-        nonce[4..12].copy_from_slice(&place.to_le_bytes());
+        nonce[4..12].copy_from_slice(&selector.to_le_bytes());
         let session = self.secret.hash(&nonce[..12]);
         nonce[4..12].copy_from_slice(&session.to_le_bytes());
         nonce[12..18].copy_from_slice(&self.name);
@@ -108,14 +113,17 @@ mod tests {
     }
 
     #[test]
-    fn each_receiver_hears_its_own_session() {
+    fn each_receiver_gets_its_own_session() {
         let mut session = Session::new(&[7; 32], b"node");
-        let mut heard = |generation_tag, place| {
-            Origin::read(&session.next(generation_tag, place, false)).session
+        let mut session_for = |generation_tag, selector| {
+            Origin::read(&session.next(generation_tag, selector, false)).session
         };
-        let witness = heard(1, 2);
-        assert_eq!(heard(1, 2), witness);
-        assert!(![heard(2, 2), heard(1, 3)].contains(&witness), "another life, and another place");
+        let first = session_for(1, 2);
+        assert_eq!(session_for(1, 2), first);
+        assert!(
+            ![session_for(2, 2), session_for(1, 3)].contains(&first),
+            "another generation, and another address"
+        );
     }
 
     #[test]

@@ -142,7 +142,7 @@ fn recorded_bytes_are_refused_after_many_sessions() {
 }
 
 #[test]
-fn bytes_for_another_life_are_not_ours() {
+fn bytes_for_another_generation_are_not_ours() {
     let mut alice = seal(key(7));
     for member in [None, Some((BOB, LIFE + 1))] {
         let receiver = Receiver { member, ..Receiver::default() };
@@ -167,7 +167,7 @@ fn receiver_decides_on_key() {
     let mut chosen = |announced: Option<&[u8]>, answered: Option<SealKeyId>| {
         let announced = announced.map(Announcement);
         let answered = answered.map(Protection::Sealed);
-        let id = alice.choose(Receiver { announced, answered, ..bob() }, Channel::Datagram);
+        let id = alice.choose_key(Receiver { announced, answered, ..bob() }, Channel::Datagram);
         (1..=3).find(|&byte| Some(key(byte).id()) == id)
     };
     assert_eq!(chosen(None, None), Some(1), "the primary key");
@@ -176,25 +176,25 @@ fn receiver_decides_on_key() {
     assert_eq!(chosen(Some(&ids(&[1])), Some(key(2).id())), Some(2), "the one that is answered");
     assert_eq!(chosen(Some(&ids(&[4])), Some(key(4).id())), Some(1), "no common key");
     let tried: BTreeSet<_> =
-        (0..50).map(|_| alice.choose(Receiver::default(), Channel::Datagram)).collect();
+        (0..50).map(|_| alice.choose_key(Receiver::default(), Channel::Datagram)).collect();
     assert_eq!(tried.len(), 3, "a seed may have any key");
 }
 
 #[test]
 fn modes_refuse_and_seal_by_steps() {
     let mut alice = seal(KeyRing::from(key(7)).mode(SealMode::Plain));
-    assert_eq!(alice.choose(bob(), Channel::Datagram), None);
+    assert_eq!(alice.choose_key(bob(), Channel::Datagram), None);
     assert!(!alice.refuses_plain(BOB));
 
     alice.set_mode(SealMode::Prefer).unwrap();
     assert_eq!(
-        alice.choose(bob(), Channel::Datagram),
+        alice.choose_key(bob(), Channel::Datagram),
         None,
         "a member without keys reads plain datagrams"
     );
     let announced = [&[0][..], &key(7).id().0].concat();
     let with_keys = Receiver { announced: Some(Announcement(&announced)), ..bob() };
-    assert_eq!(alice.choose(with_keys, Channel::Datagram), Some(key(7).id()));
+    assert_eq!(alice.choose_key(with_keys, Channel::Datagram), Some(key(7).id()));
     assert!(!alice.refuses_plain(ALICE));
     let mut bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
     open(&mut alice, &mut bytes, Channel::Datagram).unwrap();
@@ -208,12 +208,13 @@ fn modes_refuse_and_seal_by_steps() {
 #[test]
 fn current_keys_are_passed_on_to_learners() {
     let mut alice = seal(KeyRing::from(key(1).shareable()));
-    let shared = |alice: &Seal| -> Vec<_> { alice.shared().map(SealKey::id).collect() };
+    let keys_to_share =
+        |alice: &Seal| -> Vec<_> { alice.keys_to_share().map(SealKey::id).collect() };
     alice.add(key(2).shareable()).unwrap();
-    assert_eq!(shared(&alice), [key(1).id(), key(2).id()]);
+    assert_eq!(keys_to_share(&alice), [key(1).id(), key(2).id()]);
     alice.promote(key(2).id()).unwrap();
-    assert_eq!(shared(&alice), [key(2).id()], "the old key is on its way out");
-    assert!(!alice.wants(key(3).id()), "only a learning ring takes keys of others");
+    assert_eq!(keys_to_share(&alice), [key(2).id()], "the old key is on its way out");
+    assert!(!alice.would_learn(key(3).id()), "only a learning ring takes keys of others");
 }
 
 #[test]
@@ -229,16 +230,17 @@ fn late_numbers_do_not_overflow() {
 #[test]
 fn ring_changes_keep_a_primary_key() {
     let mut alice = seal(KeyRing::from(key(1)).learning());
-    let held = |alice: &Seal| -> Vec<_> { alice.keys.iter().map(|held| held.key.id()).collect() };
+    let entry =
+        |alice: &Seal| -> Vec<_> { alice.secrets.iter().map(|entry| entry.key.id()).collect() };
     alice.add(key(2)).unwrap();
     assert_eq!(alice.add(key(2)), Err(SealError::Known));
     assert_eq!(alice.newest(), Some(key(2).id()));
     alice.promote(key(2).id()).unwrap();
-    assert_eq!(held(&alice), [key(2).id(), key(1).id()]);
+    assert_eq!(entry(&alice), [key(2).id(), key(1).id()]);
     assert_eq!(alice.newest(), None);
     assert_eq!(alice.remove(key(2).id()), Err(SealError::Primary));
     alice.remove(key(1).id()).unwrap();
-    assert!(!alice.wants(key(1).id()), "a removed key is not learned again");
+    assert!(!alice.would_learn(key(1).id()), "a removed key is not learned again");
     assert_eq!(alice.promote(key(1).id()), Err(SealError::Unknown(key(1).id())));
     (3..10).for_each(|byte| alice.add(key(byte)).unwrap());
     assert_eq!(alice.add(key(10)), Err(SealError::Full));

@@ -12,11 +12,11 @@ use crate::util::oldest::nth_time;
 #[derive(Clone, Debug)]
 struct Window<const WORDS: usize> {
     /// All numbers up to this one came before the window.
-    before: u64,
+    floor: u64,
     highest: u64,
     seen: [u64; WORDS],
     /// When this node last heard the session.
-    heard: Instant,
+    last_seen: Instant,
 }
 
 impl<const WORDS: usize> Window<WORDS> {
@@ -25,7 +25,7 @@ impl<const WORDS: usize> Window<WORDS> {
 
     fn is_new(&self, number: u64) -> bool {
         let is_marked = || self.seen[Self::index(number / 64)] >> (number % 64) & 1 == 1;
-        let is_late = || self.highest - number < Self::LEN && number > self.before;
+        let is_late = || self.highest - number < Self::LEN && number > self.floor;
         number > self.highest || is_late() && !is_marked()
     }
 
@@ -51,8 +51,8 @@ pub(crate) struct Windows<const WORDS: usize> {
     windows: HashMap<u64, Window<WORDS>, HashKey>,
     max: usize,
     /// The highest numbers of the sessions that lost their windows: of the latest, and of those before.
-    closed: [HashMap<u64, u64, HashKey>; 2],
-    max_closed: usize,
+    evicted: [HashMap<u64, u64, HashKey>; 2],
+    max_evicted: usize,
     /// When the latest closed sessions last became the earlier ones.
     rotated_at: Option<Instant>,
     /// A time after which no forgotten session was heard, or `None` if none is forgotten.
@@ -63,14 +63,14 @@ pub(crate) struct Windows<const WORDS: usize> {
 
 impl<const WORDS: usize> Windows<WORDS> {
     /// Creates windows for at most `max` sessions, of which those heard least recently give way. At least
-    /// `max_closed` sessions are remembered after that.
-    pub(super) fn new(max: usize, max_closed: usize, secret: HashKey) -> Self {
-        let closed = [(); 2].map(|()| HashMap::with_hasher(secret));
+    /// `max_evicted` sessions are remembered after that.
+    pub(super) fn new(max: usize, max_evicted: usize, secret: HashKey) -> Self {
+        let evicted = [(); 2].map(|()| HashMap::with_hasher(secret));
         Self {
             windows: HashMap::with_hasher(secret),
             max,
-            closed,
-            max_closed,
+            evicted,
+            max_evicted,
             rotated_at: None,
             forgotten_until: None,
             pinned: HashMap::with_hasher(secret),
@@ -81,7 +81,7 @@ impl<const WORDS: usize> Windows<WORDS> {
     pub(super) fn is_new(&self, session: u64, number: u64) -> bool {
         match self.windows.get(&session) {
             Some(window) => window.is_new(number),
-            None => number > self.closed_at(session),
+            None => number > self.highest_at_eviction(session),
         }
     }
 
@@ -89,15 +89,15 @@ impl<const WORDS: usize> Windows<WORDS> {
     pub(super) fn mark(&mut self, now: Instant, session: u64, number: u64) {
         if !self.windows.contains_key(&session) {
             if self.windows.len() >= self.max {
-                self.close_half(now);
+                self.evict_half(now);
             }
-            let before = self.closed_at(session);
-            let window = Window { before, highest: before, seen: [0; WORDS], heard: now };
+            let floor = self.highest_at_eviction(session);
+            let window = Window { floor, highest: floor, seen: [0; WORDS], last_seen: now };
             self.windows.insert(session, window);
         }
         if let Some(window) = self.windows.get_mut(&session) {
             window.mark(number);
-            window.heard = now;
+            window.last_seen = now;
         }
     }
 
@@ -117,7 +117,7 @@ impl<const WORDS: usize> Windows<WORDS> {
         if !self.is_reliable(peer, session)
             && let Some(window) = self.windows.get_mut(&session)
         {
-            window.before = number;
+            window.floor = number;
         }
         self.pinned.insert(peer, session);
     }
@@ -127,24 +127,24 @@ impl<const WORDS: usize> Windows<WORDS> {
     }
 
     /// Returns the highest number of a session when it lost its window, or 0.
-    fn closed_at(&self, session: u64) -> u64 {
-        let known = self.closed.iter().filter_map(|closed| closed.get(&session));
+    fn highest_at_eviction(&self, session: u64) -> u64 {
+        let known = self.evicted.iter().filter_map(|evicted| evicted.get(&session));
         known.copied().max().unwrap_or(0)
     }
 
     /// Takes their windows from the sessions heard least recently: about half of those that are not pinned.
-    fn close_half(&mut self, now: Instant) {
+    fn evict_half(&mut self, now: Instant) {
         let pinned = self.pinned.values().filter_map(|session| self.windows.remove_entry(session));
         let pinned: Vec<_> = pinned.collect();
-        let heard: Vec<_> = self.windows.values().map(|window| window.heard).collect();
-        let median = nth_time(&heard, heard.len() / 2);
-        for (session, window) in self.windows.extract_if(|_, window| window.heard <= median) {
-            if self.closed[0].len() >= self.max_closed {
-                self.closed.swap(0, 1);
-                self.closed[0].clear();
+        let last_seen: Vec<_> = self.windows.values().map(|window| window.last_seen).collect();
+        let median = nth_time(&last_seen, last_seen.len() / 2);
+        for (session, window) in self.windows.extract_if(|_, window| window.last_seen <= median) {
+            if self.evicted[0].len() >= self.max_evicted {
+                self.evicted.swap(0, 1);
+                self.evicted[0].clear();
                 self.forgotten_until = self.rotated_at.replace(now);
             }
-            self.closed[0].insert(session, window.highest);
+            self.evicted[0].insert(session, window.highest);
         }
         for (session, window) in pinned {
             self.windows.insert(session, window);
@@ -190,7 +190,7 @@ mod tests {
         for session in 0..1_000 {
             windows.mark(Instant::from_micros(session), session, 7);
             assert!(windows.windows.len() <= 10);
-            assert!(windows.closed.iter().all(|closed| closed.len() <= 50));
+            assert!(windows.evicted.iter().all(|evicted| evicted.len() <= 50));
             for known in session.saturating_sub(50)..=session {
                 assert_eq!([7, 8].map(|number| windows.is_new(known, number)), [false, true]);
             }

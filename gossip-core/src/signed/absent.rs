@@ -26,12 +26,12 @@ impl Identity {
         match *self {}
     }
 
-    pub(super) fn sign(&self, _text: &[u8]) -> Signature {
+    pub(super) fn sign(&self, _message: &[u8]) -> Signature {
         match *self {}
     }
 }
 
-pub(crate) fn is_valid(_key: &PublicKey, _text: &[u8], _signature: &Signature) -> bool {
+pub(crate) fn is_valid(_key: &PublicKey, _message: &[u8], _signature: &Signature) -> bool {
     false
 }
 

@@ -5,7 +5,7 @@ use core::fmt::{self, Debug};
 use ed25519_dalek::{Signature as Ed25519, Signer, SigningKey, VerifyingKey};
 use zeroize::Zeroize;
 
-use super::{Admission, Certificate, PublicKey, Signature, Statement, digest, text};
+use super::{Admission, Certificate, PublicKey, Signature, Statement, digest, signed_bytes};
 use crate::NodeId;
 use crate::util::hash::HashKey;
 
@@ -59,7 +59,7 @@ impl Identity {
     #[must_use]
     pub fn certify(&self, cluster: &str, id: NodeId) -> Certificate {
         let cluster = HashKey::of_signed_cluster(cluster).to_bytes();
-        Certificate(self.sign(&text(cluster, Statement::Admission, &id, &digest(&[]))))
+        Certificate(self.sign(&signed_bytes(cluster, Statement::Admission, &id, &digest(&[]))))
     }
 
     pub(super) fn certificate(&self) -> Option<&Certificate> {
@@ -70,8 +70,8 @@ impl Identity {
         &self.admission
     }
 
-    pub(super) fn sign(&self, text: &[u8]) -> Signature {
-        self.key.sign(text).to_bytes()
+    pub(super) fn sign(&self, message: &[u8]) -> Signature {
+        self.key.sign(message).to_bytes()
     }
 }
 
@@ -90,7 +90,7 @@ impl Debug for Identity {
 }
 
 /// Returns whether a signature is valid, by the strict rules: nobody can change one that is.
-pub(crate) fn is_valid(key: &PublicKey, text: &[u8], signature: &Signature) -> bool {
+pub(crate) fn is_valid(key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
     let signature = Ed25519::from_bytes(signature);
-    VerifyingKey::from_bytes(&key.0).is_ok_and(|key| key.verify_strict(text, &signature).is_ok())
+    VerifyingKey::from_bytes(&key.0).is_ok_and(|key| key.verify_strict(message, &signature).is_ok())
 }

@@ -8,9 +8,9 @@
 #[cfg(not(feature = "signed"))]
 mod absent;
 mod admission;
-mod behind;
 #[cfg(feature = "signed")]
 mod identity;
+mod record_proof;
 #[cfg(all(test, feature = "signed"))]
 mod tests;
 
@@ -21,12 +21,12 @@ use core::time::Duration;
 #[cfg(not(feature = "signed"))]
 pub(crate) use absent::{BoxedProofs, Identity, is_valid};
 pub use admission::{Admission, Certificate, PublicKey};
-pub(crate) use behind::RecordProof;
 use hashbrown::HashMap;
 #[cfg(feature = "signed")]
 pub use identity::Identity;
 #[cfg(feature = "signed")]
 pub(crate) use identity::is_valid;
+pub(crate) use record_proof::RecordProof;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -51,7 +51,7 @@ pub(crate) const RECORD_PROOF: usize = CLAIM_PROOF + MAX_ACCUSERS * 64;
 const MAX_ACCUSERS: usize = 4;
 
 /// Time between two refutations of accusations that nobody has signed.
-const UNFOUNDED: Duration = Duration::from_secs(10);
+const UNSIGNED_REFUTATION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The kinds of signed statements. No statement can be taken for one of another kind.
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ pub(crate) enum Refusal {
 
 /// The proof of a member's present claim, and the signatures of its accusers.
 #[derive(Clone, Debug)]
-struct Proven {
+struct MemberProof {
     signature: Signature,
     key: PublicKey,
     certificate: Option<Box<Certificate>>,
@@ -83,12 +83,12 @@ struct Proven {
     since: Instant,
     /// Hash of the address from which the member answers behind an address translation.
     answers_from: Option<u64>,
-    accused: Option<Box<Accused>>,
+    accused: Option<Box<AccuserSignatures>>,
 }
 
 /// The signatures under the accusation of one incarnation: those of the smallest short ids.
 #[derive(Clone, Debug)]
-struct Accused {
+struct AccuserSignatures {
     incarnation: Incarnation,
     accusers: Vec<(ShortId, Signature)>,
 }
@@ -98,7 +98,7 @@ struct Accused {
 pub(crate) struct Proofs {
     identity: Identity,
     cluster: [u8; 16],
-    members: HashMap<NodeId, Proven, HashKey>,
+    members: HashMap<NodeId, MemberProof, HashKey>,
     /// The signature that was checked last: that of the message being handled.
     checked: Signature,
     /// When this node last refuted an accusation that nobody had signed.
@@ -128,14 +128,20 @@ impl Proofs {
         fields: &impl Serialize,
         data: &[u8],
     ) -> Signature {
-        self.identity.sign(&text(self.cluster, statement, fields, &digest(data)))
+        self.identity.sign(&signed_bytes(self.cluster, statement, fields, &digest(data)))
     }
 
     /// Signs the present claim of this node.
     pub(crate) fn sign_claim(&mut self, now: Instant, fields: &impl Serialize, meta: &[u8]) {
         let signature = self.sign(Statement::Claim, fields, meta);
         let key = self.identity.public_key();
-        self.keep(now, self.identity.id(), signature, key, self.identity.certificate().copied());
+        self.store_proof(
+            now,
+            self.identity.id(),
+            signature,
+            key,
+            self.identity.certificate().copied(),
+        );
     }
 
     /// Checks a claim that is news, and keeps its proof.
@@ -153,8 +159,8 @@ impl Proofs {
         if known.is_none() {
             self.admit(&id, certificate.as_ref())?;
         }
-        let text = text(self.cluster, Statement::Claim, fields, &digest(meta));
-        if !is_valid(&key, &text, &proof.signature) {
+        let message = signed_bytes(self.cluster, Statement::Claim, fields, &digest(meta));
+        if !is_valid(&key, &message, &proof.signature) {
             return Err(Refusal::Forged);
         }
         // No signature of the member covers its certificate, so a sender may have changed it. Newcomers need one
@@ -165,7 +171,7 @@ impl Proofs {
         {
             certificate = Some(*known);
         }
-        self.keep(now, id, proof.signature, key, certificate);
+        self.store_proof(now, id, proof.signature, key, certificate);
         Ok(())
     }
 
@@ -177,8 +183,8 @@ impl Proofs {
         proof: &RecordProof<'_>,
     ) -> bool {
         let digest = proof.digest().unwrap_or_else(|| digest(meta));
-        let text = text(self.cluster, Statement::Claim, fields, &digest);
-        is_valid(&self.identity.public_key(), &text, &proof.signature)
+        let message = signed_bytes(self.cluster, Statement::Claim, fields, &digest);
+        is_valid(&self.identity.public_key(), &message, &proof.signature)
     }
 
     /// Returns whether a known member signed a statement. Keeps the signature as the last one.
@@ -217,7 +223,7 @@ impl Proofs {
         digest: &[u8; 32],
         signature: &Signature,
     ) -> bool {
-        is_valid(key, &text(self.cluster, statement, fields, digest), signature)
+        is_valid(key, &signed_bytes(self.cluster, statement, fields, digest), signature)
     }
 
     /// Returns what others need to check and admit this node, or a known member.
@@ -250,7 +256,7 @@ impl Proofs {
         signature: Signature,
     ) {
         let Some(member) = self.members.get_mut(id) else { return };
-        let new = || Box::new(Accused { incarnation, accusers: Vec::new() });
+        let new = || Box::new(AccuserSignatures { incarnation, accusers: Vec::new() });
         let accused = member.accused.get_or_insert_with(new);
         if accused.incarnation < incarnation {
             *accused = new();
@@ -266,7 +272,7 @@ impl Proofs {
     /// Returns whether this node refutes an accusation that nobody has signed. It refutes one in a while,
     /// since somebody may have told a newcomer that this node is dead.
     pub(crate) fn refutes_unfounded(&mut self, now: Instant) -> bool {
-        let is_recent = |at| now.saturating_duration_since(at) < UNFOUNDED;
+        let is_recent = |at| now.saturating_duration_since(at) < UNSIGNED_REFUTATION_INTERVAL;
         let refutes = !self.refuted.is_some_and(is_recent);
         if refutes {
             self.refuted = Some(now);
@@ -316,7 +322,7 @@ impl Proofs {
         signature.map_or(Vec::new(), |signature| RecordProof::write_bare(signature, &digest(meta)))
     }
 
-    fn keep(
+    fn store_proof(
         &mut self,
         now: Instant,
         id: NodeId,
@@ -325,14 +331,14 @@ impl Proofs {
         certificate: Option<Certificate>,
     ) {
         let certificate = certificate.map(Box::new);
-        let proven = match self.members.remove(&id) {
-            Some(known) => Proven { signature, key, certificate, ..known },
+        let proof = match self.members.remove(&id) {
+            Some(known) => MemberProof { signature, key, certificate, ..known },
             None => {
                 let (since, answers_from, accused) = (now, None, None);
-                Proven { signature, key, certificate, since, answers_from, accused }
+                MemberProof { signature, key, certificate, since, answers_from, accused }
             }
         };
-        self.members.insert(id, proven);
+        self.members.insert(id, proof);
     }
 
     /// Returns whether the authority that this node knows, if any, has admitted a member.
@@ -352,8 +358,8 @@ impl Proofs {
             Admission::Listed(ids) => (ids.contains(id), Refusal::NotAdmitted),
             Admission::Certified(authority) => {
                 let certificate = certificate.ok_or(Refusal::NotAdmitted)?;
-                let text = text(self.cluster, Statement::Admission, id, &digest(&[]));
-                (is_valid(authority, &text, &certificate.0), Refusal::Forged)
+                let message = signed_bytes(self.cluster, Statement::Admission, id, &digest(&[]));
+                (is_valid(authority, &message, &certificate.0), Refusal::Forged)
             }
         };
         is_admitted.then_some(()).ok_or(refusal)
@@ -365,7 +371,7 @@ pub(crate) fn digest(data: &[u8]) -> [u8; 32] {
 }
 
 /// Returns the bytes that a signature covers.
-fn text(
+fn signed_bytes(
     cluster: [u8; 16],
     statement: Statement,
     fields: &impl Serialize,

@@ -29,7 +29,7 @@ fn signature_covers_statement_cluster_fields_and_data() {
     let signature = known.sign(Statement::Key, &(1u8, 2u8), b"data");
     let is_valid = |cluster: &str, statement, fields: (u8, u8), data: &[u8]| {
         let cluster = HashKey::of_signed_cluster(cluster).to_bytes();
-        is_valid(&key, &text(cluster, statement, &fields, &digest(data)), &signature)
+        is_valid(&key, &signed_bytes(cluster, statement, &fields, &digest(data)), &signature)
     };
     assert!(is_valid("vectors", Statement::Key, (1, 2), b"data"));
     assert!(!is_valid("other", Statement::Key, (1, 2), b"data"));

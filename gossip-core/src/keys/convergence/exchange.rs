@@ -15,17 +15,17 @@ use crate::wire::keys::Place;
 use crate::{Address, Instant, NodeId};
 
 /// Number of requests for one page before a node gives the peer up.
-const TRIES: u8 = 3;
+const MAX_TRIES: u8 = 3;
 
 /// Number of exchanges that follow the first one soon, because a peer that is new itself has little history.
-const REPEATS: u8 = 3;
+const EARLY_REPEATS: u8 = 3;
 
 /// The least time between two exchanges, for each page.
-const REST: Duration = Duration::from_secs(1);
+const MIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Number of new gaps in its history for which a node asks early, and the least time until then.
-const GAPS: usize = 64;
-const GAP_REST: Duration = Duration::from_secs(10);
+const GAP_THRESHOLD: usize = 64;
+const GAP_PAUSE: Duration = Duration::from_secs(10);
 
 /// Number of pages that may wait for a sweep.
 const MAX_PAGES: usize = 64;
@@ -35,13 +35,13 @@ type Source = (NodeId, u32);
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// The next exchange begins at `due`, or from `rested` on if the history has more than this many `gaps`.
+    /// The next exchange begins at `due`, or from `earliest` on if the history has more than this many `gaps`.
     Idle {
         due: Instant,
-        rested: Instant,
+        earliest: Instant,
         gaps: usize,
     },
-    Asking {
+    Requesting {
         source: Source,
         timeout: Instant,
         tries: u8,
@@ -68,7 +68,7 @@ pub(super) struct Exchange {
 
 impl Exchange {
     pub(super) fn new(now: Instant) -> Self {
-        let stage = Stage::Idle { due: now, rested: now, gaps: 0 };
+        let stage = Stage::Idle { due: now, earliest: now, gaps: 0 };
         Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0 }
     }
 
@@ -82,7 +82,7 @@ impl Exchange {
     }
 
     /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
-    pub(super) fn awaited(&self) -> Option<(NodeId, Instant)> {
+    pub(super) fn awaited_sweep(&self) -> Option<(NodeId, Instant)> {
         match self.stage {
             Stage::Waiting { source, ready } => Some((source.0, ready)),
             _ => None,
@@ -90,14 +90,14 @@ impl Exchange {
     }
 
     /// Begins an exchange if it is time, with a peer whose keys are equal or were swept.
-    pub(super) fn ask<A: Address>(
+    pub(super) fn begin_if_due<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
         with: NodeId,
         is_equal: bool,
     ) {
-        let Stage::Idle { due, rested, gaps } = self.stage else { return };
-        let has_gaps = rested <= cx.now && cx.store.history.gaps() > gaps;
+        let Stage::Idle { due, earliest, gaps } = self.stage else { return };
+        let has_gaps = earliest <= cx.now && cx.store.history.gaps() > gaps;
         if due > cx.now && !has_gaps {
             return;
         }
@@ -106,13 +106,13 @@ impl Exchange {
             && let Some(source) = source_of(cx, with)
         {
             (self.place, self.count) = (Some(Place::FIRST), 0);
-            self.request(cx, source, 0);
+            self.request_page(cx, source, 0);
         }
     }
 
-    fn request<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
+    fn request_page<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
         let timeout = cx.now + cx.config.detector.probe_timeout;
-        self.stage = Stage::Asking { source, timeout, tries: tries + 1 };
+        self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
         cx.send(source.0, KeysDraft::Question { from: self.place.unwrap_or(Place::FIRST) });
     }
 
@@ -124,7 +124,7 @@ impl Exchange {
         page: &HistoryPage<'_>,
         is_equal: bool,
     ) {
-        let Stage::Asking { source, .. } = self.stage else { return };
+        let Stage::Requesting { source, .. } = self.stage else { return };
         let is_repeated = page.place.is_some() && page.place <= self.place;
         if source.0 != from || is_repeated {
             return;
@@ -139,12 +139,12 @@ impl Exchange {
         }
         self.stage = Stage::Waiting { source, ready: cx.now + cx.config.detector.probe_timeout };
         if self.pages.is_empty() || self.place.is_some() && self.pages.len() < MAX_PAGES {
-            self.proceed(cx);
+            self.request_next_page(cx);
         }
     }
 
     /// Returns the pages that waited for a peer, which was swept in a round that `began` then.
-    /// [`proceed`](Self::proceed) must follow.
+    /// [`request_next_page`](Self::request_next_page) must follow.
     pub(super) fn take_pages<A: Address>(
         &mut self,
         cx: &StoreContext<'_, A>,
@@ -164,47 +164,51 @@ impl Exchange {
     }
 
     /// Requests the next page, or ends the exchange after the last one.
-    pub(super) fn proceed<A>(&mut self, cx: &mut StoreContext<'_, A>) {
+    pub(super) fn request_next_page<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let Stage::Waiting { source, .. } = self.stage else { return };
         if self.place.is_some() {
-            return self.request(cx, source, 0);
+            return self.request_page(cx, source, 0);
         }
-        let rest = REST.saturating_mul(self.count);
-        let pause =
-            if self.ended < REPEATS { rest * (1 << self.ended) } else { cx.config.keys.grace };
-        let gaps = cx.store.history.gaps() + GAPS;
-        self.stage = Stage::Idle { due: cx.now + pause, rested: cx.now + GAP_REST + rest, gaps };
+        let min_pause = MIN_PAUSE.saturating_mul(self.count);
+        let pause = if self.ended < EARLY_REPEATS {
+            min_pause * (1 << self.ended)
+        } else {
+            cx.config.keys.grace
+        };
+        let gaps = cx.store.history.gaps() + GAP_THRESHOLD;
+        self.stage =
+            Stage::Idle { due: cx.now + pause, earliest: cx.now + GAP_PAUSE + min_pause, gaps };
         self.ended = self.ended.saturating_add(1);
     }
 
     /// Drops the pages of a peer that does not answer, and asks another one soon.
     pub(super) fn give_up(&mut self, now: Instant) {
-        self.stage = Stage::Idle { due: now + REST, rested: now + REST, gaps: 0 };
+        self.stage = Stage::Idle { due: now + MIN_PAUSE, earliest: now + MIN_PAUSE, gaps: 0 };
         self.pages = Vec::new();
         self.ended = self.ended.max(1);
     }
 
     /// Drops the pages of a peer, if they wait for the sweep that has failed.
     pub(super) fn on_sweep_failed(&mut self, now: Instant, peer: NodeId) {
-        if self.awaited().is_some_and(|(source, _)| source == peer) {
+        if self.awaited_sweep().is_some_and(|(source, _)| source == peer) {
             self.give_up(now);
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         match self.stage {
-            Stage::Asking { timeout, .. } => Some(timeout),
+            Stage::Requesting { timeout, .. } => Some(timeout),
             _ => None,
         }
     }
 
     pub(super) fn on_timeout<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         match self.stage {
-            Stage::Asking { timeout, tries: TRIES.., .. } if timeout <= cx.now => {
+            Stage::Requesting { timeout, tries: MAX_TRIES.., .. } if timeout <= cx.now => {
                 self.give_up(cx.now);
             }
-            Stage::Asking { source, timeout, tries } if timeout <= cx.now => {
-                self.request(cx, source, tries);
+            Stage::Requesting { source, timeout, tries } if timeout <= cx.now => {
+                self.request_page(cx, source, tries);
             }
             _ => {}
         }

@@ -15,17 +15,19 @@ use crate::{Address, Event, KeyEvent, NodeId, Status};
 impl ReplicatedKeys {
     pub(crate) fn keys_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
         let convergence = &mut *self.convergence;
-        let is_queued = convergence.round.is_some() && convergence.covered > convergence.passed;
-        convergence.set.0 += 1;
+        let is_queued =
+            convergence.round.is_some() && convergence.covered_barrier > convergence.passed_barrier;
+        convergence.last_barrier.0 += 1;
         if !base.state.is_stopped && !is_queued && convergence.handover.is_none() {
             convergence.begin_round(&StoreContext::new(base, &self.store));
             self.advance_round(base);
         }
-        self.convergence.set
+        self.convergence.last_barrier
     }
 
     pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
-        let is_passed = barrier <= self.convergence.passed && self.convergence.seed.is_none();
+        let is_passed =
+            barrier <= self.convergence.passed_barrier && self.convergence.seed.is_none();
         (is_passed || base.state.table.peer_count(Group::Keys) == 0) && !self.lacks_seed(base)
     }
 
@@ -63,9 +65,9 @@ impl ReplicatedKeys {
 
     /// Notes any change of the keys.
     pub(crate) fn on_keys_changed<A: Address>(&mut self, base: &mut Membership<A>) {
-        self.share_annotations(base);
+        self.update_annotations(base);
         self.replication.reconciler.on_change();
-        self.convergence.doubt(base.state.now, &base.state.config);
+        self.convergence.on_divergence(base.state.now, &base.state.config);
     }
 
     /// Notes a write of the application. A node that is leaving hands a shared key over, too.
@@ -100,14 +102,14 @@ impl ReplicatedKeys {
     }
 
     /// Handles the digest of a peer's keys in a ping or ack.
-    pub(crate) fn on_keys_contact<A: Address>(
+    pub(crate) fn on_peer_digest<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         with: NodeId,
         digest: u32,
     ) {
         if digest != self.store.records.digest() {
-            return self.convergence.doubt(base.state.now, &base.state.config);
+            return self.convergence.on_divergence(base.state.now, &base.state.config);
         }
         self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
         if self.do_digests_agree(base) {
@@ -204,13 +206,13 @@ impl ReplicatedKeys {
             page,
             is_equal,
         );
-        if let Some((_, ready)) = convergence.history.awaited() {
+        if let Some((_, ready)) = convergence.history.awaited_sweep() {
             convergence.schedule(ready);
         }
     }
 
     /// Handles the timeout of the round, or the time for the next one.
-    pub(crate) fn converge<A: Address>(&mut self, base: &mut Membership<A>) {
+    pub(crate) fn on_round_due<A: Address>(&mut self, base: &mut Membership<A>) {
         if self.convergence.due.is_none_or(|due| due > base.state.now) {
             return;
         }
@@ -256,7 +258,7 @@ impl ReplicatedKeys {
             )
         {
             pages.iter().for_each(|page| self.learn_history(base, page));
-            self.convergence.history.proceed(&mut StoreContext::new(base, &self.store));
+            self.convergence.history.request_next_page(&mut StoreContext::new(base, &self.store));
         }
         self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);
     }

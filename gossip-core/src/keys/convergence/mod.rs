@@ -25,8 +25,8 @@ use crate::{Address, Config, Instant, NodeId, time};
 const QUORUM: usize = 3;
 
 /// Repair intervals from a change to a round, unless digests agree by then: for a node that is behind, and for others.
-const FIRST_DELAY: u32 = 5;
-const PERIOD: u32 = 25;
+const CATCH_UP_DELAY: u32 = 5;
+const ROUND_PERIOD: u32 = 25;
 
 /// Number of periods without agreement or a finished round after which a node has fallen behind.
 const TRUSTED_PERIODS: u32 = 3;
@@ -66,14 +66,14 @@ pub(crate) struct Convergence {
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     seed: Option<NodeId>,
     /// Whether a member with keys has ever admitted this node.
-    has_met_keys: bool,
+    had_seed_with_keys: bool,
     round: Option<Round>,
     /// The timeout of the round, or the beginning of the next one.
     due: Option<Instant>,
     /// The last barrier that was set, the last one before the present round, and the last one that was passed.
-    set: Barrier,
-    covered: Barrier,
-    passed: Barrier,
+    last_barrier: Barrier,
+    covered_barrier: Barrier,
+    passed_barrier: Barrier,
     /// Whether the application has written since the last round began.
     has_written: bool,
     handover: Option<Handover>,
@@ -87,12 +87,12 @@ impl Convergence {
             freshness: Freshness::Behind,
             lacks_clock: true,
             seed: None,
-            has_met_keys: false,
+            had_seed_with_keys: false,
             round: None,
             due: None,
-            set: Barrier(0),
-            covered: Barrier(0),
-            passed: Barrier(0),
+            last_barrier: Barrier(0),
+            covered_barrier: Barrier(0),
+            passed_barrier: Barrier(0),
             has_written: false,
             handover: None,
             history: Exchange::new(now),
@@ -106,7 +106,7 @@ impl Convergence {
 
     /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
     pub(crate) fn lacks_history(&self) -> bool {
-        self.has_met_keys && !self.history.has_ended_once()
+        self.had_seed_with_keys && !self.history.has_ended_once()
     }
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
@@ -122,19 +122,19 @@ impl Convergence {
     ) {
         let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
         (self.freshness, self.seed) = (Freshness::Behind, self.seed.or(seed));
-        self.has_met_keys |= seed.is_some();
+        self.had_seed_with_keys |= seed.is_some();
         if self.handover.is_none() {
             self.round = None;
         }
-        if self.set > self.passed {
+        if self.last_barrier > self.passed_barrier {
             self.schedule(cx.now);
         } else if self.seed.is_some() || self.due.is_some() {
-            self.schedule(cx.now + cx.config.repair.interval * FIRST_DELAY);
+            self.schedule(cx.now + cx.config.repair.interval * CATCH_UP_DELAY);
         }
     }
 
     /// Draws a live peer with keys.
-    pub(super) fn draw_peer<A: Address>(&mut self, table: &Table<A>) -> Option<NodeId> {
+    pub(super) fn sample_peer<A: Address>(&mut self, table: &Table<A>) -> Option<NodeId> {
         table.sample_of(Group::Keys, &mut self.rng, 1, &|_| true).pop()
     }
 
@@ -144,12 +144,13 @@ impl Convergence {
     }
 
     /// Notes a change of the keys, or a peer with other keys.
-    fn doubt(&mut self, now: Instant, config: &Config) {
+    fn on_divergence(&mut self, now: Instant, config: &Config) {
         if self.freshness == Freshness::Quiet {
             self.freshness = busy(now, config, false);
         }
         if self.due.is_none() {
-            let intervals = if self.freshness == Freshness::Behind { FIRST_DELAY } else { PERIOD };
+            let intervals =
+                if self.freshness == Freshness::Behind { CATCH_UP_DELAY } else { ROUND_PERIOD };
             self.schedule(now + config.repair.interval * intervals);
         }
     }
@@ -178,7 +179,7 @@ impl Convergence {
     ) {
         self.seed.take_if(|seed| *seed == peer);
         if self.seed.is_none() && self.handover.is_none() {
-            self.history.ask(cx, peer, is_equal);
+            self.history.begin_if_due(cx, peer, is_equal);
         }
     }
 
@@ -188,17 +189,17 @@ impl Convergence {
         if self.freshness == Freshness::Behind {
             self.freshness = Freshness::Quiet;
         }
-        if self.seed.is_some() || self.set > self.passed {
+        if self.seed.is_some() || self.last_barrier > self.passed_barrier {
             self.schedule(now);
         }
     }
 
     /// Returns the peer without which the present round does not finish.
-    fn required<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
+    fn required_peer<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
         let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
         self.seed = self.seed.filter(is_live);
-        let source = self.history.awaited().filter(|(_, ready)| *ready <= began);
+        let source = self.history.awaited_sweep().filter(|(_, ready)| *ready <= began);
         let source = source.map(|(source, _)| source);
         if source.is_some_and(|source| !is_live(&source)) {
             self.history.give_up(cx.now);
@@ -208,21 +209,23 @@ impl Convergence {
     }
 
     fn begin_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
-        let is_urgent = self.set > self.passed || self.freshness == Freshness::Behind;
-        let has_source = self.history.awaited().is_some_and(|(_, ready)| ready <= cx.now);
+        let is_urgent =
+            self.last_barrier > self.passed_barrier || self.freshness == Freshness::Behind;
+        let has_source = self.history.awaited_sweep().is_some_and(|(_, ready)| ready <= cx.now);
         let quorum = match self.handover {
             None if is_urgent => QUORUM,
             None if has_source || self.seed.is_some() => 0,
             _ => 1,
         };
         let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
-        round.is_awaited |= self.set > self.passed;
-        (self.round, self.covered, self.has_written) = (Some(round), self.set, false);
+        round.is_awaited |= self.last_barrier > self.passed_barrier;
+        (self.round, self.covered_barrier, self.has_written) =
+            (Some(round), self.last_barrier, false);
     }
 
     /// Lets the round do what needs no waiting, and restarts its timeout.
     fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<Step> {
-        let required = self.required(cx);
+        let required = self.required_peer(cx);
         let round = self.round.as_mut()?;
         let step = round.advance(cx, &mut self.rng, required);
         self.due = Some(cx.now + round.timeout(cx));
@@ -243,17 +246,18 @@ impl Convergence {
             return;
         }
         if is_confirmed {
-            (self.passed, self.lacks_clock) = (self.covered, false);
+            (self.passed_barrier, self.lacks_clock) = (self.covered_barrier, false);
             self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
         }
         if cx.table.peer_count(Group::Keys) == 0 {
             return;
         }
-        let ready = self.history.awaited().map(|(_, ready)| ready);
-        if self.set > self.passed || ready.is_some_and(|ready| ready <= cx.now) {
+        let ready = self.history.awaited_sweep().map(|(_, ready)| ready);
+        if self.last_barrier > self.passed_barrier || ready.is_some_and(|ready| ready <= cx.now) {
             self.begin_round(cx);
         } else {
-            self.due = time::earliest([Some(cx.now + cx.config.repair.interval * PERIOD), ready]);
+            self.due =
+                time::earliest([Some(cx.now + cx.config.repair.interval * ROUND_PERIOD), ready]);
         }
     }
 
@@ -265,9 +269,9 @@ impl Convergence {
         is_quiet: bool,
         is_syncing: bool,
     ) -> bool {
-        let is_needed = self.set > self.passed
+        let is_needed = self.last_barrier > self.passed_barrier
             || self.seed.is_some()
-            || self.history.awaited().is_some()
+            || self.history.awaited_sweep().is_some()
             || self.is_handing_over()
             || !is_quiet && !cx.store.records.is_overflowing();
         if !is_needed {
@@ -277,7 +281,7 @@ impl Convergence {
             }
             return false;
         }
-        let required = self.required(cx);
+        let required = self.required_peer(cx);
         match &mut self.round {
             None => self.begin_round(cx),
             Some(round) => {
@@ -302,6 +306,6 @@ impl Timer for Convergence {
 }
 
 fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Freshness {
-    let trusted_until = now + config.repair.interval * PERIOD * TRUSTED_PERIODS;
+    let trusted_until = now + config.repair.interval * ROUND_PERIOD * TRUSTED_PERIODS;
     Freshness::Busy { trusted_until, is_confirmed }
 }

@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 
 use super::sweep::Sweep;
 use crate::keys::context::StoreContext;
-use crate::keys::transfer::BULK;
+use crate::keys::transfer::BULK_THRESHOLD;
 use crate::member::{Group, Phase, Slot, Table};
 use crate::membership::effect::Effect;
 use crate::replica::Set;
@@ -18,7 +18,7 @@ use crate::{Address, Instant, NodeId};
 const MAX_TIMEOUTS: u8 = 4;
 
 /// Number of further peers that a round pings if it is in a hurry, or a ping had no answer.
-const SPARE: usize = 2;
+const SPARE_PEERS: usize = 2;
 
 type Peers = SmallVec<[NodeId; 4]>;
 
@@ -83,8 +83,8 @@ impl Round {
 
     /// Returns the time after which the round repeats what has no answer.
     pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
-        let is_resting = self.sweep.is_none() && self.unanswered == 0;
-        let doublings = if is_resting { self.failures.min(7) } else { self.timeouts.min(3) };
+        let is_idle = self.sweep.is_none() && self.unanswered == 0;
+        let doublings = if is_idle { self.failures.min(7) } else { self.timeouts.min(3) };
         cx.config.repair.interval * (1 << doublings)
     }
 
@@ -141,7 +141,7 @@ impl Round {
             self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }
         if self.sweep.is_none() {
-            let missing = self.missing(cx.table);
+            let missing = self.missing_confirmations(cx.table);
             if missing == 0 && required.is_none() {
                 return Some(Step::Finished);
             }
@@ -167,22 +167,22 @@ impl Round {
         // A peer that lacks many keys fetches them itself. A second transfer would share its link.
         if let Some(sweep) = &mut self.sweep
             && !self.is_awaited
-            && sweep.missing_at_peer() >= BULK
+            && sweep.missing_at_peer() >= BULK_THRESHOLD
         {
             sweep.stop_pushing();
         }
-        let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK);
+        let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK_THRESHOLD);
         if is_bulk && is_syncing {
             return None;
         }
         self.timeouts = self.timeouts.saturating_add(1);
-        let is_hopeless = self.timeouts >= MAX_TIMEOUTS;
+        let is_timed_out = self.timeouts >= MAX_TIMEOUTS;
         let Some(sweep) = &mut self.sweep else {
             self.ping(cx, rng, required);
-            return required.filter(|_| is_hopeless && self.missing(cx.table) == 0);
+            return required.filter(|_| is_timed_out && self.missing_confirmations(cx.table) == 0);
         };
         let with = sweep.with;
-        if is_hopeless || !cx.table.is_live_in(&with, Group::Keys) {
+        if is_timed_out || !cx.table.is_live_in(&with, Group::Keys) {
             (self.sweep, self.unanswered) = (None, 0);
             self.failures = self.failures.saturating_add(1);
             return Some(with);
@@ -200,8 +200,8 @@ impl Round {
         rng: &mut Rng,
         required: Option<NodeId>,
     ) {
-        let spare = if self.is_handover || self.timeouts > 0 { SPARE } else { 0 };
-        let peers = match self.missing(cx.table) {
+        let spare = if self.is_handover || self.timeouts > 0 { SPARE_PEERS } else { 0 };
+        let peers = match self.missing_confirmations(cx.table) {
             0 => required.into_iter().collect(),
             missing => cx
                 .table
@@ -221,7 +221,7 @@ impl Round {
     }
 
     /// Returns the number of peers that have yet to confirm.
-    fn missing<A: Address>(&self, table: &Table<A>) -> usize {
+    fn missing_confirmations<A: Address>(&self, table: &Table<A>) -> usize {
         let candidates = table.peers(Group::Keys).filter(|slot| self.is_candidate(slot));
         let missing = self.quorum.saturating_sub(self.confirmed.len());
         (self.differing.len() + candidates.take(missing).count()).min(missing)

@@ -36,10 +36,10 @@ const MAX_KEYS: usize = 256;
 const MAX_LISTED: usize = 4 * LISTED;
 
 /// Number of keys whose versions a sweep requests again after a timeout.
-const RECHECKED: usize = 16;
+const MAX_RECHECKED: usize = 16;
 
 /// Number of repair intervals that a sweep may take.
-const LONGEST: u32 = 300;
+const DEADLINE_INTERVALS: u32 = 300;
 
 /// The fields that order two records of a key: stamp, writer, and whether it is removed.
 type Version = (u64, ShortId, bool);
@@ -60,7 +60,7 @@ struct Part {
 struct Difference {
     short: ShortId,
     /// The version that the peer must reach, if this node owes it one.
-    owed: Option<Version>,
+    to_push: Option<Version>,
     /// Whether the peer has any version.
     is_listed: bool,
 }
@@ -83,7 +83,7 @@ pub(super) struct Sweep {
 
 impl Sweep {
     pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_handover: bool) -> Self {
-        let deadline = cx.now + cx.config.repair.interval * LONGEST;
+        let deadline = cx.now + cx.config.repair.interval * DEADLINE_INTERVALS;
         let (parts, keys) = (Vec::new(), Vec::new());
         let mut sweep = Self { with, deadline, is_handover, pushes: true, parts, keys };
         sweep.descend(Prefix::ROOT, u16::MAX);
@@ -118,7 +118,7 @@ impl Sweep {
         let room = WINDOW - self.parts.iter().filter(|part| part.is_requested).count();
         for part in self.parts.iter_mut().rev().filter(|part| !part.is_requested).take(room) {
             part.is_requested = true;
-            cx.send(self.with, describe(part.parent, part.digits, is_retry));
+            cx.send(self.with, digest_request(part.parent, part.digits, is_retry));
         }
     }
 
@@ -126,11 +126,11 @@ impl Sweep {
     pub(super) fn retry<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         self.parts.iter_mut().for_each(|part| part.is_requested = false);
         self.request_parts(cx, true);
-        exchange(cx, self.with, &self.keys);
+        exchange_keys(cx, self.with, &self.keys);
         // No record comes for a key that has expired or was refused.
-        for key in self.keys.iter().take(RECHECKED) {
+        for key in self.keys.iter().take(MAX_RECHECKED) {
             if let Some((parent, digit)) = Prefix::of(key.short).split() {
-                cx.send(self.with, describe(parent, 1 << digit, false));
+                cx.send(self.with, digest_request(parent, 1 << digit, false));
             }
         }
     }
@@ -138,7 +138,7 @@ impl Sweep {
     /// Handles digests of the peer. Returns whether they were requested.
     pub(super) fn on_digests(&mut self, store: &Store, digests: &Digests) -> bool {
         let prefix = Prefix::new(digests.first.0, digests.digits);
-        if !self.tick_off(prefix) {
+        if !self.mark_described(prefix) {
             return false;
         }
         let ours = store.records.digests(prefix);
@@ -163,18 +163,18 @@ impl Sweep {
         if let Ok(index) = self.find(list.first)
             && list.first == list.last
         {
-            let Some(Difference { owed, .. }) = self.compare(cx, list.first, list) else {
+            let Some(Difference { to_push, .. }) = self.compare(cx, list.first, list) else {
                 self.keys.remove(index);
                 return Some(true);
             };
-            self.keys[index].owed = self.keys[index].owed.min(owed);
+            self.keys[index].to_push = self.keys[index].to_push.min(to_push);
             return Some(false);
         }
         if self.keys.len() >= MAX_KEYS {
             self.part(prefix)?.0.is_requested = false;
             return Some(false);
         }
-        if !self.tick_off(prefix) {
+        if !self.mark_described(prefix) {
             return None;
         }
         if !self.pushes && list.iter().next().is_none() {
@@ -200,7 +200,7 @@ impl Sweep {
                 found.push(key);
             }
         }
-        exchange(cx, self.with, &found);
+        exchange_keys(cx, self.with, &found);
     }
 
     /// Handles a record of the peer, after the store has. Returns whether that ticks off a key.
@@ -212,10 +212,10 @@ impl Sweep {
     ) -> bool {
         let short = store.short(holder, record.key);
         let Ok(index) = self.find(short) else { return false };
-        let has_peer = Some(version(record)) >= self.keys[index].owed;
-        let has_node =
-            store.knows(holder, record) || store.has_ended(record) || store.has_seen(record);
-        let is_done = has_peer && has_node && store.records.count_by_short(short) <= 1;
+        let peer_has_it = Some(version(record)) >= self.keys[index].to_push;
+        let node_has_it =
+            store.knows(holder, record) || store.has_expired(record) || store.has_seen(record);
+        let is_done = peer_has_it && node_has_it && store.records.count_by_short(short) <= 1;
         if is_done {
             self.keys.remove(index);
         }
@@ -237,31 +237,31 @@ impl Sweep {
         if ours.len() == theirs.len() && ours.iter().all(is_equal) {
             return None;
         }
-        let owed = match ours[..] {
+        let to_push = match ours[..] {
             [] if theirs.len() <= 1 => None,
-            [slot] if theirs.len() <= 1 => self.owed(cx, slot),
+            [slot] if theirs.len() <= 1 => self.version_to_push(cx, slot),
             _ => Some(UNREACHABLE),
         };
         let is_listed = !theirs.is_empty();
         let is_wanted = is_listed && !self.is_handover;
-        (owed.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
+        (to_push.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
             short,
-            owed,
+            to_push,
             is_listed,
         })
     }
 
     /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
     /// and a peer refuses a tombstone that is about to expire.
-    fn owed<A>(&self, cx: &StoreContext<'_, A>, slot: u32) -> Option<Version> {
+    fn version_to_push<A>(&self, cx: &StoreContext<'_, A>, slot: u32) -> Option<Version> {
         let store = cx.store;
         let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
-        let is_owed = match store.owner(store.records.slot(slot)) {
+        let must_push = match store.owner(store.records.slot(slot)) {
             Some(owner) => Holder::Owner(owner) == store.holder(Scope::Own) && !self.is_handover,
             None => true,
         };
-        let is_refused = record.deleted && store.is_last_of_tombstones(&record);
-        (is_owed && !is_refused).then(|| version(&record))
+        let is_refused = record.deleted && store.is_tombstone_expiring(&record);
+        (must_push && !is_refused).then(|| version(&record))
     }
 
     fn find(&self, short: ShortId) -> Result<usize, usize> {
@@ -282,7 +282,7 @@ impl Sweep {
     }
 
     /// Notes that the peer has described a prefix. Returns whether a part waited for that.
-    fn tick_off(&mut self, prefix: Prefix) -> bool {
+    fn mark_described(&mut self, prefix: Prefix) -> bool {
         let has_room = self.parts.len() < MAX_PARTS;
         let Some((part, bit)) = self.part(prefix).filter(|_| has_room) else { return false };
         part.digits &= !bit;
@@ -295,16 +295,16 @@ fn version(record: &KeyRecord<'_>) -> Version {
     (record.stamp, record.writer.short(), record.deleted)
 }
 
-fn describe(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
+fn digest_request(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
     RepairDraft { set: Set::Keys, content: Content::Describe { parent, digits, is_padded } }
 }
 
 /// Sends the owed versions of some keys, and then requests the peer's, which show that they have arrived.
-fn exchange<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
-    let owed = keys.iter().filter(|key| key.owed.is_some());
-    let owed: ShortIds = owed.map(|key| key.short).collect();
-    if !owed.is_empty() {
-        cx.send(with, RumorDraft::Records(Set::Keys, owed));
+fn exchange_keys<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
+    let to_push = keys.iter().filter(|key| key.to_push.is_some());
+    let to_push: ShortIds = to_push.map(|key| key.short).collect();
+    if !to_push.is_empty() {
+        cx.send(with, RumorDraft::Records(Set::Keys, to_push));
     }
     if !keys.is_empty() {
         let items = keys.iter().map(|key| key.short).collect();

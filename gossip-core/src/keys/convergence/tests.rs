@@ -17,7 +17,7 @@ use crate::wire::keys::Place;
 fn asking(config: Config) -> (World, Convergence) {
     let mut world = World::new(config, 1);
     let mut convergence = Convergence::new(world.base.now, &[0; 32]);
-    convergence.history.ask(&mut world.cx(), id(1), false);
+    convergence.history.begin_if_due(&mut world.cx(), id(1), false);
     assert!(convergence.history.is_first());
     (world, convergence)
 }
@@ -58,12 +58,12 @@ fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
     convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
     convergence.advance(&mut world.cx());
     for digests in invented_digests().take(600) {
-        assert!(convergence.history.awaited().is_some());
+        assert!(convergence.history.awaited_sweep().is_some());
         assert!(convergence.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
         world.base.wait(100);
         convergence.advance(&mut world.cx());
     }
-    assert_eq!(convergence.required(&world.cx()), None);
+    assert_eq!(convergence.required_peer(&world.cx()), None);
 }
 
 #[test]

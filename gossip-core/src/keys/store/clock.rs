@@ -13,14 +13,14 @@ use crate::Instant;
 use crate::time::WallTime;
 
 /// Bits that count the writes.
-const COUNTER: u32 = 16;
+const COUNTER_BITS: u32 = 16;
 
 /// The latest time of a stamp, in milliseconds: the year 6429.
 const MAX_WALL: u64 = 1 << 47;
 
 /// The greatest stamp that moves a clock. It leaves room for later writes, so a forged stamp beyond it
 /// counts for one key alone.
-const LAST: u64 = (MAX_WALL << COUNTER) - (1 << 40);
+const MAX_STAMP: u64 = (MAX_WALL << COUNTER_BITS) - (1 << 40);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clock {
@@ -39,19 +39,20 @@ impl Clock {
 
     /// Returns the wall clock in milliseconds.
     pub(crate) fn wall(&self, now: Instant) -> Option<u64> {
-        self.wall.get(now).map(|wall| wall.min(LAST >> COUNTER))
+        self.wall.get(now).map(|wall| wall.min(MAX_STAMP >> COUNTER_BITS))
     }
 
     /// Returns the stamp that the next write exceeds, whatever the wall clock says. It is 0 until the first stamp.
     pub(crate) fn reading(&self, now: Instant) -> u64 {
-        let run = now.as_micros().saturating_sub(self.moved_at) / 2_000;
-        let run = if self.last == 0 { 0 } else { run.min((LAST - self.last) >> COUNTER) };
-        self.last + (run << COUNTER)
+        let elapsed = now.as_micros().saturating_sub(self.moved_at) / 2_000;
+        let elapsed =
+            if self.last == 0 { 0 } else { elapsed.min((MAX_STAMP - self.last) >> COUNTER_BITS) };
+        self.last + (elapsed << COUNTER_BITS)
     }
 
     /// Returns the milliseconds by which a stamp is ahead of the wall clock, if that is known.
     pub(crate) fn lead(&self, now: Instant, stamp: u64) -> Option<i64> {
-        self.wall(now).map(|wall| (stamp >> COUNTER) as i64 - wall as i64)
+        self.wall(now).map(|wall| (stamp >> COUNTER_BITS) as i64 - wall as i64)
     }
 
     /// Returns whether a stamp is more than `drift` ahead of the wall clock, if that is known.
@@ -60,7 +61,7 @@ impl Clock {
     }
 
     /// Begins to count the writes anew, since the writer has a new name.
-    pub(crate) fn recount(&mut self) {
+    pub(crate) fn reset_count(&mut self) {
         self.writes = 0;
     }
 
@@ -68,26 +69,26 @@ impl Clock {
     pub(crate) fn tick(&mut self, now: Instant, above: u64) -> u64 {
         self.writes += 1;
         let least = self.reading(now).max(above).saturating_add(1);
-        let least = least.max(self.wall(now).unwrap_or(0) << COUNTER);
+        let least = least.max(self.wall(now).unwrap_or(0) << COUNTER_BITS);
         // The least stamp from there on that has the count in its lowest bits.
         let ahead = self.writes.wrapping_sub(least as u16);
         let stamp = least.saturating_add(ahead.into());
-        self.see(now, stamp);
+        self.observe(now, stamp);
         stamp
     }
 
     /// Returns whether the writer must take a new name after this write of its own: the count ends, or the stamp
     /// moved no clock, and the next one would be smaller.
-    pub(crate) fn is_last_of_name(&self, stamp: u64) -> bool {
-        self.writes == u16::MAX || stamp > LAST
+    pub(crate) fn needs_new_name(&self, stamp: u64) -> bool {
+        self.writes == u16::MAX || stamp > MAX_STAMP
     }
 
     /// Notes a stamp that this node has seen, in a key or in the clock of a peer. Returns whether it can be true.
-    pub(crate) fn see(&mut self, now: Instant, stamp: u64) -> bool {
-        if (self.reading(now) + 1..=LAST).contains(&stamp) {
+    pub(crate) fn observe(&mut self, now: Instant, stamp: u64) -> bool {
+        if (self.reading(now) + 1..=MAX_STAMP).contains(&stamp) {
             (self.last, self.moved_at) = (stamp, now.as_micros());
         }
-        stamp <= MAX_WALL << COUNTER
+        stamp <= MAX_WALL << COUNTER_BITS
     }
 }
 
@@ -113,7 +114,7 @@ mod tests {
     fn clock_that_is_ahead_runs_at_half_speed_until_the_wall_clock_catches_up() {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
-        clock.see(at(0), 1_010_000 << 16);
+        clock.observe(at(0), 1_010_000 << 16);
         let times = [4_000, 20_000, 30_000].map(|millis| clock.tick(at(millis), 0) >> 16);
         assert_eq!(times, [1_012_000, 1_020_000, 1_030_000]);
     }
@@ -123,7 +124,7 @@ mod tests {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
         for (write, seen) in (1..).zip([5, 2_000_000 << 16, 3_000_000 << 16 | 9_000]) {
-            assert!(clock.see(at(0), seen));
+            assert!(clock.observe(at(0), seen));
             let stamp = clock.tick(at(0), 0);
             assert!(stamp > seen && stamp - seen < 1 << 36, "{stamp}");
             assert_eq!(stamp as u16, write);
@@ -135,10 +136,10 @@ mod tests {
     #[test]
     fn impossible_stamp_moves_no_clock() {
         let mut clock = Clock::default();
-        assert!(clock.see(at(0), MAX_WALL << COUNTER));
-        assert!(!clock.see(at(0), 253_402_300_799_000 << COUNTER), "the year 9999");
-        assert!(!clock.see(at(0), u64::MAX), "no write could follow");
+        assert!(clock.observe(at(0), MAX_WALL << COUNTER_BITS));
+        assert!(!clock.observe(at(0), 253_402_300_799_000 << COUNTER_BITS), "the year 9999");
+        assert!(!clock.observe(at(0), u64::MAX), "no write could follow");
         let stamp = clock.tick(at(0), 0);
-        assert!(Clock::default().see(at(0), stamp), "others believe later writes");
+        assert!(Clock::default().observe(at(0), stamp), "others believe later writes");
     }
 }

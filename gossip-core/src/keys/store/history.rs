@@ -28,10 +28,10 @@ pub(crate) enum Extent {
 }
 
 /// Number of sequences at which a node looks for one page.
-const LINES: usize = 4_096;
+const MAX_SCANNED: usize = 4_096;
 
 #[derive(Clone, Debug)]
-struct Line {
+struct Entry {
     seen: Seen,
     /// When this node last saw a greater version.
     at: Instant,
@@ -40,7 +40,7 @@ struct Line {
 /// The history of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
-    lines: BTreeMap<Sequence, Line>,
+    entries: BTreeMap<Sequence, Entry>,
     sums: Sums,
     /// The last versions that were removed or have expired. Most others were replaced, so these outlast lack of room.
     ended: VecDeque<(KeyWriter, u64)>,
@@ -81,11 +81,11 @@ impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
     pub(crate) fn new(cluster: HashKey, capacity: usize) -> Self {
         let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
-        Self { lines: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
+        Self { entries: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.lines.len()
+        self.entries.len()
     }
 
     /// Returns a hash by which two nodes find out whether they have seen the same shared keys. It may miss a
@@ -101,12 +101,12 @@ impl History {
 
     /// Returns whether this node has seen a version.
     pub(crate) fn has(&self, of: Sequence, version: u64) -> bool {
-        self.lines.get(&of).is_some_and(|line| line.seen.has(version))
+        self.entries.get(&of).is_some_and(|entry| entry.seen.has(version))
     }
 
     /// Returns whether this node has seen any version of a sequence.
     pub(crate) fn knows(&self, of: Sequence) -> bool {
-        self.lines.contains_key(&of)
+        self.entries.contains_key(&of)
     }
 
     pub(crate) fn add(&mut self, now: Instant, writer: KeyWriter, version: u64) {
@@ -139,23 +139,23 @@ impl History {
 
     /// Forgets a sequence.
     pub(crate) fn forget(&mut self, of: Sequence) {
-        if let Some(line) = self.lines.remove(&of) {
-            self.sums.remove(of, &line.seen);
+        if let Some(entry) = self.entries.remove(&of) {
+            self.sums.remove(of, &entry.seen);
         }
     }
 
     fn change(&mut self, now: Instant, of: Sequence, change: impl FnOnce(&mut Seen)) {
         if !self.knows(of) {
-            self.open(now, of);
+            self.insert_sequence(now, of);
         }
-        let Some(line) = self.lines.get_mut(&of) else { return };
-        self.sums.remove(of, &line.seen);
-        let last = line.seen.last();
-        change(&mut line.seen);
-        if line.seen.last() > last {
-            line.at = now;
+        let Some(entry) = self.entries.get_mut(&of) else { return };
+        self.sums.remove(of, &entry.seen);
+        let last = entry.seen.last();
+        change(&mut entry.seen);
+        if entry.seen.last() > last {
+            entry.at = now;
         }
-        self.sums.add(of, &line.seen);
+        self.sums.add(of, &entry.seen);
         if self.sums.removals > self.capacity.div_ceil(8) {
             self.drop_earliest_removals();
         }
@@ -167,57 +167,61 @@ impl History {
     /// Frees a quarter of the room for missing ranges. The lines that have most of them forget their oldest
     /// versions, so a busy writer costs no other one its history.
     fn shed_gaps(&mut self) {
-        let mut most = self.lines.values().map(|line| line.seen.gaps()).max().unwrap_or(0);
+        let mut most = self.entries.values().map(|entry| entry.seen.gaps()).max().unwrap_or(0);
         while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
             most /= 2;
-            for (&of, line) in self.lines.iter_mut().filter(|(_, line)| line.seen.gaps() > most) {
-                self.sums.remove(of, &line.seen);
-                (most..line.seen.gaps()).for_each(|_| line.seen.blur());
-                self.sums.add(of, &line.seen);
+            for (&of, entry) in
+                self.entries.iter_mut().filter(|(_, entry)| entry.seen.gaps() > most)
+            {
+                self.sums.remove(of, &entry.seen);
+                (most..entry.seen.gaps()).for_each(|_| entry.seen.merge_oldest_gaps());
+                self.sums.add(of, &entry.seen);
             }
         }
         for &(writer, version) in &self.ended {
             let of = writer.sequence();
-            if let Some(line) = self.lines.get_mut(&of).filter(|line| line.seen.last() > version) {
-                self.sums.remove(of, &line.seen);
-                line.seen.add(version, writer.counts());
-                self.sums.add(of, &line.seen);
+            if let Some(entry) =
+                self.entries.get_mut(&of).filter(|entry| entry.seen.last() > version)
+            {
+                self.sums.remove(of, &entry.seen);
+                entry.seen.add(version, writer.counts());
+                self.sums.add(of, &entry.seen);
             }
         }
     }
 
     /// Begins a sequence of which this node has seen nothing.
-    fn open(&mut self, now: Instant, of: Sequence) {
-        if self.lines.len() >= self.capacity {
+    fn insert_sequence(&mut self, now: Instant, of: Sequence) {
+        if self.entries.len() >= self.capacity {
             self.drop_oldest();
         }
         let seen = Seen::default();
         self.sums.add(of, &seen);
-        self.lines.insert(of, Line { seen, at: now });
+        self.entries.insert(of, Entry { seen, at: now });
     }
 
     /// Drops the eighth of the removals with the smallest stamps, which are the same on all nodes.
     fn drop_earliest_removals(&mut self) {
-        let removals = || self.lines.iter().filter(|(of, _)| of.is_removal());
+        let removals = || self.entries.iter().filter(|(of, _)| of.is_removal());
         // A stamp is a time.
-        let time = |line: &Line| Instant::from_micros(line.seen.last());
-        let times: Vec<_> = removals().map(|(_, line)| time(line)).collect();
+        let time = |entry: &Entry| Instant::from_micros(entry.seen.last());
+        let times: Vec<_> = removals().map(|(_, entry)| time(entry)).collect();
         let last = nth_time(&times, times.len() / 8);
-        let earliest = removals().filter(|(_, line)| time(line) <= last);
+        let earliest = removals().filter(|(_, entry)| time(entry) <= last);
         let earliest: Vec<Sequence> = earliest.map(|(of, _)| *of).collect();
         earliest.into_iter().for_each(|of| self.forget(of));
     }
 
     /// Drops the eighth of the lines that had no new version for longest.
     fn drop_oldest(&mut self) {
-        let times: Vec<_> = self.lines.values().map(|line| line.at).collect();
+        let times: Vec<_> = self.entries.values().map(|entry| entry.at).collect();
         let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
         // Of those of the last moment only as many as are needed.
         let mut room = count - times.iter().filter(|time| **time < last).count();
         let mut oldest = Vec::with_capacity(count);
-        for (&of, line) in &self.lines {
-            if line.at < last || line.at == last && room > 0 {
-                room -= usize::from(line.at == last);
+        for (&of, entry) in &self.entries {
+            if entry.at < last || entry.at == last && room > 0 {
+                room -= usize::from(entry.at == last);
                 oldest.push(of);
             }
         }
@@ -234,16 +238,16 @@ impl History {
         bytes: &mut Vec<u8>,
     ) -> Option<Place> {
         let end = bytes.len() + room;
-        for (index, (&of, line)) in self.lines.range(place.of..).enumerate() {
+        for (index, (&of, entry)) in self.entries.range(place.of..).enumerate() {
             let first = if of == place.of { place.version } else { 1 };
-            if index == LINES {
+            if index == MAX_SCANNED {
                 return Some(Place { of, version: first });
             }
-            let extent = extent_of(&of, line.at, line.seen.gaps());
+            let extent = extent_of(&of, entry.at, entry.seen.gaps());
             let gap =
-                line.seen.missing_from(first).next().filter(|_| extent == Extent::UpToFirstGap);
-            let end_of_line = gap.map_or(line.seen.last(), |gap| gap.first - 1);
-            if first > end_of_line || extent == Extent::Nothing {
+                entry.seen.missing_from(first).next().filter(|_| extent == Extent::UpToFirstGap);
+            let last_version = gap.map_or(entry.seen.last(), |gap| gap.first - 1);
+            if first > last_version || extent == Extent::Nothing {
                 continue;
             }
             let room = end.saturating_sub(bytes.len() + Extract::HEAD);
@@ -251,10 +255,10 @@ impl History {
                 return Some(Place { of, version: first });
             }
             let mut missing =
-                line.seen.missing_from(first).take_while(|gap| gap.first <= end_of_line);
+                entry.seen.missing_from(first).take_while(|gap| gap.first <= last_version);
             let listed: Vec<Range> = missing.by_ref().take(room / Extract::RANGE).collect();
             let rest = missing.next();
-            let last = rest.map_or(end_of_line, |rest| rest.first - 1);
+            let last = rest.map_or(last_version, |rest| rest.first - 1);
             Extract::write(of, Range { first, last }, &listed, bytes);
             if let Some(rest) = rest {
                 return Some(Place { of, version: rest.first });
@@ -305,7 +309,7 @@ impl<'a> Extract<'a> {
     }
 
     /// Returns whether these bytes are extracts.
-    pub(crate) fn are_in(bytes: &'a [u8]) -> bool {
+    pub(crate) fn is_well_formed(bytes: &'a [u8]) -> bool {
         let mut reader = Reader(bytes);
         while !reader.0.is_empty() {
             if Self::read(&mut reader).is_none() {
@@ -388,7 +392,7 @@ mod tests {
     }
 
     /// Lets a history learn another in pages of `room` bytes.
-    fn teach(from: &History, to: &mut History, room: usize) {
+    fn copy_history(from: &History, to: &mut History, room: usize) {
         let mut place = Some(Place::FIRST);
         while let Some(next) = place {
             let mut page = Vec::new();
@@ -413,8 +417,8 @@ mod tests {
             room in 45..400usize,
         ) {
             let (mut here, mut there) = (history(&one), history(&other));
-            teach(&there, &mut here, room);
-            teach(&here, &mut there, room);
+            copy_history(&there, &mut here, room);
+            copy_history(&here, &mut there, room);
             for (tag, number) in one.into_iter().chain(other) {
                 prop_assert!(here.has(sequence(tag), version(number)));
             }

@@ -28,7 +28,7 @@ pub(crate) enum KeyMerge {
     Refused(Refusal),
     /// This node has seen the version, and holds the key no more: it was removed, or has ended. The sender
     /// does not know that.
-    Ghost,
+    Zombie,
     /// The store changed.
     Changed(KeyChange),
 }
@@ -43,7 +43,7 @@ pub(crate) enum Refusal {
     /// The version cannot be true.
     Implausible,
     /// The record had ended before it came.
-    Ended,
+    Expired,
 }
 
 /// A change of one key.
@@ -69,41 +69,42 @@ impl Store {
         holder: Holder,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        if record.stamp == 0 || record.writer.is_shared() && !self.clock.see(now, record.stamp) {
+        if record.stamp == 0 || record.writer.is_shared() && !self.clock.observe(now, record.stamp)
+        {
             return KeyMerge::Refused(Refusal::Implausible);
         }
         if record.writer.is_shared() {
-            self.notice_relapse(record);
+            self.detect_rollback(record);
         }
         let slot = self.find(holder, record.key);
         if let Some(slot) = slot {
             match self.order(slot, record) {
                 Ordering::Greater => {
-                    self.confirm(now, slot, false);
+                    self.confirm_quarantined(now, slot, false);
                     // The version that is held has replaced it.
                     self.history.add(now, record.writer, record.stamp);
                     return KeyMerge::Known;
                 }
                 Ordering::Equal => {
-                    self.confirm(now, slot, true);
-                    self.grow_older(now, slot, record);
+                    self.confirm_quarantined(now, slot, true);
+                    self.merge_age(now, slot, record);
                     return KeyMerge::Known;
                 }
                 Ordering::Less => {}
             }
         }
-        if self.is_ghost(slot, record) {
-            return self.meet_ghost(now, slot, holder, record);
+        if self.is_zombie(slot, record) {
+            return self.merge_zombie(now, slot, holder, record);
         }
         self.put(now, holder, record)
     }
 
     /// Takes a new name if others know a write of this node that it does not know itself: its memory was restored
     /// from an image, and it would number its writes anew.
-    fn notice_relapse(&mut self, record: &KeyRecord<'_>) {
+    fn detect_rollback(&mut self, record: &KeyRecord<'_>) {
         let (of, version) = (record.writer.sequence(), record.stamp);
         if self.is_own(&of) && !self.history.has(of, version) {
-            self.take_next_name(version);
+            self.rotate_writer_name(version);
         }
     }
 
@@ -115,23 +116,23 @@ impl Store {
     /// Compares the version in a slot with that of a record of the same key.
     pub(super) fn order(&self, slot: u32, record: &KeyRecord<'_>) -> Ordering {
         let held = self.records.slot(slot);
-        let ttl = self.timed(slot).and_then(|timed| timed.ttl);
+        let ttl = self.timing(slot).and_then(|timing| timing.ttl);
         held.order(self.writers.get(held.writer()).short, record, ttl)
     }
 
     /// Takes the greater age of two equal records, and the longer time to live: members of minor version 0 pass
     /// on the first 49.7 days of it.
-    fn grow_older(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
-        let Some(known) = self.timed(slot).map(|timed| timed.age(now)) else { return };
-        let (known_more, age) = (self.more(slot, millis(known), now), self.believed_age(record));
+    fn merge_age(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
+        let Some(known) = self.timing(slot).map(|timing| timing.age(now)) else { return };
+        let (known_more, age) = (self.more(slot, millis(known), now), self.clamped_age(record));
         if age > known || record.more > known_more {
             let (age, more) = (millis(age.max(known)), record.more.max(known_more));
-            self.set_timed(now, slot, &KeyRecord { age, more, ..*record });
+            self.set_expiry(now, slot, &KeyRecord { age, more, ..*record });
         }
     }
 
     /// Returns whether this node has seen a version and does not hold it.
-    fn is_ghost(&self, slot: Option<u32>, record: &KeyRecord<'_>) -> bool {
+    fn is_zombie(&self, slot: Option<u32>, record: &KeyRecord<'_>) -> bool {
         let is_held = slot.is_some_and(|slot| {
             let held = self.records.slot(slot);
             let writer = self.writers.get(held.writer()).short;
@@ -146,39 +147,41 @@ impl Store {
         has(record.writer.sequence()) || record.writer.is_shared() && has(self.removal(record.key))
     }
 
-    fn meet_ghost(
+    fn merge_zombie(
         &mut self,
         now: Instant,
         slot: Option<u32>,
         holder: Holder,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        let shows = slot.is_some_and(|slot| self.records.slot(slot).is_set());
+        let has_value = slot.is_some_and(|slot| self.records.slot(slot).is_set());
         match record.deleted {
             // All nodes hold the same tombstones, but none begins anew with one that it has just dropped.
-            true if shows || !self.is_last_of_tombstones(record) => self.put(now, holder, record),
+            true if has_value || !self.is_tombstone_expiring(record) => {
+                self.put(now, holder, record)
+            }
             true => KeyMerge::Known,
-            false if self.ends_soon(record) => KeyMerge::Refused(Refusal::Ended),
-            false => KeyMerge::Ghost,
+            false if self.expires_soon(record) => KeyMerge::Refused(Refusal::Expired),
+            false => KeyMerge::Zombie,
         }
     }
 
     /// Learns from the history of a node that holds equal keys.
     pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
-        if !extract.of.is_shared || self.clock.see(now, extract.range.last) {
+        if !extract.of.is_shared || self.clock.observe(now, extract.range.last) {
             self.history.learn(now, extract);
         }
     }
 
     /// Forgets to have seen a version that this node had to refuse, and would take again.
-    pub(crate) fn unsee(&mut self, now: Instant, record: &KeyRecord<'_>) {
-        if !self.has_ended(record) {
+    pub(crate) fn forget_version(&mut self, now: Instant, record: &KeyRecord<'_>) {
+        if !self.has_expired(record) {
             self.history.remove(now, record.writer.sequence(), record.stamp);
         }
     }
 
     /// Removes a ghost from the cluster, by the tombstone that all nodes write for it.
-    pub(crate) fn bury(
+    pub(crate) fn remove_again(
         &mut self,
         now: Instant,
         holder: Holder,
@@ -194,13 +197,15 @@ impl Store {
         let slot = self.find(holder, record.key);
         let is_whole = matches!(record.value, Value::Whole(_));
         let merge = match slot {
-            None if self.has_ended(record) => KeyMerge::Refused(Refusal::Ended),
+            None if self.has_expired(record) => KeyMerge::Refused(Refusal::Expired),
             _ => match self.make_room(now, slot, holder, record) {
                 Err(refusal) => return KeyMerge::Refused(refusal),
                 Ok(_) if !is_whole => {
                     return KeyMerge::NeedsValue { short: self.short(holder, record.key) };
                 }
-                Ok(evicted) => KeyMerge::Changed(self.place(now, slot, holder, record, evicted)),
+                Ok(evicted) => {
+                    KeyMerge::Changed(self.write_record(now, slot, holder, record, evicted))
+                }
             },
         };
         // A record without its value has no signature.
@@ -277,7 +282,7 @@ impl Store {
     }
 
     /// Writes a record that has room.
-    fn place(
+    fn write_record(
         &mut self,
         now: Instant,
         slot: Option<u32>,
@@ -286,7 +291,7 @@ impl Store {
         evicted: Option<KeyName>,
     ) -> KeyChange {
         if record.deleted {
-            slot.into_iter().for_each(|slot| self.remember_value(now, slot));
+            slot.into_iter().for_each(|slot| self.add_value_to_history(now, slot));
             self.drop_tombstone(now);
         }
         let slot = slot.filter(|&slot| self.records.get(slot).is_some());
@@ -296,9 +301,9 @@ impl Store {
             !record.deleted && held.is_some_and(|held| record.value == Value::Whole(held.value()));
         let before = self.usage;
         if let Some(slot) = slot {
-            self.uncount(slot);
+            self.remove_usage(slot);
         }
-        let writer = self.writers.open(holder, record.writer);
+        let writer = self.writers.get_or_insert(holder, record.writer);
         let slot = match slot {
             Some(slot) => {
                 let held = self.records.slot_mut(slot);
@@ -311,17 +316,17 @@ impl Store {
                 self.records.insert(Held::new(short, record, writer))
             }
         };
-        self.count(slot);
+        self.add_usage(slot);
         if !before.fits(self.usage) {
             self.records.make_room();
         }
-        self.set_timed(now, slot, record);
+        self.set_expiry(now, slot, record);
         self.recount(slot);
         KeyChange { slot, was_shown, is_same, evicted }
     }
 
     /// Adds a record to the sums.
-    fn count(&mut self, slot: u32) {
+    fn add_usage(&mut self, slot: u32) {
         let held = self.records.slot(slot);
         self.bytes += held.len();
         self.usage += held.usage();
@@ -333,7 +338,7 @@ impl Store {
     }
 
     /// Takes a record out of the sums.
-    pub(super) fn uncount(&mut self, slot: u32) {
+    pub(super) fn remove_usage(&mut self, slot: u32) {
         self.note_if_reserved(slot);
         let held = self.records.slot(slot);
         self.bytes -= held.len();
@@ -351,7 +356,7 @@ impl Store {
         }
     }
 
-    pub(crate) fn name(&self, slot: u32) -> KeyName {
+    pub(crate) fn key_name(&self, slot: u32) -> KeyName {
         let held = self.records.slot(slot);
         (self.owner(held), held.key().into())
     }
@@ -360,7 +365,7 @@ impl Store {
     /// becomes equal on all nodes. Only a key in quarantine has none, which zero stands for.
     pub(super) fn recount(&mut self, slot: u32) {
         let held = self.records.slot(slot);
-        let ttl = self.timed(slot).and_then(|timed| timed.ttl);
+        let ttl = self.timing(slot).and_then(|timing| timing.ttl);
         let holder = match self.writers.get(held.writer()).holder {
             Holder::Owner(id) => id.0,
             Holder::Last(short) => u128::from(short.0).to_le_bytes(),

@@ -9,8 +9,8 @@
 //! back for ever.
 
 mod clock;
-mod end;
 mod entry;
+mod expiry;
 pub(crate) mod history;
 mod merge;
 pub(crate) mod quarantine;
@@ -33,7 +33,7 @@ pub(crate) use entry::Held;
 use history::History;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use quarantine::Quarantine;
-pub(crate) use saved::{Saved, saved};
+pub(crate) use saved::{Saved, read_saved};
 use sequence::KeyWriter;
 use usage::{Limits, Usage};
 pub(crate) use writers::Holder;
@@ -70,14 +70,14 @@ pub(crate) struct OwnWriter {
 
 /// When a key was written, and its time to live, if either matters.
 #[derive(Clone, Copy, Debug)]
-struct Timed {
+struct Timing {
     /// Microseconds, negative before the origin of this node's clock.
     since: i64,
     /// Milliseconds.
     ttl: Option<u32>,
 }
 
-impl Timed {
+impl Timing {
     fn age(&self, now: Instant) -> Duration {
         let now = i64::try_from(now.as_micros()).unwrap_or(i64::MAX);
         Duration::from_micros(now.saturating_sub(self.since).max(0) as u64)
@@ -91,8 +91,8 @@ pub(crate) struct Store {
     writers: Writers,
     pub(crate) history: History,
     /// Keys with a time to live, and tombstones.
-    timed: Deadlines<u32, Timed>,
-    removed: Deadlines<u32, Timed>,
+    expiring: Deadlines<u32, Timing>,
+    tombstones: Deadlines<u32, Timing>,
     pub(crate) clock: Clock,
     cluster: HashKey,
     /// Bytes of all keys and values, tombstones included.
@@ -124,8 +124,8 @@ impl Store {
             records: Records::new(usize::MAX),
             writers: Writers::new(secret),
             history: History::new(cluster, keys.max as usize),
-            timed: Deadlines::new(secret),
-            removed: Deadlines::new(secret),
+            expiring: Deadlines::new(secret),
+            tombstones: Deadlines::new(secret),
             clock: Clock::default(),
             cluster,
             bytes: 0,
@@ -155,7 +155,7 @@ impl Store {
 
     /// Returns the slot of a key. Any last writer stands for a shared key.
     pub(crate) fn find(&self, holder: Holder, key: &[u8]) -> Option<u32> {
-        let is_it = |held: &Held| {
+        let is_match = |held: &Held| {
             let fits = match holder {
                 Holder::Owner(_) => {
                     !held.is_shared() && self.writers.get(held.writer()).holder == holder
@@ -164,7 +164,7 @@ impl Store {
             };
             fits && held.key() == key
         };
-        self.records.find(self.short(holder, key), is_it)
+        self.records.find(self.short(holder, key), is_match)
     }
 
     /// Returns a key that the application sees.
@@ -174,7 +174,7 @@ impl Store {
     }
 
     /// Returns the value of a key, also of one that the application does not see.
-    pub(crate) fn hidden(&self, holder: Holder, key: &[u8]) -> Option<&[u8]> {
+    pub(crate) fn value_of(&self, holder: Holder, key: &[u8]) -> Option<&[u8]> {
         let held = self.records.slot(self.find(holder, key)?);
         held.is_set().then(|| held.value())
     }
@@ -203,8 +203,8 @@ impl Store {
     pub(crate) fn record(&self, slot: u32, round: u8, now: Instant) -> Option<KeyRecord<'_>> {
         let held = self.records.get(slot)?;
         let writer = self.writers.get(held.writer());
-        let timed = self.timed(slot);
-        let age = timed.map_or(0, |timed| millis(timed.age(now)));
+        let timing = self.timing(slot);
+        let age = timing.map_or(0, |timing| millis(timing.age(now)));
         Some(KeyRecord {
             round,
             age,
@@ -216,23 +216,23 @@ impl Store {
             },
             stamp: held.stamp,
             deleted: held.is_deleted(),
-            ttl: timed.and_then(|timed| timed.ttl),
+            ttl: timing.and_then(|timing| timing.ttl),
             more: self.more(slot, age, now),
             key: held.key(),
             value: Value::Whole(held.value()),
         })
     }
 
-    fn timed(&self, slot: u32) -> Option<&Timed> {
-        self.timed.get(&slot).or_else(|| self.removed.get(&slot))
+    fn timing(&self, slot: u32) -> Option<&Timing> {
+        self.expiring.get(&slot).or_else(|| self.tombstones.get(&slot))
     }
 
     /// Returns how much longer a key lives than its time to live and its age tell, if that was longer than 2^32 ms.
     fn more(&self, slot: u32, age: u32, now: Instant) -> More {
-        match self.timed.entry(&slot) {
-            Some((end, &Timed { ttl: Some(u32::MAX), .. })) => {
-                let told = now + Duration::from_millis((u32::MAX - age).into());
-                More(end.saturating_duration_since(told).as_millis() as u64)
+        match self.expiring.entry(&slot) {
+            Some((end, &Timing { ttl: Some(u32::MAX), .. })) => {
+                let nominal_end = now + Duration::from_millis((u32::MAX - age).into());
+                More(end.saturating_duration_since(nominal_end).as_millis() as u64)
             }
             _ => More(0),
         }

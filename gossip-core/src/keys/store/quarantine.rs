@@ -35,7 +35,7 @@ pub(crate) struct Quarantine {
 
 impl Store {
     /// Releases a key in quarantine of which a peer has sent the same version or an earlier one: it was not removed.
-    pub(super) fn confirm(&mut self, now: Instant, slot: u32, is_same_version: bool) {
+    pub(super) fn confirm_quarantined(&mut self, now: Instant, slot: u32, is_same_version: bool) {
         if let Some(quarantine) = &mut self.quarantine
             && self.records.slot(slot).is_quarantined()
         {
@@ -45,7 +45,7 @@ impl Store {
     }
 
     /// Returns whether a time is more than the grace period later than another one.
-    pub(crate) fn is_later(&self, time: u64, than: u64) -> bool {
+    pub(crate) fn is_beyond_grace(&self, time: u64, than: u64) -> bool {
         Duration::from_millis(time.saturating_sub(than)) > self.grace
     }
 

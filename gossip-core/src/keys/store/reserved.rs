@@ -1,14 +1,14 @@
 //! The keys that nodes use themselves. Applications neither see nor set them.
 
 /// The key in which a member announces the keys of its seal.
-pub(crate) const ANNOUNCED: &[u8] = b"\0seal";
+pub(crate) const KEYRING: &[u8] = b"\0seal";
 
 /// The key in which a member tells the round trips from its region.
-pub(crate) const ROUND_TRIPS: &[u8] = b"\0zones";
+pub(crate) const ZONE_RTTS: &[u8] = b"\0zones";
 
 /// The key in which a member announces that its shared keys come from an old file without a history.
 pub(crate) const RESTORED: &[u8] = b"\0restored";
 
 pub(crate) fn is_reserved(key: &[u8]) -> bool {
-    key == ANNOUNCED || key == ROUND_TRIPS || key == RESTORED
+    key == KEYRING || key == ZONE_RTTS || key == RESTORED
 }

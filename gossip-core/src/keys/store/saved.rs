@@ -17,8 +17,8 @@ const LENGTH: usize = 4;
 const HISTORY: u32 = 1 << 31;
 
 /// Number of slots in a page, and the bytes after which it ends: what a driver reads under one lock.
-const SLOTS: usize = 1_024;
-const BYTES: usize = 1 << 18;
+const PAGE_SLOTS: usize = 1_024;
+const PAGE_BYTES: usize = 1 << 18;
 
 /// An entry.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -43,9 +43,9 @@ impl Store {
             self.save_history(bytes);
             return (slots > 0).then_some(1);
         };
-        let full = bytes.len() + BYTES;
+        let full = bytes.len() + PAGE_BYTES;
         for slot in first..slots {
-            if slot - first == SLOTS || bytes.len() >= full {
+            if slot - first == PAGE_SLOTS || bytes.len() >= full {
                 return Some(slot + 1);
             }
             let slot = slot as u32;
@@ -87,7 +87,7 @@ fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
 }
 
 /// Reads entries. Yields `None` in place of the first one that is malformed, and nothing behind it.
-pub(crate) fn saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
+pub(crate) fn read_saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
     let mut rest = bytes;
     core::iter::from_fn(move || {
         if rest.is_empty() {
@@ -106,7 +106,7 @@ fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
     let len = reader.fixed32()?;
     let body = reader.slice(usize::try_from(len & !HISTORY).ok()?)?;
     if len & HISTORY != 0 {
-        return Extract::are_in(body).then_some(Saved::History(body));
+        return Extract::is_well_formed(body).then_some(Saved::History(body));
     }
     let record = KeyRecord::read(body)?;
     let is_whole = matches!(record.value, Value::Whole(_));
@@ -115,7 +115,7 @@ fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
 
 /// Returns a record that was saved `away` ago. A tombstone keeps its age: members that were down as well still
 /// need it.
-pub(crate) fn aged(record: KeyRecord<'_>, away: Duration) -> KeyRecord<'_> {
+pub(crate) fn with_added_age(record: KeyRecord<'_>, away: Duration) -> KeyRecord<'_> {
     if record.deleted {
         return record;
     }
@@ -154,23 +154,23 @@ mod tests {
         let mut bytes = vec![];
         append(&mut bytes, &record(&[1; 255]));
         append(&mut bytes, &record(&[2]));
-        let read: Vec<_> = saved(&bytes).collect();
+        let read: Vec<_> = read_saved(&bytes).collect();
         assert_eq!(read, [&[1; 255][..], &[2]].map(|key| Some(Saved::Key(record(key)))));
-        let cut = saved(&bytes[..bytes.len() - 1]);
+        let cut = read_saved(&bytes[..bytes.len() - 1]);
         assert_eq!(cut.map(|record| record.is_some()).collect::<Vec<_>>(), [true, false]);
     }
 
     #[test]
     fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
         let after = |away| {
-            let record = aged(record(b"a"), away);
+            let record = with_added_age(record(b"a"), away);
             (record.age, record.more)
         };
         assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, More(u64::MAX)));
         assert_eq!(after(Duration::from_secs(7)), (u32::MAX, More(u64::MAX - 2_000)));
         assert_eq!(after(Duration::MAX), (u32::MAX, More(0)));
         let tombstone = KeyRecord { deleted: true, ..record(b"a") };
-        assert_eq!(aged(tombstone, Duration::MAX), tombstone);
+        assert_eq!(with_added_age(tombstone, Duration::MAX), tombstone);
     }
 
     #[test]
@@ -184,7 +184,7 @@ mod tests {
         ] {
             let mut bytes = vec![];
             append(&mut bytes, &refused);
-            assert_eq!(saved(&bytes).collect::<Vec<_>>(), [None]);
+            assert_eq!(read_saved(&bytes).collect::<Vec<_>>(), [None]);
         }
     }
 
@@ -197,7 +197,7 @@ mod tests {
             let index = flip.index(whole.len());
             whole[index] = whole[index].wrapping_add(bytes.len() as u8);
             for bytes in [bytes, whole] {
-                let read: Vec<_> = saved(&bytes).collect();
+                let read: Vec<_> = read_saved(&bytes).collect();
                 prop_assert!(read.len() <= bytes.len() / LENGTH + 1);
                 prop_assert!(read.iter().rev().skip(1).all(Option::is_some));
             }

@@ -57,7 +57,7 @@ impl Seen {
         before.filter(|range| range.last >= version)
     }
 
-    fn miss(&mut self, range: Option<Range>) {
+    fn add_gap(&mut self, range: Option<Range>) {
         self.missing.extend(range.map(|range| (range.first, range.last)));
     }
 
@@ -73,10 +73,10 @@ impl Seen {
         };
         let follows = |before, after| counts && follows(before, after);
         if !follows(gap.first.wrapping_sub(1), version) {
-            self.miss(Range::new(gap.first, version - 1));
+            self.add_gap(Range::new(gap.first, version - 1));
         }
         if version < gap.last && !follows(version, gap.last.wrapping_add(1)) {
-            self.miss(Range::new(version + 1, gap.last));
+            self.add_gap(Range::new(version + 1, gap.last));
         }
     }
 
@@ -91,7 +91,7 @@ impl Seen {
     pub(crate) fn learn(&mut self, range: Range, missing: impl Iterator<Item = Range>) {
         if range.last > self.last {
             let last = core::mem::replace(&mut self.last, range.last);
-            self.miss(Range::new(last + 1, range.last));
+            self.add_gap(Range::new(last + 1, range.last));
         }
         let here = self.missing_from(range.first).take_while(|gap| gap.first <= range.last);
         let here: Vec<Range> = here.collect();
@@ -101,10 +101,10 @@ impl Seen {
             {
                 self.missing.insert(begun.first, range.first - 1);
             }
-            self.miss(range.last.checked_add(1).and_then(|next| Range::new(next, gap.last)));
+            self.add_gap(range.last.checked_add(1).and_then(|next| Range::new(next, gap.last)));
         }
-        let both: Vec<Range> = common(here.into_iter(), missing).collect();
-        both.into_iter().for_each(|gap| self.miss(Some(gap)));
+        let both: Vec<Range> = intersect(here.into_iter(), missing).collect();
+        both.into_iter().for_each(|gap| self.add_gap(Some(gap)));
         if self.missing.is_empty() {
             // An emptied map keeps a node.
             self.missing = BTreeMap::new();
@@ -112,7 +112,7 @@ impl Seen {
     }
 
     /// Forgets what lies between the two oldest missing ranges.
-    pub(crate) fn blur(&mut self) {
+    pub(crate) fn merge_oldest_gaps(&mut self) {
         if let Some((first, _)) = self.missing.pop_first()
             && let Some((_, last)) = self.missing.pop_first()
         {
@@ -131,7 +131,7 @@ fn follows(before: u64, after: u64) -> bool {
 }
 
 /// Returns what two ascending lists of ranges have in common.
-fn common(
+fn intersect(
     one: impl Iterator<Item = Range>,
     other: impl Iterator<Item = Range>,
 ) -> impl Iterator<Item = Range> {
@@ -184,8 +184,8 @@ mod tests {
                 let missing = there.missing_from(first).take_while(|gap| gap.first <= last);
                 let missing = missing.map(|gap| Range { last: gap.last.min(last), ..gap });
                 here.learn(range, missing);
-                let is_told = |number: &&u16| (first..=last).contains(&version(**number));
-                expected.extend(other.iter().filter(is_told));
+                let is_in_range = |number: &&u16| (first..=last).contains(&version(**number));
+                expected.extend(other.iter().filter(is_in_range));
             }
             for number in 1..40 {
                 prop_assert_eq!(here.has(version(number)), expected.contains(&number));
@@ -205,16 +205,16 @@ mod tests {
     }
 
     #[test]
-    fn blurred_versions_count_as_unseen() {
+    fn versions_between_merged_gaps_count_as_unseen() {
         let mut seen = seen(&[2, 4, 6]);
-        seen.blur();
+        seen.merge_oldest_gaps();
         assert_eq!([2, 4, 6].map(|number| seen.has(version(number))), [false, true, true]);
-        seen.blur();
+        seen.merge_oldest_gaps();
         assert_eq!([2, 4, 6].map(|number| seen.has(version(number))), [false, false, true]);
     }
 
     #[test]
-    fn version_without_a_count_tells_of_no_other() {
+    fn version_without_a_count_implies_no_other() {
         let mut seen = Seen::default();
         seen.add(version(2) & !0xffff | 1, false);
         assert!(!seen.has(version(1)) && !seen.has(1));

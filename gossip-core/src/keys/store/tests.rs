@@ -26,7 +26,7 @@ fn store(config: &Config) -> Store {
 
 /// A record to merge.
 #[derive(Clone, Debug)]
-struct News {
+struct Update {
     owner: Option<u128>,
     writer: u128,
     stamp: u64,
@@ -36,7 +36,7 @@ struct News {
     value: Vec<u8>,
 }
 
-impl News {
+impl Update {
     fn holder(&self) -> Holder {
         match self.owner {
             Some(owner) => Holder::Owner(NodeId::from_u128(owner)),
@@ -71,11 +71,11 @@ impl News {
     }
 }
 
-fn news() -> impl Strategy<Value = News> {
+fn update() -> impl Strategy<Value = Update> {
     let value = prop::collection::vec(0..3u8, 0..3);
     let ttl = prop::option::of(1_000..1_003u32);
     (prop::option::of(0..3u128), 0..3u128, 1..5u64, prop::bool::weighted(0.3), ttl, 0..6u8, value)
-        .prop_map(|(owner, writer, stamp, deleted, ttl, key, value)| News {
+        .prop_map(|(owner, writer, stamp, deleted, ttl, key, value)| Update {
             owner,
             writer,
             stamp,
@@ -118,9 +118,9 @@ fn check_sums(store: &Store) {
     }
 }
 
-fn shuffled(news: &[News], seed: u8) -> Vec<&News> {
+fn shuffled(updates: &[Update], seed: u8) -> Vec<&Update> {
     let mut rng = Rng::new(&[seed; 32], "test");
-    let mut shuffled: Vec<_> = news.iter().chain(news).collect();
+    let mut shuffled: Vec<_> = updates.iter().chain(updates).collect();
     for index in (1..shuffled.len()).rev() {
         shuffled.swap(index, rng.below(index + 1));
     }
@@ -129,17 +129,17 @@ fn shuffled(news: &[News], seed: u8) -> Vec<&News> {
 
 proptest! {
     #[test]
-    fn store_ignores_order_and_duplicates_of_news(
-        news in prop::collection::vec(news(), 0..60),
+    fn store_ignores_order_and_duplicates_of_updates(
+        updates in prop::collection::vec(update(), 0..60),
         seed in any::<u8>(),
     ) {
         let (mut one, mut other) = (store(&Config::lan()), store(&Config::lan()));
-        for news in &news {
-            news.merge(&mut one);
+        for update in &updates {
+            update.merge(&mut one);
             check_sums(&one);
         }
-        for news in shuffled(&news, seed) {
-            news.merge(&mut other);
+        for update in shuffled(&updates, seed) {
+            update.merge(&mut other);
         }
         check_sums(&other);
         prop_assert_eq!(contents(&one), contents(&other));
@@ -152,9 +152,9 @@ proptest! {
         seed in any::<u8>(),
     ) {
         let config = Config::lan().with(|config| config.keys.max_per_member = 5);
-        let news: Vec<_> = keys
+        let updates: Vec<_> = keys
             .iter()
-            .map(|&key| News {
+            .map(|&key| Update {
                 owner: Some(1),
                 writer: 1,
                 stamp: 1,
@@ -165,11 +165,11 @@ proptest! {
             })
             .collect();
         let (mut one, mut other) = (store(&config), store(&config));
-        for news in &news {
-            news.merge(&mut one);
+        for update in &updates {
+            update.merge(&mut one);
         }
-        for news in shuffled(&news, seed) {
-            news.merge(&mut other);
+        for update in shuffled(&updates, seed) {
+            update.merge(&mut other);
         }
         check_sums(&one);
         prop_assert_eq!(contents(&one), contents(&other));
@@ -180,10 +180,10 @@ proptest! {
     }
 
     #[test]
-    fn nothing_is_left_after_the_last_expiry(news in prop::collection::vec(news(), 0..40)) {
+    fn nothing_is_left_after_the_last_expiry(updates in prop::collection::vec(update(), 0..40)) {
         let mut store = store(&Config::lan());
-        for news in &news {
-            news.merge(&mut store);
+        for update in &updates {
+            update.merge(&mut store);
         }
         for owner in 0..3 {
             store.void(NodeId::from_u128(owner), None);
@@ -204,7 +204,7 @@ proptest! {
 }
 
 #[test]
-fn owner_surpasses_what_it_did_not_write() {
+fn owner_supersedes_what_it_did_not_write() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"mine", None).unwrap();
     let generation_tag = 1;
@@ -243,7 +243,7 @@ fn owner_surpasses_what_it_did_not_write() {
         ..forged(b"e", 9)
     };
     assert_eq!(store.refute(NOW, &late(true)), KeyMerge::Known);
-    assert_eq!(store.refute(NOW, &late(false)), KeyMerge::Refused(Refusal::Ended));
+    assert_eq!(store.refute(NOW, &late(false)), KeyMerge::Refused(Refusal::Expired));
     let tombstone = KeyRecord { age: 1, ..late(true) };
     assert!(is_changed(store.refute(NOW, &tombstone)), "it is kept as it is");
     let slot = store.find(store.holder(Scope::Own), b"e").unwrap();
@@ -258,15 +258,15 @@ fn store_short() -> ShortId {
 }
 
 #[test]
-fn new_life_needs_no_tombstones() {
+fn new_generation_needs_no_tombstones() {
     let config = Config::lan().with(|config| config.keys.max_per_member = 2);
     let mut store = store(&config);
     store.set(NOW, Scope::Own, b"a", b"1", None).unwrap();
     store.set(NOW, Scope::Own, b"b", b"1", None).unwrap();
     store.unset(NOW, Scope::Own, b"b").unwrap();
-    assert!(!store.renew(1), "it is the present life");
+    assert!(!store.begin_generation(1), "it is the present generation");
     assert_eq!(store.records.len(), 2);
-    assert!(store.renew(2));
+    assert!(store.begin_generation(2));
     assert_eq!(store.records.len(), 1);
     check_sums(&store);
     let slot = store.find(store.holder(Scope::Own), b"a").unwrap();
@@ -301,9 +301,9 @@ fn record_without_value_and_with_another_ttl_changes_nothing() {
 }
 
 /// Returns a shared removal, or a key of an owner with a long value.
-fn write_of(owner: Option<u128>, key: u8) -> News {
+fn write_of(owner: Option<u128>, key: u8) -> Update {
     let value = if owner.is_some() { vec![0; 1_000] } else { Vec::new() };
-    News { owner, writer: 1, stamp: 1, deleted: owner.is_none(), ttl: None, key, value }
+    Update { owner, writer: 1, stamp: 1, deleted: owner.is_none(), ttl: None, key, value }
 }
 
 #[test]
@@ -321,7 +321,7 @@ fn many_owners_together_have_a_limit_of_bytes() {
 }
 
 #[test]
-fn no_word_of_others_ends_a_removal_at_once() {
+fn no_peer_expires_a_tombstone_at_once() {
     let mut store = store(&Config::lan());
     let record = KeyRecord {
         round: NOT_A_RUMOR,
@@ -342,9 +342,9 @@ fn no_word_of_others_ends_a_removal_at_once() {
 fn grace_may_be_shorter_than_lingering() {
     let config = Config::wan().with(|config| config.keys.grace = Duration::from_secs(1));
     let mut store = store(&config);
-    let news = write_of(None, 1);
-    news.merge(&mut store);
-    assert_eq!(news.merge(&mut store), KeyMerge::Known);
+    let update = write_of(None, 1);
+    update.merge(&mut store);
+    assert_eq!(update.merge(&mut store), KeyMerge::Known);
 }
 
 #[test]
@@ -367,7 +367,7 @@ fn record_needs_little_memory_beside_its_content() {
 }
 
 #[test]
-fn ended_key_leaves_nothing() {
+fn expired_key_leaves_nothing() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"1", Some(1_000)).unwrap();
     let at = store.next_expiry().unwrap();
@@ -385,7 +385,7 @@ fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
 }
 
 /// Lets a store hear of the records in some slots of another, in this order. Returns whether it takes each.
-fn tell(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
+fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
     let merge = |&slot: &u32| {
         let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();
         let holder = Holder::Last(record.writer.short());
@@ -397,17 +397,17 @@ fn tell(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
 #[test]
 fn many_writes_hide_no_earlier_one() {
     let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
-    there.rename(ShortId(8));
+    there.set_writer_name(ShortId(8));
     let [first, second] = [b"a", b"b"].map(|key| written(&mut here, key, b"1"));
     let last = (3..=65_538u32).map(|write| written(&mut here, b"c", &write.to_le_bytes()));
     let last = last.last().unwrap();
-    assert_eq!(tell(&here, &mut there, &[first, last, second]), [true; 3]);
+    assert_eq!(replicate(&here, &mut there, &[first, last, second]), [true; 3]);
 }
 
 #[test]
 fn write_beyond_the_last_stamp_hides_no_later_one() {
     let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
-    there.rename(ShortId(8));
+    there.set_writer_name(ShortId(8));
     let record = KeyRecord {
         round: NOT_A_RUMOR,
         age: 0,
@@ -421,7 +421,7 @@ fn write_beyond_the_last_stamp_hides_no_later_one() {
     };
     assert!(matches!(here.merge(NOW, Holder::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
     let slots = [b"a", b"b", b"c"].map(|key| written(&mut here, key, b"1"));
-    assert_eq!(tell(&here, &mut there, &slots), [true; 3]);
+    assert_eq!(replicate(&here, &mut there, &slots), [true; 3]);
 }
 
 #[test]

@@ -29,17 +29,17 @@ impl Store {
 
     /// Gives this node a new name as a writer of shared keys. It needs one whenever it may have gone back to an
     /// earlier state.
-    pub(crate) fn rename(&mut self, name: ShortId) {
+    pub(crate) fn set_writer_name(&mut self, name: ShortId) {
         self.own.name = name;
-        self.clock.recount();
+        self.clock.reset_count();
     }
 
     /// Takes another name after the write of a version.
-    pub(super) fn take_next_name(&mut self, version: u64) {
+    pub(super) fn rotate_writer_name(&mut self, version: u64) {
         let mut bytes = [0; 12];
         bytes[..4].copy_from_slice(&self.own.name.0.to_le_bytes());
         bytes[4..].copy_from_slice(&version.to_le_bytes());
-        self.rename(ShortId(self.cluster.hash(&bytes) as u32));
+        self.set_writer_name(ShortId(self.cluster.hash(&bytes) as u32));
     }
 
     /// Returns whether this node numbers the versions of a sequence at present.
@@ -62,7 +62,7 @@ impl Store {
         let slot = self.find(self.holder(scope), key);
         let is_same = slot.is_some_and(|slot| {
             let held = self.records.slot(slot);
-            held.is_set() && held.value() == value && self.timed.get(&slot).is_none()
+            held.is_set() && held.value() == value && self.expiring.get(&slot).is_none()
         });
         if scope == Scope::Own && is_same && ttl.is_none() {
             return Ok(None);
@@ -113,7 +113,7 @@ impl Store {
         scope: Scope,
         key: &[u8],
     ) -> Result<Option<KeyChange>, Refusal> {
-        match self.hidden(self.holder(scope), key) {
+        match self.value_of(self.holder(scope), key) {
             Some(_) => self.write(now, scope, key, None, None),
             None => Ok(None),
         }
@@ -121,7 +121,7 @@ impl Store {
 
     /// Repeats the write in a slot after the clock has moved to a `stamp`, if this node wrote without that clock:
     /// within the last `drift`, while that stamp is further ahead of the wall clock, or without a wall clock.
-    pub(crate) fn repeat_write(
+    pub(crate) fn restamp_write(
         &mut self,
         now: Instant,
         slot: u32,
@@ -155,22 +155,22 @@ impl Store {
         let holder = self.holder(scope);
         let held = self.find(holder, key).map_or(0, |slot| self.records.slot(slot).stamp);
         let stamp = match scope {
-            Scope::Own => self.count_own(held),
+            Scope::Own => self.next_own_version(held),
             Scope::Shared => self.clock.tick(now, held),
         };
         let record = self.own_record(scope, stamp, key, value, ttl);
-        if scope == Scope::Shared && self.clock.is_last_of_name(stamp) {
-            self.take_next_name(stamp);
+        if scope == Scope::Shared && self.clock.needs_new_name(stamp) {
+            self.rotate_writer_name(stamp);
         }
         match self.put(now, holder, &record) {
             KeyMerge::Changed(change) => Ok(Some(change)),
             KeyMerge::Refused(refusal) => Err(refusal),
-            KeyMerge::Known | KeyMerge::Ghost | KeyMerge::NeedsValue { .. } => Ok(None),
+            KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => Ok(None),
         }
     }
 
     /// Returns the version of a new write of an own key, which exceeds `above`.
-    fn count_own(&mut self, above: u64) -> u64 {
+    fn next_own_version(&mut self, above: u64) -> u64 {
         self.counter = self.counter.max(above).saturating_add(1);
         self.counter
     }
@@ -218,7 +218,7 @@ impl Store {
             return KeyMerge::Refused(Refusal::Implausible);
         }
         if let Some(slot) = slot.filter(|&slot| self.records.slot(slot).is_set()) {
-            return self.surpass(now, slot, record.stamp);
+            return self.supersede(now, slot, record.stamp);
         }
         if record.deleted {
             // Others remember a tombstone for longer, or it is forged and does no harm. To surpass it
@@ -227,17 +227,17 @@ impl Store {
             let is_changed = matches!(adopted, KeyMerge::Changed(_));
             return if is_changed { adopted } else { KeyMerge::Known };
         }
-        if self.has_ended(record) {
-            return KeyMerge::Refused(Refusal::Ended);
+        if self.has_expired(record) {
+            return KeyMerge::Refused(Refusal::Expired);
         }
-        let stamp = self.count_own(record.stamp);
+        let stamp = self.next_own_version(record.stamp);
         let tombstone = self.own_record(Scope::Own, stamp, record.key, None, None);
         self.put(now, holder, &tombstone)
     }
 
     /// Writes the value of an own key again, with a greater version.
-    fn surpass(&mut self, now: Instant, slot: u32, stamp: u64) -> KeyMerge {
-        let stamp = self.count_own(stamp);
+    fn supersede(&mut self, now: Instant, slot: u32, stamp: u64) -> KeyMerge {
+        let stamp = self.next_own_version(stamp);
         self.records.slot_mut(slot).stamp = stamp;
         let writer =
             KeyWriter::Owner { short: self.own.short, generation_tag: self.own.generation_tag };
@@ -249,7 +249,7 @@ impl Store {
 
     /// Begins a new life of this node, to which its keys belong from now on. It needs no tombstones of
     /// the former. Returns whether there are keys.
-    pub(crate) fn renew(&mut self, generation_tag: u32) -> bool {
+    pub(crate) fn begin_generation(&mut self, generation_tag: u32) -> bool {
         if self.own.generation_tag == generation_tag {
             return false;
         }

@@ -91,7 +91,7 @@ impl Writers {
     }
 
     /// Returns the writer, known or new. A new one must get a record.
-    pub(super) fn open(&mut self, holder: Holder, writer: KeyWriter) -> u32 {
+    pub(super) fn get_or_insert(&mut self, holder: Holder, writer: KeyWriter) -> u32 {
         if let Some(known) = self.find(holder) {
             // A member of minor version 0 passes records on without this fact.
             self.get_mut(known).counts |= writer.counts();

@@ -8,8 +8,8 @@ const TOLERANCE: Duration = Duration::from_millis(20);
 
 /// Shares of disagreements, in 2^12ths, from which a node reports them, and below which it would do so again. One
 /// neighbour of eight with a wrong tag is not enough.
-const MANY: u16 = 1_700;
-const FEW: u16 = 400;
+const REPORT_THRESHOLD: u16 = 1_700;
+const RESET_THRESHOLD: u16 = 400;
 
 /// The moving share of the last few dozen round trips that disagreed.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,12 +20,12 @@ pub(crate) struct Agreement {
 
 impl Agreement {
     /// Compares a round trip with that of the zones. Returns whether to report it, as one of many that disagree.
-    pub(crate) fn is_broken_by(&mut self, measured: Duration, expected: Duration) -> bool {
+    pub(crate) fn record_sample(&mut self, measured: Duration, expected: Duration) -> bool {
         let (shorter, longer) = (measured.min(expected), measured.max(expected));
         let disagrees = longer > shorter + shorter.max(TOLERANCE);
         self.disagreed = self.disagreed - self.disagreed / 32 + if disagrees { 128 } else { 0 };
-        let is_news = !self.is_reported && self.disagreed >= MANY;
-        self.is_reported = is_news || self.is_reported && self.disagreed >= FEW;
-        is_news
+        let should_report = !self.is_reported && self.disagreed >= REPORT_THRESHOLD;
+        self.is_reported = should_report || self.is_reported && self.disagreed >= RESET_THRESHOLD;
+        should_report
     }
 }

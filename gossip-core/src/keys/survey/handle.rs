@@ -2,7 +2,7 @@
 
 use crate::keys::ReplicatedKeys;
 use crate::keys::store::Holder;
-use crate::keys::store::reserved::ROUND_TRIPS;
+use crate::keys::store::reserved::ZONE_RTTS;
 use crate::member::zone::label::Zone;
 use crate::member::zone::round_trips::{between, surveyor};
 use crate::membership::Membership;
@@ -20,15 +20,15 @@ impl ReplicatedKeys {
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
         let (now, cx) = (base.state.now, &mut base.cx());
         let written = if is_on && surveyor == Some(own) {
-            let told = self.store.hidden(Holder::Owner(own), ROUND_TRIPS).unwrap_or_default();
-            let Some(value) = self.survey.go_on(cx, told) else { return };
-            if self.max_value(base, ROUND_TRIPS.len()).is_none_or(|limit| value.len() > limit) {
+            let published = self.store.value_of(Holder::Owner(own), ZONE_RTTS).unwrap_or_default();
+            let Some(value) = self.survey.advance(cx, published) else { return };
+            if self.max_value(base, ZONE_RTTS.len()).is_none_or(|limit| value.len() > limit) {
                 return;
             }
-            self.store.set(now, Scope::Own, ROUND_TRIPS, &value, None)
+            self.store.set(now, Scope::Own, ZONE_RTTS, &value, None)
         } else {
-            self.survey.resign();
-            self.store.unset(now, Scope::Own, ROUND_TRIPS)
+            self.survey.stop();
+            self.store.unset(now, Scope::Own, ZONE_RTTS)
         };
         if let Ok(Some(change)) = written {
             self.on_key_change(base, change, Some(0), None);
@@ -43,7 +43,7 @@ impl ReplicatedKeys {
                 &base.state.table,
                 [base.state.table.own_zone(), base.state.table.zone(&id)],
             )
-            && self.survey.agreement.is_broken_by(measured, expected)
+            && self.survey.agreement.record_sample(measured, expected)
         {
             base.emit(Event::Detector(DetectorEvent::ZoneDiffers { id, measured, expected }));
         }

@@ -31,7 +31,7 @@ const MIN_SAMPLES: usize = 3;
 /// takes.
 const PERIOD: u32 = 60;
 const MIN_PERIOD: u32 = 5;
-const LONGEST: u32 = 10;
+const MAX_DURATION: u32 = 10;
 
 /// Microseconds by which a round trip must change to be told, besides a quarter. Short ones vary more than that.
 const MIN_CHANGE: u32 = 1_000;
@@ -41,7 +41,7 @@ const MIN_CHANGE: u32 = 1_000;
 pub(crate) struct Survey {
     rng: Rng,
     /// When the last survey began, and what it had to measure.
-    last: Option<(Instant, Outline)>,
+    last: Option<(Instant, Topology)>,
     /// The destinations of the survey in progress.
     destinations: Vec<Destination>,
     pub(crate) agreement: Agreement,
@@ -49,7 +49,7 @@ pub(crate) struct Survey {
 
 /// What calls for a new survey when it changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Outline {
+struct Topology {
     zones: usize,
     own: Zone,
     is_alone: bool,
@@ -80,28 +80,28 @@ impl Survey {
     }
 
     /// Ends the surveys: this node is no surveyor.
-    pub(crate) fn resign(&mut self) {
+    pub(crate) fn stop(&mut self) {
         (self.last, self.destinations) = (None, Vec::new());
     }
 
     /// Begins a survey that is due, or goes on with it. Returns the next value of the key, if a survey has ended that
-    /// differs enough from `told`.
-    pub(crate) fn go_on<A: Address>(
+    /// differs enough from `published`.
+    pub(crate) fn advance<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        told: &[u8],
+        published: &[u8],
     ) -> Option<Vec<u8>> {
         let interval = cx.config.detector.probe_interval;
-        let outline = Outline::of(cx);
+        let topology = Topology::of(cx);
         let since = self.last.map(|(began, _)| cx.now.saturating_duration_since(began));
-        let is_same = self.last.is_some_and(|(_, last)| last == outline);
+        let is_same = self.last.is_some_and(|(_, last)| last == topology);
         let is_over = |intervals| since.is_none_or(|since| since >= interval * intervals);
         if self.destinations.is_empty() {
             if is_over(if is_same { PERIOD } else { MIN_PERIOD }) {
-                self.begin(cx, outline);
+                self.begin(cx, topology);
             }
-        } else if is_over(LONGEST) || self.destinations.iter().all(|to| to.count == SAMPLES) {
-            return self.end(told);
+        } else if is_over(MAX_DURATION) || self.destinations.iter().all(|to| to.count == SAMPLES) {
+            return self.finish(published);
         }
         let lost = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
         for destination in &mut self.destinations {
@@ -112,37 +112,37 @@ impl Survey {
         None
     }
 
-    fn begin<A: Address>(&mut self, cx: &Context<'_, A>, outline: Outline) {
+    fn begin<A: Address>(&mut self, cx: &Context<'_, A>, topology: Topology) {
         let zones = &cx.table.zones;
         let mut add = |region| {
             let destination = Destination { region, samples: [0; SAMPLES], count: 0, ping: None };
             self.destinations.push(destination);
         };
-        if !outline.is_alone {
+        if !topology.is_alone {
             add(OWN_ZONE);
         }
         let mut next = zones.before(Zone(1));
         for _ in 0..MAX_REGIONS {
             let Some((zone, _)) = zones.all().get(next) else { break };
             let region = zones.in_region(zone.region());
-            if *zone != outline.own || region.len() > 1 {
+            if *zone != topology.own || region.len() > 1 {
                 add(zone.region());
             }
             next = region.end;
         }
-        self.last = Some((cx.now, outline));
+        self.last = Some((cx.now, topology));
     }
 
     /// Returns the value of the key, if it has to change. A destination that does not answer keeps its round trip.
-    fn end(&mut self, told: &[u8]) -> Option<Vec<u8>> {
-        let differs = |to: &Destination| match (to.median(), read(told, to.region)) {
+    fn finish(&mut self, published: &[u8]) -> Option<Vec<u8>> {
+        let differs = |to: &Destination| match (to.median(), read(published, to.region)) {
             (Some(now), Some(before)) => now.abs_diff(before) > MIN_CHANGE.max(before / 4),
             (now, _) => now.is_some(),
         };
         let value = self.destinations.iter().any(differs).then(|| {
             let mut value = Vec::new();
             for to in &self.destinations {
-                let micros = to.median().or_else(|| read(told, to.region));
+                let micros = to.median().or_else(|| read(published, to.region));
                 let mut bytes = [0; 7];
                 let entry = micros.map(|micros| (to.region.to_le_bytes(), micros));
                 let entry = entry.and_then(|entry| postcard::to_slice(&entry, &mut bytes).ok());
@@ -160,8 +160,8 @@ impl Survey {
         cx: &mut Context<'_, A>,
         nonce: u32,
     ) -> Option<NodeId> {
-        let is_it = |to: &&mut Destination| to.ping.is_some_and(|ping| ping.nonce == nonce);
-        let destination = self.destinations.iter_mut().find(is_it)?;
+        let is_match = |to: &&mut Destination| to.ping.is_some_and(|ping| ping.nonce == nonce);
+        let destination = self.destinations.iter_mut().find(is_match)?;
         let ping = destination.ping.take()?;
         destination.add(cx.now.saturating_duration_since(ping.sent));
         destination.ping(cx, &mut self.rng);
@@ -169,7 +169,7 @@ impl Survey {
     }
 }
 
-impl Outline {
+impl Topology {
     fn of<A: Address>(cx: &Context<'_, A>) -> Self {
         let (zones, own) = (&cx.table.zones, cx.table.own_zone());
         let is_alone = zones.size(own) == 1;
@@ -198,8 +198,8 @@ impl Destination {
         }
     }
 
-    fn add(&mut self, round_trip: Duration) {
-        let micros = u32::try_from(round_trip.as_micros()).unwrap_or(u32::MAX);
+    fn add(&mut self, rtt: Duration) {
+        let micros = u32::try_from(rtt.as_micros()).unwrap_or(u32::MAX);
         let place = self.samples[..self.count].partition_point(|sample| *sample < micros);
         self.samples.copy_within(place..self.count, place + 1);
         self.samples[place] = micros;

@@ -71,12 +71,12 @@ fn many_disagreements_are_reported_once() {
     let mut reports = |wrong_of_eight: u64, wrong: u64| {
         let millis = |probe: u64| if probe % 8 < wrong_of_eight { wrong } else { 42 };
         let measured = (0..400).map(millis).map(Duration::from_millis);
-        measured.filter(|it| agreement.is_broken_by(*it, Duration::from_millis(40))).count()
+        measured.filter(|it| agreement.record_sample(*it, Duration::from_millis(40))).count()
     };
     assert_eq!([reports(2, 2), reports(8, 79), reports(8, 20)], [0; 3]);
     let [near, busy] = [1, 15].map(Duration::from_millis);
     let mut other = Agreement::default();
-    assert!(!(0..400).any(|_| other.is_broken_by(near, busy)));
+    assert!(!(0..400).any(|_| other.record_sample(near, busy)));
     assert_eq!([reports(5, 2), reports(8, 81), reports(0, 0), reports(8, 81)], [1, 0, 0, 1]);
 }
 

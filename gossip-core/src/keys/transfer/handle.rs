@@ -1,6 +1,6 @@
 //! Requests for keys: the pages of a transfer, the anti-entropy that must wait for it, and single large values.
 
-use super::{BULK, Page, Transfer};
+use super::{BULK_THRESHOLD, Page, Transfer};
 use crate::id::ShortId;
 use crate::keys::ReplicatedKeys;
 use crate::member::Group;
@@ -64,7 +64,7 @@ impl ReplicatedKeys {
         let requests = &base.state.transport.requests;
         let is_fetching = requests.kinds().any(|kind| *kind == RequestKind::Fetch(key));
         let fetches = requests.kinds().filter(|kind| matches!(kind, RequestKind::Fetch(_))).count();
-        if self.pieces.doubts_requests(base.state.now) {
+        if self.pieces.requests_fail(base.state.now) {
             self.pieces.fetch(&mut base.cx(), from, key);
         } else if fetches < MAX_FETCHES
             && !is_fetching
@@ -128,13 +128,13 @@ impl ReplicatedKeys {
 
     /// Handles a member that has many keys which this node lacks. Returns whether this node will pull them.
     pub(crate) fn pull_keys<A: Address>(&mut self, base: &mut Membership<A>, from: NodeId) -> bool {
-        if self.transfer.is_rested(base.state.now) {
+        if self.transfer.may_begin(base.state.now) {
             let is_begun = base.state.table.is_verified(&from)
                 && self.transfer.pull(&mut base.cx(), from, true);
             base.state.stats.repair.syncs += u64::from(is_begun);
             return is_begun;
         }
-        self.transfer.on_lack();
+        self.transfer.on_missing_keys();
         self.transfer.can_pull(base.state.now)
     }
 
@@ -158,7 +158,7 @@ impl ReplicatedKeys {
     ) -> bool {
         let staying = member.filter(|_| !self.is_leaving(base, member));
         self.defers_keys_of(base, member)
-            || count >= BULK && staying.is_some_and(|member| self.pull_keys(base, member))
+            || count >= BULK_THRESHOLD && staying.is_some_and(|member| self.pull_keys(base, member))
     }
 
     fn is_leaving<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {

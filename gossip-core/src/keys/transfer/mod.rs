@@ -18,13 +18,13 @@ use crate::transport::requests::Delivered;
 use crate::{Config, Instant, NodeId};
 
 /// Number of keys from which on a pass transfers them better than datagrams or pushes.
-pub(crate) const BULK: usize = 8;
+pub(crate) const BULK_THRESHOLD: usize = 8;
 
 /// Number of short ids.
-const ALL: u64 = 1 << 32;
+const ID_SPACE: u64 = 1 << 32;
 
 /// Width of the first page of a pass, and the greatest factor from one page to the next. A fast link needs three pages.
-const FIRST_WIDTH: u64 = ALL / 256;
+const FIRST_WIDTH: u64 = ID_SPACE / 256;
 const MAX_GROWTH: u64 = 16;
 
 /// Size of a reply below which pages do not shrink. The time of a smaller reply shows latency or loss, not bandwidth.
@@ -44,7 +44,7 @@ pub(crate) struct Transfer {
 #[derive(Clone, Copy, Debug)]
 enum Stage {
     /// No peer can start a pass before this time, so none can keep the node away from the others.
-    Resting {
+    Cooldown {
         until: Instant,
     },
     Running(Pass),
@@ -82,7 +82,7 @@ pub(crate) struct Page {
 
 impl Transfer {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { cursor: ShortId(0), stage: Stage::Resting { until: now } }
+        Self { cursor: ShortId(0), stage: Stage::Cooldown { until: now } }
     }
 
     /// Returns the current page, if a pass is running.
@@ -99,14 +99,14 @@ impl Transfer {
     }
 
     /// Returns whether a peer may cause a pass to begin.
-    fn is_rested(&self, now: Instant) -> bool {
-        matches!(self.stage, Stage::Resting { until } | Stage::Failed { until } if until <= now)
+    fn may_begin(&self, now: Instant) -> bool {
+        matches!(self.stage, Stage::Cooldown { until } | Stage::Failed { until } if until <= now)
     }
 
     /// Returns whether this node seems able to pull keys, so that no peer needs to push them.
     fn can_pull(&self, now: Instant) -> bool {
         match self.stage {
-            Stage::Resting { .. } => true,
+            Stage::Cooldown { .. } => true,
             Stage::Running(pass) => pass.has_reply || now < pass.due,
             Stage::Failed { until } => until <= now,
         }
@@ -118,17 +118,17 @@ impl Transfer {
             source,
             successor: None,
             turn_ends: now + config.requests.timeout,
-            left: ALL,
+            left: ID_SPACE,
             width: FIRST_WIDTH,
             requested_at: now,
-            due: if self.can_pull(now) { now + allowance(config, MIN_REPLY) } else { now },
+            due: if self.can_pull(now) { now + page_timeout(config, MIN_REPLY) } else { now },
             has_reply: false,
             lacks_keys,
         });
     }
 
     /// Notes that this node lacks many keys.
-    fn on_lack(&mut self) {
+    fn on_missing_keys(&mut self) {
         if let Stage::Running(pass) = &mut self.stage {
             pass.lacks_keys = true;
         }
@@ -152,7 +152,7 @@ impl Transfer {
         pass.left -= done;
         pass.adapt(now, config, reply, if done == 0 { width } else { done });
         if pass.left == 0 {
-            return self.rest(now, config);
+            return self.begin_cooldown(now, config);
         }
         if pass.turn_ends <= now
             && let Some(successor) = pass.successor.take()
@@ -166,7 +166,7 @@ impl Transfer {
     /// Handles a source that declines this node's keys. A pass that expects none in return ends.
     fn on_declined(&mut self, now: Instant, config: &Config) {
         if matches!(self.stage, Stage::Running(Pass { lacks_keys: false, .. })) {
-            self.rest(now, config);
+            self.begin_cooldown(now, config);
         }
     }
 
@@ -185,15 +185,15 @@ impl Transfer {
         self.cursor = ShortId(self.cursor.0.wrapping_add(width as u32));
     }
 
-    fn rest(&mut self, now: Instant, config: &Config) {
-        self.stage = Stage::Resting { until: now + config.detector.probe_interval };
+    fn begin_cooldown(&mut self, now: Instant, config: &Config) {
+        self.stage = Stage::Cooldown { until: now + config.detector.probe_interval };
     }
 }
 
 impl Pass {
     /// Returns the width of the page that begins at `first`. No page wraps around.
     fn width_from(&self, first: ShortId) -> u64 {
-        self.width.min(self.left).min(ALL - u64::from(first.0))
+        self.width.min(self.left).min(ID_SPACE - u64::from(first.0))
     }
 
     /// Sizes the next page so that it takes a third of the timeout, given the reply to a page of `width`. The margin
@@ -203,15 +203,15 @@ impl Pass {
         let took = now.saturating_duration_since(self.requested_at).as_micros().max(1) as u64;
         let target = config.requests.timeout.as_micros() as u64 / 3;
         let expected = (bytes * target / took).max(MIN_REPLY).min(bytes * MAX_GROWTH);
-        self.width = (width * expected / bytes).clamp(1, ALL);
+        self.width = (width * expected / bytes).clamp(1, ID_SPACE);
         self.requested_at = now;
-        self.due = now + allowance(config, if reply.is_progress { expected } else { 0 });
+        self.due = now + page_timeout(config, if reply.is_progress { expected } else { 0 });
         self.has_reply = true;
         self.lacks_keys |= reply.is_progress;
     }
 }
 
 /// Returns the time after which a page is overdue whose reply should have this many bytes.
-fn allowance(config: &Config, bytes: u64) -> Duration {
+fn page_timeout(config: &Config, bytes: u64) -> Duration {
     config.detector.probe_interval + Duration::from_millis(bytes.max(MIN_REPLY) * 1_000 / MIN_RATE)
 }

@@ -108,8 +108,8 @@ fn successor_takes_over_after_a_turn_and_ends_the_pass() {
 fn no_peer_starts_passes_back_to_back() {
     let mut running = Running::new(true);
     running.finish();
-    assert!(!running.transfer.is_rested(running.now));
-    assert!(running.transfer.is_rested(running.now + SECOND));
+    assert!(!running.transfer.may_begin(running.now));
+    assert!(running.transfer.may_begin(running.now + SECOND));
 }
 
 #[test]

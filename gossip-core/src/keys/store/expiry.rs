@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use super::merge::KeyName;
-use super::{Holder, Store, Timed};
+use super::{Holder, Store, Timing};
 use crate::keys::message::KeyRecord;
 use crate::replica::Entry;
 use crate::wire::NOT_A_RUMOR;
@@ -32,32 +32,32 @@ impl Store {
 
     /// Returns the time of the next expiry.
     pub(crate) fn next_expiry(&self) -> Option<Instant> {
-        crate::time::earliest([self.timed.next(), self.removed.next()])
+        crate::time::earliest([self.expiring.next(), self.tombstones.next()])
     }
 
     /// Ends a record that has had its time at `now`. Returns the name of the key, and whether the application
     /// saw it until now.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<(KeyName, bool)> {
-        let ended = self.timed.pop(now).or_else(|| self.removed.pop(now));
+        let ended = self.expiring.pop(now).or_else(|| self.tombstones.pop(now));
         let (slot, _) = ended?;
-        let name = self.name(slot);
-        self.remember_value(now, slot);
-        self.remember_removal(now, slot);
+        let name = self.key_name(slot);
+        self.add_value_to_history(now, slot);
+        self.add_removal_to_history(now, slot);
         Some((name, self.remove(slot).is_some()))
     }
 
     /// Drops the oldest tombstone if there are as many as keys may be. The history remembers the removal.
     pub(super) fn drop_tombstone(&mut self, now: Instant) {
-        if self.removed.len() >= self.limits.store.keys
-            && let Some((slot, _)) = self.removed.pop(Instant::from_micros(u64::MAX))
+        if self.tombstones.len() >= self.limits.store.keys
+            && let Some((slot, _)) = self.tombstones.pop(Instant::from_micros(u64::MAX))
         {
-            self.remember_removal(now, slot);
+            self.add_removal_to_history(now, slot);
             self.remove(slot);
         }
     }
 
     /// Tells the history that the value in a slot ends, if there is one.
-    pub(super) fn remember_value(&mut self, now: Instant, slot: u32) {
+    pub(super) fn add_value_to_history(&mut self, now: Instant, slot: u32) {
         let record = self.record(slot, NOT_A_RUMOR, now).filter(|record| !record.deleted);
         if let Some(KeyRecord { writer, stamp, .. }) = record {
             self.history.add_ended(now, writer, stamp);
@@ -65,7 +65,7 @@ impl Store {
     }
 
     /// Lets the history take the place of the tombstone of a shared key, unless later writes would not exceed it.
-    fn remember_removal(&mut self, now: Instant, slot: u32) {
+    fn add_removal_to_history(&mut self, now: Instant, slot: u32) {
         let held = self.records.slot(slot);
         if held.is_shared() && held.is_deleted() && held.stamp <= self.clock.reading(now) {
             self.history.add_all(now, self.removal(held.key()), held.stamp);
@@ -78,14 +78,14 @@ impl Store {
     }
 
     /// Returns whether a tombstone ends soon, or another one would have to make room for it.
-    pub(crate) fn is_last_of_tombstones(&self, record: &KeyRecord<'_>) -> bool {
-        self.removed.len() >= self.limits.store.keys || self.ends_within(record, self.linger)
+    pub(crate) fn is_tombstone_expiring(&self, record: &KeyRecord<'_>) -> bool {
+        self.tombstones.len() >= self.limits.store.keys || self.expires_within(record, self.linger)
     }
 
     /// Removes a record. Returns the name of the key if the application saw it.
     pub(crate) fn remove(&mut self, slot: u32) -> Option<KeyName> {
-        let shown = self.records.slot(slot).is_shown().then(|| self.name(slot));
-        self.uncount(slot);
+        let shown = self.records.slot(slot).is_shown().then(|| self.key_name(slot));
+        self.remove_usage(slot);
         let is_overflowing = self.records.is_overflowing();
         let held = self.records.remove(slot);
         if is_overflowing && held.is_deleted() {
@@ -95,8 +95,8 @@ impl Store {
         if held.is_shared() {
             self.shared = self.shared.wrapping_sub(held.share());
         }
-        self.timed.remove(&slot);
-        self.removed.remove(&slot);
+        self.expiring.remove(&slot);
+        self.tombstones.remove(&slot);
         shown
     }
 
@@ -108,41 +108,41 @@ impl Store {
         if record.deleted { Some(self.grace) } else { ttl }
     }
 
-    pub(crate) fn has_ended(&self, record: &KeyRecord<'_>) -> bool {
-        self.ends_within(record, Duration::ZERO)
+    pub(crate) fn has_expired(&self, record: &KeyRecord<'_>) -> bool {
+        self.expires_within(record, Duration::ZERO)
     }
 
     /// Returns whether a record ends after this time at the latest.
-    pub(super) fn ends_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
+    pub(super) fn expires_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
         let age = Duration::from_millis(record.age.into());
         self.lifetime(record).is_some_and(|lifetime| age + time >= lifetime)
     }
 
     /// Returns whether a record that has ended here ends at its sender by itself: the clocks of two nodes differ by
     /// one part in 256 at most, and it was on its way.
-    pub(super) fn ends_soon(&self, record: &KeyRecord<'_>) -> bool {
+    pub(super) fn expires_soon(&self, record: &KeyRecord<'_>) -> bool {
         let drift = self.lifetime(record).unwrap_or_default() / 256;
-        self.ends_within(record, drift + Duration::from_secs(1))
+        self.expires_within(record, drift + Duration::from_secs(1))
     }
 
     /// Returns the age of a record. No word of another node ends a tombstone here at once: this node passes it on
     /// first.
-    pub(super) fn believed_age(&self, record: &KeyRecord<'_>) -> Duration {
+    pub(super) fn clamped_age(&self, record: &KeyRecord<'_>) -> Duration {
         let most =
             if record.deleted { self.grace.saturating_sub(self.linger) } else { Duration::MAX };
         Duration::from_millis(record.age.into()).min(most)
     }
 
     /// Notes when a record was written, and when it ends.
-    pub(super) fn set_timed(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
-        self.timed.remove(&slot);
-        self.removed.remove(&slot);
+    pub(super) fn set_expiry(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
+        self.expiring.remove(&slot);
+        self.tombstones.remove(&slot);
         let Some(lifetime) = self.lifetime(record) else { return };
-        let age = self.believed_age(record);
+        let age = self.clamped_age(record);
         let micros = |time: u128| i64::try_from(time).unwrap_or(i64::MAX);
         let since = micros(now.as_micros().into()).saturating_sub(micros(age.as_micros()));
-        let timed = Timed { since, ttl: record.ttl };
-        let ends = if record.deleted { &mut self.removed } else { &mut self.timed };
-        ends.set(slot, now + lifetime.saturating_sub(age), timed);
+        let timing = Timing { since, ttl: record.ttl };
+        let ends = if record.deleted { &mut self.tombstones } else { &mut self.expiring };
+        ends.set(slot, now + lifetime.saturating_sub(age), timing);
     }
 }
