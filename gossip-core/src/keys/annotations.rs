@@ -32,7 +32,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Enters the annotations that may have changed into the member table.
+    /// Copies the annotations that may have changed into the member table.
     pub(crate) fn update_annotations<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(id) = self.store.reserved_changes.pop() {
             for annotation in [Annotation::Keyring, Annotation::ZoneRtts] {

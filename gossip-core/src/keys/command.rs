@@ -113,7 +113,7 @@ impl ReplicatedKeys {
                 KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}
             }
         }
-        // The history knows the keys, so it comes behind them.
+        // The history knows the keys, so it is restored after them.
         for entry in entries.flatten() {
             if let Saved::History(extracts) = entry {
                 self.learn_history(base, extracts);
@@ -138,7 +138,7 @@ impl ReplicatedKeys {
         self.clocks.is_majority(self.clock_differences(base).count())
     }
 
-    /// Takes the wall clock, which has just made a step of this many milliseconds.
+    /// Sets the wall clock, which has just stepped by this many milliseconds.
     pub(crate) fn on_clock_step<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -1,4 +1,4 @@
-//! The context of the machines that read the store.
+//! The context of the state machines that read the store.
 
 use core::ops::{Deref, DerefMut};
 

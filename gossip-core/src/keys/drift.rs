@@ -1,7 +1,7 @@
 //! The wall clocks of other members, compared with that of this node.
 //!
-//! A wrong clock harms no key: its stamps are greater or smaller than they should be, and others count on from
-//! the greatest. But then an earlier write can win over a later one, and people should know.
+//! A wrong clock harms no key: its stamps are greater or smaller than they should be, and others continue from the
+//! greatest. But then an earlier write can win over a later one, and operators should know.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -15,10 +15,10 @@ use crate::transport::draft::KeysDraft;
 use crate::wire::Writer;
 use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
 
-/// Time between two messages with this node's clock, but for the first ones after it was set.
+/// Time between two messages with this node's clock, except for the first ones after it was set.
 const SEND_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of clocks that this node remembers, the last that it heard of, and number of first messages.
+/// Number of most recent peer clocks that this node remembers, and of initial messages with its own.
 const MAX_CLOCKS: usize = 16;
 
 /// The wall clocks of others, as far as this node knows them.
@@ -29,7 +29,7 @@ pub(crate) struct PeerClocks {
     /// Number of messages with this node's clock since it was set, and when the next one is due.
     sent: usize,
     due: Instant,
-    /// The difference from which on two clocks differ.
+    /// The offset above which two clocks count as different.
     max_drift: Duration,
     /// Whether the application knows that stamps are far ahead of the wall clocks.
     has_reported_stamps: bool,
@@ -49,7 +49,7 @@ impl PeerClocks {
         let known = self.offsets.iter().position(|(peer, _)| *peer == id);
         let before = known.and_then(|known| self.offsets.remove(known));
         if self.offsets.len() >= MAX_CLOCKS {
-            // One that agrees makes room: of the others the application has heard.
+            // Evict a clock that agrees: the others were reported to the application.
             let agrees = self.offsets.iter().position(|(_, ahead)| !self.exceeds_drift(*ahead));
             self.offsets.remove(agrees.unwrap_or(0));
         }
@@ -63,7 +63,7 @@ impl PeerClocks {
         self.offsets.iter().copied().filter(|(_, ahead)| self.exceeds_drift(*ahead))
     }
 
-    /// Returns whether `count` clocks are most of those that this node has heard of.
+    /// Returns whether `count` clocks are a majority of the known ones.
     pub(crate) fn is_majority(&self, count: usize) -> bool {
         2 * count > self.offsets.len()
     }

@@ -19,7 +19,7 @@ const BUSY_WRITER_TIME: Duration = Duration::from_secs(10);
 const FEW_GAPS: usize = 64;
 
 impl KeysDraft {
-    /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or frame.
+    /// Writes as much as fits. Returns whether the draft has more for another datagram or frame.
     pub(crate) fn write<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -41,7 +41,7 @@ impl KeysDraft {
     }
 }
 
-/// Writes the question for the page that begins at a place.
+/// Writes the request for the page that begins at a place.
 fn write_history_request<A>(cx: &StoreContext<'_, A>, from: Place, writer: &mut Writer<'_>) {
     writer.put(HISTORY, &page(cx, false, Some(from), &[]));
 }
@@ -82,7 +82,7 @@ fn page<'a, A>(
     HistoryPage { keys, digest, is_answer, place, extracts }
 }
 
-/// Returns whether the versions are those of an owner that lives, and corrects others itself.
+/// Returns whether the versions are those of a live owner, which corrects others itself.
 fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
     let owner = if of.is_shared { None } else { table.of_generation(of.writer, of.generation_tag) };
     owner.is_some_and(|owner| owner.status().is_live())

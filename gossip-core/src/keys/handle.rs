@@ -145,7 +145,7 @@ impl ReplicatedKeys {
     }
 
     /// Returns whether nodes of minor version 0 refuse a stamp, since it is far ahead of their clocks, and there are
-    /// some. To accept it would move the clock of this node, and mute all that it writes in their eyes.
+    /// some. Accepting it would advance this node's clock, so they would refuse all its writes.
     fn is_refused_by_old_peers<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -186,8 +186,9 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Removes a key that somebody brought back. But an owner knows better which keys it has: it may have been
-    /// away for so long that this node forgot them. In a signed cluster only the owner can remove its keys, and is asked.
+    /// Removes a zombie, a key that somebody brought back. But an owner knows better which keys it has: it may have
+    /// been away for so long that this node forgot them. In a signed cluster only the owner can remove its keys, and is
+    /// asked.
     fn on_zombie<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -220,7 +221,7 @@ impl ReplicatedKeys {
         self.store.remove_again(now, holder, record)
     }
 
-    /// Asks the owner for a key that has ended here. If the owner has removed it, it learns from the record that
+    /// Asks the owner for a key that has expired here. If the owner has removed it, it learns from the record that
     /// somebody still shows the key, and removes it again.
     fn ask_owner<A: Address>(
         &mut self,
@@ -239,8 +240,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Refutes a record of a key of this node that it did not write. If it cannot surpass the record, it
-    /// begins a new life, which voids all records of the present one.
+    /// Refutes a record of a key of this node that it did not write. If it cannot supersede the record, it begins a new
+    /// generation, which voids all records of the current one.
     fn on_own_key<A: Address>(&mut self, base: &mut Membership<A>, record: &KeyRecord<'_>) {
         match self.store.refute(base.state.now, record) {
             KeyMerge::Changed(change) => {
@@ -259,7 +260,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns the member that owns keys in this life.
+    /// Returns the member that owns keys in this generation.
     pub(crate) fn owner<A: Address>(
         &self,
         base: &Membership<A>,
@@ -291,8 +292,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Tells the machines and the application about a change of a key. Spreads it if it is a rumour of
-    /// age `round`.
+    /// Notifies the state machines and the application of a changed key. Spreads it if it is a rumour of age `round`.
     pub(crate) fn on_key_change<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -318,7 +318,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Voids the keys of a member unless they belong to its present life.
+    /// Voids the keys of a member unless they belong to its current generation.
     pub(crate) fn void_keys<A: Address>(&mut self, base: &mut Membership<A>, id: NodeId) {
         if self.store.records.len() == 0 {
             return;
@@ -333,8 +333,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Takes the keys of a member that is back after its end as they come: this node forgot them, and has seen their
-    /// versions. The member removes those that it has no more.
+    /// Accepts the keys of a member that returns after it was removed: this node dropped them, but their versions are
+    /// in its history. The member removes those that it no longer has.
     pub(crate) fn forget_owner_history<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -346,7 +346,7 @@ impl ReplicatedKeys {
         self.store.history.forget(owner.sequence());
     }
 
-    /// Ends tombstones and keys that have had their time.
+    /// Removes expired tombstones and keys.
     pub(crate) fn expire_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(((owner, key), was_shown)) = self.store.expire(base.state.now) {
             self.on_keys_changed(base);

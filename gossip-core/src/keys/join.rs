@@ -1,7 +1,7 @@
 //! The join of a newcomer, as its keys see it.
 //!
-//! A welcome tells whether the cluster has keys, and the reading of its hybrid clock. A seed without the protocol knows
-//! neither, so the newcomer asks a member with keys for another welcome, as soon as it knows one.
+//! A welcome says whether the cluster has keys, and carries the reading of its hybrid clock. A seed without the
+//! protocol knows neither, so the newcomer asks a member with keys for another welcome, as soon as it knows one.
 
 use super::ReplicatedKeys;
 use super::context::StoreContext;

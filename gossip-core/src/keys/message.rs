@@ -43,9 +43,9 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Milliseconds that a key lives beyond its time to live. They stand behind the record and its signature, where
-/// nodes of the minor version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they
-/// count only beside the greatest TTL.
+/// Milliseconds that a key lives beyond its TTL. They follow the record and its signature, where nodes of the minor
+/// version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they count only together
+/// with the maximum TTL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct More(pub(crate) u64);
 
@@ -154,14 +154,14 @@ impl Serialize for Piece<'_> {
 pub(crate) struct KeyRecord<'a> {
     /// The age of the rumour in rounds, or [`NOT_A_RUMOR`](crate::wire::NOT_A_RUMOR).
     pub(crate) round: u8,
-    /// Milliseconds since the write, if that matters: for a tombstone or a time to live.
+    /// Milliseconds since the write, if that matters: for a tombstone or a TTL.
     pub(crate) age: u32,
     pub(crate) writer: KeyWriter,
     pub(crate) stamp: u64,
     pub(crate) deleted: bool,
-    /// Time to live, in milliseconds.
+    /// TTL, in milliseconds.
     pub(crate) ttl: Option<u32>,
-    /// The rest of a time to live that is longer than 49.7 days.
+    /// The rest of a TTL that is longer than 49.7 days.
     pub(crate) more: More,
     pub(crate) key: &'a [u8],
     pub(crate) value: Value<'a>,
@@ -171,12 +171,12 @@ impl<'a> KeyRecord<'a> {
     /// Bytes of the longest record, besides key and value.
     pub(crate) const OVERHEAD: usize = 48;
 
-    /// Reads a record; `None` if it is malformed. Bytes behind it are ignored.
+    /// Reads a record; `None` if it is malformed. Bytes after it are ignored.
     pub(crate) fn read(body: &'a [u8]) -> Option<Self> {
         Self::take(&mut Reader(body))
     }
 
-    /// Reads a record, and leaves the bytes behind it.
+    /// Reads a record, and leaves the bytes after it.
     pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
         let (round, age, flags) = (reader.byte()?, reader.varint32()?, reader.byte()?);
         let has = |flag: u8| flags & flag != 0;

@@ -2,7 +2,7 @@
 //!
 //! The [`store`] holds the records, and an instance of [`Replication`] spreads and repairs them like those of members.
 //! The other parts exist because keys are many, large and busy: [`transfer`] and [`pieces`] move bulk, and
-//! [`convergence`] tells when two nodes have the same keys.
+//! [`convergence`] detects when two nodes have the same keys.
 
 pub(crate) mod annotations;
 pub(crate) mod command;
@@ -62,13 +62,13 @@ pub(crate) struct ReplicatedKeys {
     survey: Survey,
     /// When to ask a member with keys for a welcome, if the last seed had none.
     rejoin_at: Option<Instant>,
-    /// Whether there are live members of minor version 0, and until when this counts.
+    /// Whether there are live members of minor version 0, and until when that answer is cached.
     old_peers: (Instant, bool),
     store_full_reported: bool,
 }
 
 impl ReplicatedKeys {
-    /// Creates an empty store. `name` is that of this node as a writer of shared keys.
+    /// Creates an empty store. `name` identifies this node as a writer of shared keys.
     pub(crate) fn new<A: Address>(state: &State<A>, entropy: &[u8; 32], name: ShortId) -> Self {
         let State { now, ref config, ref table, .. } = *state;
         let own = table.local();

@@ -19,7 +19,7 @@ use crate::{Address, Instant, NodeId};
 /// Number of pieces that a node sends for one request.
 pub(super) const PIECES_PER_REQUEST: u8 = 16;
 
-/// Number of requests without an answer after which a node gives a value up. Repair finds it again.
+/// Number of timeouts after which a node gives up on a value. Anti-entropy finds it again.
 const MAX_TIMEOUTS: u8 = 5;
 
 /// Number of values that may wait for their turn.
@@ -34,9 +34,9 @@ type Version = (KeyWriter, u64);
 /// The value that comes in pieces, and those that wait for their turn.
 #[derive(Clone, Debug)]
 pub(crate) struct Pieces {
-    /// Members and the keys that they have. The first one is coming.
+    /// Members and the keys that they have. The first one is being fetched.
     wanted: VecDeque<(NodeId, ShortId)>,
-    /// The version that is coming.
+    /// The version that is being fetched.
     version: Option<Version>,
     /// The beginning of its value.
     value: Vec<u8>,
@@ -47,7 +47,7 @@ pub(crate) struct Pieces {
     timeouts: u8,
     /// When the node asks again.
     due: Instant,
-    /// Until when requests are in doubt.
+    /// Until when values are fetched in pieces instead of by request.
     fallback_until: Instant,
 }
 
@@ -70,8 +70,8 @@ impl Pieces {
         now < self.fallback_until
     }
 
-    /// Adds a piece. Returns whether to ask for more at once: after the last one that was requested, or the first
-    /// one behind a gap.
+    /// Adds a piece. Returns whether to ask for more at once: after the last one that was requested, or the first one
+    /// after a gap.
     fn add(&mut self, due: Instant, version: Version, first: u32, bytes: &[u8]) -> bool {
         self.version = Some(version);
         let (first, len) = (first as usize, self.value.len());
@@ -84,7 +84,7 @@ impl Pieces {
         self.expected == 0
     }
 
-    /// Returns whether a version takes the place of the one that is coming.
+    /// Returns whether a version takes the place of the one that is being fetched.
     fn is_replaced_by(&self, version: Version) -> bool {
         self.version.is_some_and(|known| known != version)
     }
@@ -122,8 +122,8 @@ impl Pieces {
         cx.send(from, KeysDraft::WantPieces(PieceWant { of, first: self.value.len() as u32 }));
     }
 
-    /// Adds a piece to the value that is coming, which has at most `limit` bytes. Returns the value after the last
-    /// piece.
+    /// Adds a piece to the value that is being fetched, which has at most `limit` bytes. Returns the value after the
+    /// last piece.
     pub(super) fn on_piece<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -138,7 +138,7 @@ impl Pieces {
         }
         let version = (record.writer, record.stamp);
         if self.is_replaced_by(version) {
-            // A value that changes all the time lets others pass.
+            // A value that keeps changing must not block the queue.
             self.rotate_queue();
             self.request_pieces(cx);
             return None;
@@ -156,7 +156,7 @@ impl Pieces {
         value
     }
 
-    /// Turns to the next value. The first one begins anew after all others.
+    /// Moves on to the next value. The current one restarts at the back of the queue.
     fn rotate_queue(&mut self) {
         self.wanted.rotate_left(1);
         self.version = None;
@@ -164,13 +164,13 @@ impl Pieces {
         (self.has_gap, self.timeouts) = (false, 0);
     }
 
-    /// Drops the value that is coming, and turns to the next one.
+    /// Drops the value that is being fetched, and moves on to the next one.
     fn finish_value(&mut self) {
         self.rotate_queue();
         self.wanted.pop_back();
     }
 
-    /// Asks again for what has not come.
+    /// Requests the missing pieces again.
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.timeouts += 1;
         if self.timeouts > MAX_TIMEOUTS {

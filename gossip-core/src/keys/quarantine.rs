@@ -13,11 +13,11 @@ use super::store::{Holder, Saved, Scope, read_saved};
 use crate::membership::Membership;
 use crate::{Address, Event, KeyEvent, Member, NodeId};
 
-/// Number of contacts with equal keys before the decision. The first peers may be catching up themselves. The contacts
-/// need not come in a row, which busy writers would prevent.
+/// Number of equal digests before the decision. The first peers may be catching up themselves. The digests need not
+/// come in a row, which busy writers would prevent.
 const MIN_AGREEMENTS: u8 = 8;
 
-/// Minimum time between two contacts that count, because a join causes a burst of them.
+/// Minimum time between two equal digests that count, because a join causes a burst of them.
 const AGREEMENT_SPACING: Duration = Duration::from_millis(500);
 
 /// The value of [`RESTORED`].

@@ -44,7 +44,7 @@ impl ReplicatedKeys {
         store.records.slot_mut(slot).sign(&signature);
     }
 
-    /// Signs all keys of this node anew, since they belong to a new life.
+    /// Signs all keys of this node anew, since they belong to a new generation.
     pub(crate) fn sign_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         let own = Some(base.local_id());
         for slot in 0..self.store.records.slots() as u32 {

@@ -1,4 +1,4 @@
-//! A world for one machine of the keys.
+//! A test fixture for one state machine of the keys protocol.
 
 use super::context::StoreContext;
 use super::store::{OwnWriter, Store};

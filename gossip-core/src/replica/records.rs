@@ -101,7 +101,7 @@ impl<E: Entry> Records<E> {
         self.slots.len()
     }
 
-    /// Returns the present record in a slot. A slot is reused when the set forgets its record.
+    /// Returns the current record in a slot. A slot is reused when the set forgets its record.
     pub(crate) fn get(&self, slot: u32) -> Option<&E> {
         self.slots.get(slot as usize)?.as_ref()
     }

@@ -1,10 +1,10 @@
-//! The announcement by which a member tells all others about its keys.
+//! The announcement by which a member publishes the ids of its encryption keys.
 //!
-//! It is an annotation: the value of a key that the member owns, which spreads, is repaired and ends like any other.
+//! It is an annotation: the value of a key that the member owns, which spreads, is repaired and removed like any other.
 //!
-//! That would be a key per member in each table, and three times the bytes of a join. So a node is *silent* while it has
-//! no choice: it holds one key, and requires seals. It says nothing that its datagrams do not show. Once it hears of a
-//! member with a choice it announces as well, so in a rotation all do.
+//! That would be a key per member in each table, and three times the bytes of a join. So a node announces nothing while
+//! there is nothing to negotiate: it holds one key, and requires encryption. Its datagrams imply that key. Once it
+//! hears of a member that needs negotiation it announces as well, so in a rotation all do.
 
 use super::Seal;
 use super::ring::SealMode;
@@ -17,7 +17,7 @@ use crate::{Address, NodeId};
 pub(crate) struct Announcement<'a>(pub(super) &'a [u8]);
 
 impl<'a> Announcement<'a> {
-    /// Returns what a member has announced, if it is not silent.
+    /// Returns what a member has announced, if anything.
     pub(crate) fn of<A: Address>(table: &'a Table<A>, id: &NodeId) -> Option<Self> {
         table.annotation(id, Annotation::Keyring).map(Self)
     }
@@ -33,15 +33,15 @@ impl<'a> Announcement<'a> {
             || self.0.len() > 1 + size_of::<SealKeyId>()
     }
 
-    /// Returns whether the member seals what it sends.
+    /// Returns whether the member encrypts what it sends.
     pub(crate) fn seals(self) -> bool {
         self.0.first().is_some_and(|&mode| mode >= SealMode::Prefer as u8)
     }
 }
 
 impl Seal {
-    /// Returns the key that silent members accept: the one that this node holds alone, or did before a rotation.
-    /// Otherwise they could not have been members.
+    /// Returns the key that members without an announcement accept: the one that this node holds alone, or did before a
+    /// rotation. Otherwise they could not have been members.
     pub(crate) fn implicit_key(&self) -> Option<SealKeyId> {
         if self.needs_negotiation() {
             self.rotation.implicit_key

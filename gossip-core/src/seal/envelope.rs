@@ -6,7 +6,7 @@ use crate::membership::context::State;
 use crate::wire::{Channel, Envelope, Protection, SEAL_TAG, SEALED, SealTag, Unsealed};
 use crate::{Address, Member, NodeId, Reject, wire};
 
-/// What opens and closes the datagrams and frames of a node.
+/// Wraps and unwraps the datagrams and frames of a node.
 pub(crate) trait Envelopes<A> {
     /// Checks a datagram or frame, and decrypts it in place if it is encrypted.
     fn open<'b>(
@@ -17,7 +17,7 @@ pub(crate) trait Envelopes<A> {
     ) -> Result<Unsealed<'b>, Reject>;
 
     /// Chooses the envelope of the next datagram or frame, for a member at an address. An answer goes to the source of
-    /// its question, and there another node than the member may read it.
+    /// its request, and there another node than the member may read it.
     fn begin(
         &mut self,
         state: &State<A>,

@@ -18,15 +18,15 @@ use crate::wire::kind::KEY_SHARE;
 use crate::wire::{CHECK, Protection, ReadError, SEAL, Writer};
 use crate::{Address, Event, Instant, Member, NodeId};
 
-/// A key of this node's ring, and its use.
+/// A key of this node's keyring, and its use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SealKeyStatus {
     /// The key.
     pub key: SealKey,
-    /// Whether this node seals with it.
+    /// Whether this node encrypts with it.
     pub is_primary: bool,
-    /// When this node last received something sealed with it.
+    /// When this node last received something encrypted with it.
     pub last_used: Option<Instant>,
     /// The live members that may lack it. One that announces nothing is taken to have the key that this node holds
     /// alone, or held before a rotation. Only forced steps can make that wrong.
@@ -44,7 +44,7 @@ impl Seal {
         self.keys().iter().enumerate().map(status).collect()
     }
 
-    /// Returns the use of the keys: [`SealMode::Plain`] without any.
+    /// Returns the mode: [`SealMode::Plain`] without any.
     pub(crate) fn effective_mode(&self) -> SealMode {
         if self.is_off() { SealMode::Plain } else { self.mode() }
     }
@@ -104,7 +104,8 @@ impl Seal {
         self.set_mode(mode)
     }
 
-    /// Sets the overhead of datagrams, and tells all members which keys this node accepts, unless it is [silent](super::announcement).
+    /// Sets the overhead of datagrams, and [announces](super::announcement) the keys that this node accepts, if that is
+    /// needed.
     pub(crate) fn on_keyring_changed<A: Address>(&mut self, base: &mut Membership<A>) {
         base.state.transport.overhead =
             if self.effective_mode() == SealMode::Plain { 0 } else { SEAL - CHECK };
@@ -117,7 +118,7 @@ impl Seal {
         }
     }
 
-    /// Ends the silence of this node if a member has announced a choice, or is too old to understand silence.
+    /// Starts announcing if a member needs negotiation, or is too old to understand an implicit keyring.
     pub(crate) fn on_announcement<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -135,7 +136,7 @@ impl Seal {
         }
     }
 
-    /// Returns whether a member accepts a key, by its announcement or its silence.
+    /// Returns whether a member accepts a key, by its announcement or implicitly.
     fn accepts<A: Address>(
         &self,
         base: &Membership<A>,
@@ -168,7 +169,7 @@ impl Seal {
         live_peers(base).filter(move |member| !self.accepts(base, member, key))
     }
 
-    /// Adds the keys to pass on that the receiver has not announced, if the datagram is sealed.
+    /// Appends the shareable keys that the receiver has not announced, if the datagram is encrypted.
     pub(crate) fn write_key_shares<A: Address>(
         &self,
         base: &Membership<A>,
@@ -186,7 +187,7 @@ impl Seal {
         }
     }
 
-    /// Takes a key from another member, if the message was sealed.
+    /// Takes a key from another member, if the message was encrypted.
     pub(crate) fn on_seal_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -1,4 +1,4 @@
-//! A secret key of the cluster, and its id.
+//! An encryption key of the cluster, and its id.
 
 use core::fmt::{self, Debug, Display};
 use core::str::FromStr;
@@ -49,7 +49,7 @@ impl Suite {
     }
 }
 
-/// A secret key that seals datagrams and frames: 32 random bytes and a [`Suite`].
+/// An encryption key for datagrams and frames: 32 random bytes and a [`Suite`].
 ///
 /// It is written as text in base64 or as 64 hexadecimal digits, with `aes:` before a key for
 /// AES-256-GCM-SIV. `serf keygen` prints such keys. [`Debug`] shows the id alone, two keys with one id
@@ -74,8 +74,8 @@ impl SealKey {
         key
     }
 
-    /// Lets nodes pass this key on to members that lack it, sealed under a key that both have. Members take
-    /// it if their ring is [learning](crate::KeyRing::learning).
+    /// Lets nodes pass this key on to members that lack it, encrypted under a key that both have. Members take it if
+    /// their keyring is [learning](crate::KeyRing::learning).
     ///
     /// So it is enough to add a new key on one node. **Never** share a key that replaces a stolen one:
     /// the thief would read it.

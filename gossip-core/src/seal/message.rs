@@ -7,7 +7,7 @@ use super::key::{SealKey, Suite};
 use crate::wire::kind::KEY_SHARE;
 use crate::wire::{ReadError, take};
 
-/// A message about keys of the seal.
+/// A message about encryption keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message {
     KeyShare(KeyShare),

@@ -1,7 +1,7 @@
-//! The seal: encryption and authentication of all that leaves, and the keys for it.
+//! Encryption (`seal` in the API): authenticated encryption of all traffic, and the keys for it.
 //!
-//! A sealed datagram is one of a key holder, on its first arrival at the node for which it was made.
-//! `docs/protocol.md` lists its bytes, and `docs/security.md` the promises.
+//! An accepted datagram comes from a key holder, was made for this node, and is not a replay. `docs/protocol.md` lists
+//! its bytes, and `docs/security.md` the guarantees.
 
 mod announcement;
 mod cipher;
@@ -40,16 +40,16 @@ use crate::{Instant, Reject};
 /// Bytes of a nonce.
 const NONCE: usize = 24;
 
-/// Bytes before the sealed messages: the envelope, the key id and the nonce.
+/// Bytes before the encrypted messages: the envelope, the key id and the nonce.
 const HEAD: usize = ENVELOPE + SEAL_MARKS;
 
 /// Number of removed keys that a node remembers, so that it does not learn them again.
 const MAX_REMOVED: usize = 32;
 
-/// Words of the window of datagrams: at least 960 of a sender, to whatever members, may overtake another.
+/// Words of the replay window for datagrams: at least 960 of a sender, to whatever members, may overtake another.
 const DATAGRAM_WINDOW_WORDS: usize = 16;
 
-/// Words of the window of requests: a large one may take seconds.
+/// Words of the replay window for requests: a large one may take seconds.
 const REQUEST_WINDOW_WORDS: usize = 64;
 
 /// Number of sessions with a window for their requests.
@@ -64,13 +64,13 @@ const ENDED_SESSIONS: usize = 256;
 /// The receiver of a datagram or frame, as far as the choice of a key needs it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Receiver<'a> {
-    /// The member and the tag of its life, if it is known.
+    /// The member and the tag of its generation, if it is known.
     pub(crate) member: Option<(ShortId, u32)>,
     /// Selects one of the receiver's sessions: a secret hash of its address, or 0.
     pub(crate) place: u64,
     /// The keys that the member has announced.
     pub(crate) announced: Option<Announcement<'a>>,
-    /// The form of the bytes that are answered.
+    /// The protection of the packet that is being answered.
     pub(crate) answered: Option<Protection>,
     /// Whether this node or the receiver lacks replicated keys, so that no announcement can pass between them.
     pub(crate) is_manual: bool,
@@ -81,7 +81,7 @@ pub(crate) struct Receiver<'a> {
 pub(crate) struct KeyringEntry {
     pub(crate) key: SealKey,
     cipher: Cipher,
-    /// When bytes sealed with it last came.
+    /// When bytes encrypted with it last came.
     pub(crate) last_used: Option<Instant>,
 }
 
@@ -91,10 +91,10 @@ impl KeyringEntry {
     }
 }
 
-/// The keys of a node, and the memory that tells a replayed datagram.
+/// The encryption keys of a node, and its replay windows.
 #[derive(Clone, Debug)]
 pub(crate) struct Seal {
-    /// The primary key is the first one. An open cluster has no key.
+    /// The primary key is the first one. An unencrypted cluster has no key.
     secrets: Vec<KeyringEntry>,
     mode: SealMode,
     pub(crate) is_automatic: bool,
@@ -107,15 +107,14 @@ pub(crate) struct Seal {
     session: Session,
     pub(crate) datagrams: Windows<DATAGRAM_WINDOW_WORDS>,
     requests: Windows<REQUEST_WINDOW_WORDS>,
-    /// The key with which each member last sealed, noted as long as there is a choice.
+    /// The key with which each member last encrypted, recorded only while negotiation is needed.
     peer_keys: HashMap<ShortId, SealKeyId, HashKey>,
     max_members: usize,
     rng: Rng,
 }
 
 impl Seal {
-    /// Takes the key ring of the application. `process` names the process: no other one with this
-    /// entropy has the same.
+    /// Takes the keyring of the application. `process` names the process: no other one with this entropy has the same.
     pub(crate) fn new(
         ring: KeyRing,
         entropy: &[u8; 32],
@@ -160,7 +159,7 @@ impl Seal {
         self.newest
     }
 
-    /// Returns whether a key is in the ring.
+    /// Returns whether a key is in the keyring.
     pub(crate) fn holds(&self, id: SealKeyId) -> bool {
         self.position(id).is_some()
     }
@@ -174,7 +173,7 @@ impl Seal {
         self.session.renew(entropy);
     }
 
-    /// Returns whether this node refuses bytes without a seal from this sender.
+    /// Returns whether this node refuses plaintext from this sender.
     pub(crate) fn refuses_plain(&self, sender: ShortId) -> bool {
         match self.mode {
             _ if self.is_off() => false,
@@ -184,7 +183,7 @@ impl Seal {
         }
     }
 
-    /// Returns why a member without keys refuses sealed bytes.
+    /// Returns why a member without keys refuses encrypted bytes.
     pub(crate) fn refusal_without_keys(bytes: &[u8], cluster: [u8; 4]) -> Reject {
         match bytes.first_chunk().map(|head| Header::read(head, cluster)) {
             Some(Ok(header)) => Reject::UnknownKey(header.key),
@@ -193,7 +192,7 @@ impl Seal {
         }
     }
 
-    /// Opens sealed bytes in place. `generation_tag` is the tag of this node's life.
+    /// Decrypts a packet in place. `generation_tag` is the tag of this node's generation.
     pub(crate) fn open<'b>(
         &mut self,
         now: Instant,
@@ -211,8 +210,8 @@ impl Seal {
         if origin.is_frame == channel.is_datagram() {
             return Err(Reject::Forged(id));
         }
-        // The cheap question comes first. What was made for others is not remembered: it is no proof of
-        // anything, and a flood of it must not push out a window.
+        // The cheap check comes first. What was made for others is not remembered: it is no proof of anything, and a
+        // flood of it must not push out a window.
         if is_for_us && !self.is_new(channel, &origin) {
             return Err(Reject::Replayed);
         }
@@ -247,7 +246,7 @@ impl Seal {
         }
     }
 
-    /// Returns whether the form of what this node sends depends on the receiver.
+    /// Returns whether the key or encryption of what this node sends depends on the receiver.
     pub(crate) fn needs_negotiation(&self) -> bool {
         self.mode != SealMode::Require || self.secrets.len() > 1
     }
@@ -259,7 +258,7 @@ impl Seal {
         self.peer_keys.insert(sender, id);
     }
 
-    /// Returns the marks of the next datagram or frame, or `None` if it goes without a seal.
+    /// Returns the key id and nonce of the next datagram or frame, or `None` if it is sent in plaintext.
     pub(crate) fn marks(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealMarks> {
         let id = self.choose_key(receiver, channel)?;
         let generation_tag = receiver.member.map_or(0, |(_, generation_tag)| generation_tag);
@@ -270,7 +269,7 @@ impl Seal {
         Some(marks)
     }
 
-    /// Returns the key for a receiver, or `None` for no seal.
+    /// Returns the key for a receiver, or `None` for plaintext.
     fn choose_key(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealKeyId> {
         let primary = self.secrets.first()?.key.id();
         if self.mode == SealMode::Plain {
@@ -327,7 +326,7 @@ impl Seal {
         *tag
     }
 
-    /// Adds a key, which opens from now on.
+    /// Adds a key, which decrypts from now on.
     pub(crate) fn add(&mut self, key: SealKey) -> Result<(), SealError> {
         if self.holds(key.id()) {
             return Err(SealError::Known);
@@ -373,7 +372,7 @@ impl Seal {
         Ok(())
     }
 
-    /// Removes a key, which opens no more.
+    /// Removes a key, which no longer decrypts.
     pub(crate) fn remove(&mut self, id: SealKeyId) -> Result<(), SealError> {
         match self.position(id).ok_or(SealError::Unknown(id))? {
             0 => Err(SealError::Primary),
@@ -400,7 +399,7 @@ impl Seal {
     }
 }
 
-/// The marks at the beginning of sealed bytes.
+/// The header of an encrypted packet.
 struct Header {
     sender: ShortId,
     key: SealKeyId,
@@ -422,8 +421,7 @@ impl Header {
     }
 }
 
-/// Returns the data that a seal authenticates besides the messages: all bytes before them, and the
-/// carrier.
+/// Returns the associated data of the AEAD: all bytes before the messages, and the channel.
 fn associated_data(head: &[u8; HEAD], channel: Channel) -> [u8; HEAD + 1 + SEAL_TAG] {
     let mut associated_data = [0; HEAD + 1 + SEAL_TAG];
     associated_data[..HEAD].copy_from_slice(head);

@@ -1,4 +1,4 @@
-//! The key ring that the application gives to a node, and how the node uses it.
+//! The keyring that the application gives to a node, and how the node uses it.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Display};
@@ -10,22 +10,22 @@ use super::key::{ParseSealKeyError, SealKey};
 use crate::NodeId;
 use crate::id::SealKeyId;
 
-/// Number of keys in a ring: the primary key and seven others.
+/// Number of keys in a keyring: the primary key and seven others.
 pub(super) const MAX_KEYS: usize = 8;
 
-/// Use of a key ring: the steps from an open cluster to a sealed one.
+/// Use of a keyring: the steps from an unencrypted cluster to an encrypted one.
 ///
 /// Neighbouring steps understand each other, so a cluster changes its mode node by node. Only
 /// [`Require`](Self::Require) keeps outsiders away.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[non_exhaustive]
 pub enum SealMode {
-    /// The node reads sealed and plain datagrams, and sends plain ones.
+    /// The node reads encrypted and plain datagrams, and sends plain ones.
     Plain,
-    /// The node reads both, and seals what it sends to members with keys. A member that has sealed is
-    /// not heard without a seal any more.
+    /// The node reads both, and encrypts what it sends to members with keys. Once a member has encrypted, its plaintext
+    /// is refused.
     Prefer,
-    /// The node reads and sends sealed datagrams alone.
+    /// The node reads and sends encrypted datagrams alone.
     #[default]
     Require,
 }
@@ -67,7 +67,7 @@ impl FromStr for SealMode {
     }
 }
 
-/// The secret keys of a cluster: a primary key, which seals, and up to seven others, which open as well.
+/// The encryption keys of a cluster: a primary key, which encrypts, and up to seven others, which also decrypt.
 ///
 /// ```
 /// use gossip_core::{KeyRing, SealKey, Suite};
@@ -79,7 +79,7 @@ impl FromStr for SealMode {
 /// assert_eq!(text.parse(), Ok(ring));
 /// ```
 ///
-/// The application gives the ring to each node at each start. No file of the node overrides it.
+/// The application gives the keyring to each node at each start. No file of the node overrides it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRing {
     /// The primary key is the first one.
@@ -90,7 +90,7 @@ pub struct KeyRing {
 }
 
 impl KeyRing {
-    /// Creates a ring. The first key is the primary one.
+    /// Creates a keyring. The first key is the primary one.
     ///
     /// # Errors
     ///
@@ -130,7 +130,7 @@ impl KeyRing {
         Self { is_automatic: true, ..self }
     }
 
-    /// Returns the keys, the primary one first. An open cluster has no key.
+    /// Returns the keys, the primary one first. An unencrypted cluster has no key.
     #[must_use]
     pub fn keys(&self) -> &[SealKey] {
         &self.keys
@@ -143,7 +143,7 @@ impl From<SealKey> for KeyRing {
     }
 }
 
-/// Fault of a text with a key ring. It names the line, and does not repeat it.
+/// Fault of a text with a keyring. It names the line, and does not repeat it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ParseKeyRingError {
@@ -154,7 +154,7 @@ pub enum ParseKeyRingError {
         /// The fault.
         error: ParseSealKeyError,
     },
-    /// The keys make no ring.
+    /// The keys make no keyring.
     Ring(SealError),
 }
 
@@ -188,13 +188,13 @@ impl FromStr for KeyRing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SealError {
-    /// The ring has no key.
+    /// The keyring has no key.
     NoKey,
-    /// The ring has eight keys: remove one first.
+    /// The keyring has eight keys: remove one first.
     Full,
-    /// A key with this id is in the ring.
+    /// A key with this id is in the keyring.
     Known,
-    /// No key in the ring has this id.
+    /// No key in the keyring has this id.
     Unknown(SealKeyId),
     /// The primary key cannot be removed: promote another first.
     Primary,
@@ -213,16 +213,15 @@ pub enum SealError {
         /// One of them.
         first: NodeId,
     },
-    /// Some live members send without a seal, or have no key in common with this node. It would not hear
-    /// them any more.
+    /// Some live members send plaintext, or have no key in common with this node. It would not hear them any more.
     NotSealing {
         /// Number of these members.
         members: usize,
         /// One of them.
         first: NodeId,
     },
-    /// A node goes back to an earlier mode only by a restart: members that have heard its seal ignore
-    /// what comes without one.
+    /// A node goes back to an earlier mode only by a restart: members that have received its encrypted packets ignore
+    /// its plaintext.
     Downgrade,
     /// The node was built without [`seal`](crate::NodeBuilder::seal).
     NotAttached,

@@ -1,24 +1,24 @@
-//! The rotation of secret keys: when a node looks whether all members accept the newest one.
+//! Key rotation: the periodic check whether all members accept the newest one.
 
 use core::time::Duration;
 
 use crate::Instant;
 use crate::id::SealKeyId;
 
-/// What a node knows from its last look.
+/// What a node knows from its last check.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rotation {
     next: Option<Instant>,
-    /// Whether this node has ended its silence.
+    /// Whether this node announces its keyring.
     pub(super) announces: bool,
-    /// The only key before the rotation, until all members have ended their silence.
+    /// The only key before the rotation, until all members have announced their keyrings.
     pub(super) implicit_key: Option<SealKeyId>,
     /// The key that all members accepted.
     accepted: Option<SealKeyId>,
 }
 
 impl Rotation {
-    /// Returns whether it is time to look. The next time comes after `pause`.
+    /// Returns whether it is time to check. The next time comes after `pause`.
     pub(super) fn is_due(&mut self, now: Instant, pause: Duration) -> bool {
         let is_due = self.next.is_none_or(|next| next <= now);
         if is_due {
@@ -27,7 +27,7 @@ impl Rotation {
         is_due
     }
 
-    /// Notes the key that all members accept now. Returns it if they did so at the last look as well.
+    /// Notes the key that all members accept now. Returns it if they did so at the last check as well.
     pub(super) fn confirm(&mut self, accepted: Option<SealKeyId>) -> Option<SealKeyId> {
         let before = core::mem::replace(&mut self.accepted, accepted);
         accepted.filter(|_| before == accepted)

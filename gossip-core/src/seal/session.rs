@@ -7,15 +7,15 @@ use crate::util::hash::HashKey;
 /// The bit of a counter that tells frames from datagrams, which are counted apart.
 const FRAME: u64 = 1 << 47;
 
-/// The nonces of this process: the life of the receiver, the session and a counter.
+/// The nonces of this process: the generation of the receiver, the session and a counter.
 ///
-/// A nonce names the life to which it goes, so no other node, and no later life, takes a recorded datagram
-/// for its own. The session follows from the entropy and the name of the process: its cluster or swarm, id and
-/// start time, and in a cluster its epoch and address. So it differs between nodes with equal entropy. A counter
-/// is shared by all receivers, and a new key does not reset it.
+/// A nonce names the generation to which it goes, so no other node, and no later generation, takes a recorded datagram
+/// for its own. The session follows from the entropy and the name of the process: its cluster or swarm, id and start
+/// time, and in a cluster its epoch and address. So it differs between nodes with equal entropy. A counter is shared by
+/// all receivers, and a new key does not reset it.
 ///
-/// Each receiver hears a session of its own, which no other one can compute. All members have the key of the
-/// seal, so one that knew the session could use up its numbers.
+/// Each receiver gets a session of its own, which no other one can compute. All members have the encryption key, so one
+/// that knew the session could use up its numbers.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
     /// The secret from which the sessions of the receivers follow.
@@ -39,7 +39,7 @@ impl Session {
         *self = Self::new(&[&self.secret.to_bytes(), entropy].concat(), b"next");
     }
 
-    /// Returns the next nonce for a life of a receiver, or 0 for an unknown one, at a place.
+    /// Returns the next nonce for a generation of a receiver, or 0 for an unknown one. `selector` picks the session.
     pub(super) fn next(
         &mut self,
         generation_tag: u32,
@@ -66,7 +66,7 @@ impl Session {
 /// The parts of a received nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// The life of the receiver.
+    /// The generation of the receiver.
     pub(super) target: u32,
     /// The session of the sender: a part of it, which is enough to tell sessions apart.
     pub(crate) session: u64,

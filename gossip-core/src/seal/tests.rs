@@ -1,4 +1,4 @@
-//! The seal by itself: its bytes, what it refuses, and the choice of a key.
+//! Encryption by itself: its bytes, what it refuses, and the choice of a key.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ const CLUSTER: [u8; 4] = [0x8b, 0x1b, 0x8f, 0xb0];
 const ALICE: ShortId = ShortId(0x6f49_bf8b);
 const BOB: ShortId = ShortId(0x0960_c8ee);
 
-/// The tag of Bob's life.
+/// The tag of Bob's generation.
 const LIFE: u32 = 0x4d64_2976;
 
 /// The kind of a nack.
@@ -31,7 +31,7 @@ fn bob() -> Receiver<'static> {
     Receiver { member: Some((BOB, LIFE)), ..Receiver::default() }
 }
 
-/// Writes a sealed message.
+/// Writes an encrypted message.
 fn sealed(seal: &mut Seal, receiver: Receiver<'_>, channel: Channel) -> Vec<u8> {
     let marks = seal.marks(receiver, channel).expect("it seals");
     let mut bytes = Vec::new();
@@ -76,7 +76,7 @@ fn vector_sealed_aes() {
 #[test]
 fn every_changed_byte_is_refused() {
     let bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
-    // The first byte says whether there is a seal; without one the keyed check is wrong.
+    // The first byte says whether the packet is encrypted; if not, the keyed check is wrong.
     for index in 1..bytes.len() {
         for bit in 0..8 {
             let mut changed = bytes.clone();

@@ -1,4 +1,4 @@
-//! Which datagrams and frames of each sender have come.
+//! Replay windows: which datagrams and frames of each sender have arrived.
 
 use alloc::vec::Vec;
 
@@ -15,7 +15,7 @@ struct Window<const WORDS: usize> {
     floor: u64,
     highest: u64,
     seen: [u64; WORDS],
-    /// When this node last heard the session.
+    /// When this node last received from the session.
     last_seen: Instant,
 }
 
@@ -50,20 +50,20 @@ impl<const WORDS: usize> Window<WORDS> {
 pub(crate) struct Windows<const WORDS: usize> {
     windows: HashMap<u64, Window<WORDS>, HashKey>,
     max: usize,
-    /// The highest numbers of the sessions that lost their windows: of the latest, and of those before.
+    /// The highest numbers of evicted sessions, in two batches: the latest, and the one before.
     evicted: [HashMap<u64, u64, HashKey>; 2],
     max_evicted: usize,
-    /// When the latest closed sessions last became the earlier ones.
+    /// When the latest evicted sessions last became the earlier ones.
     rotated_at: Option<Instant>,
-    /// A time after which no forgotten session was heard, or `None` if none is forgotten.
+    /// A time after which no forgotten session was seen, or `None` if none is forgotten.
     forgotten_until: Option<Instant>,
     /// The session of each peer of a swarm, which keeps its window.
     pinned: HashMap<u64, u64, HashKey>,
 }
 
 impl<const WORDS: usize> Windows<WORDS> {
-    /// Creates windows for at most `max` sessions, of which those heard least recently give way. At least
-    /// `max_evicted` sessions are remembered after that.
+    /// Creates windows for at most `max` sessions, of which the least recently seen are evicted. At least `max_evicted`
+    /// sessions are remembered after that.
     pub(super) fn new(max: usize, max_evicted: usize, secret: HashKey) -> Self {
         let evicted = [(); 2].map(|()| HashMap::with_hasher(secret));
         Self {
@@ -77,7 +77,7 @@ impl<const WORDS: usize> Windows<WORDS> {
         }
     }
 
-    /// Returns whether a number of a session has not come, as far as this memory tells.
+    /// Returns whether a number of a session has not come, as far as the windows remember.
     pub(super) fn is_new(&self, session: u64, number: u64) -> bool {
         match self.windows.get(&session) {
             Some(window) => window.is_new(number),
@@ -126,13 +126,13 @@ impl<const WORDS: usize> Windows<WORDS> {
         self.pinned.remove(&peer);
     }
 
-    /// Returns the highest number of a session when it lost its window, or 0.
+    /// Returns the highest number of a session when its window was evicted, or 0.
     fn highest_at_eviction(&self, session: u64) -> u64 {
         let known = self.evicted.iter().filter_map(|evicted| evicted.get(&session));
         known.copied().max().unwrap_or(0)
     }
 
-    /// Takes their windows from the sessions heard least recently: about half of those that are not pinned.
+    /// Evicts the windows of the least recently seen sessions: about half of those that are not pinned.
     fn evict_half(&mut self, now: Instant) {
         let pinned = self.pinned.values().filter_map(|session| self.windows.remove_entry(session));
         let pinned: Vec<_> = pinned.collect();

@@ -34,6 +34,6 @@ impl PublicKey {
     }
 }
 
-/// The signature of an authority, which admits one node to one cluster. It is no secret, and never ends.
+/// The signature of an authority, which admits one node to one cluster. It is no secret, and never expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Certificate(pub [u8; 64]);

@@ -1,7 +1,7 @@
 //! Proofs: the signatures of members under what they claim, in a cluster of signed nodes.
 //!
-//! The id of a signed node is a hash of its public key, so nobody else can sign for it. A node checks a
-//! signature once, when it hears news, and passes it on with them. `docs/protocol.md` lists the bytes.
+//! The id of a signed node is a hash of its public key, so nobody else can sign for it. A node checks a signature once,
+//! when it receives an update, and forwards it with that update. `docs/protocol.md` lists the bytes.
 //!
 //! This module knows no member and no message: it signs fields and data.
 
@@ -73,7 +73,7 @@ pub(crate) enum Refusal {
     NotAdmitted,
 }
 
-/// The proof of a member's present claim, and the signatures of its accusers.
+/// The proof of a member's current claim, and the signatures of its accusers.
 #[derive(Clone, Debug)]
 struct MemberProof {
     signature: Signature,
@@ -81,7 +81,7 @@ struct MemberProof {
     certificate: Option<Box<Certificate>>,
     /// When this node first heard of the member.
     since: Instant,
-    /// Hash of the address from which the member answers behind an address translation.
+    /// Hash of the address from which the member answers behind a NAT.
     answers_from: Option<u64>,
     accused: Option<Box<AccuserSignatures>>,
 }
@@ -131,7 +131,7 @@ impl Proofs {
         self.identity.sign(&signed_bytes(self.cluster, statement, fields, &digest(data)))
     }
 
-    /// Signs the present claim of this node.
+    /// Signs the current claim of this node.
     pub(crate) fn sign_claim(&mut self, now: Instant, fields: &impl Serialize, meta: &[u8]) {
         let signature = self.sign(Statement::Claim, fields, meta);
         let key = self.identity.public_key();
@@ -144,7 +144,7 @@ impl Proofs {
         );
     }
 
-    /// Checks a claim that is news, and keeps its proof.
+    /// Checks a claim that is new, and keeps its proof.
     pub(crate) fn check_claim(
         &mut self,
         now: Instant,
@@ -201,7 +201,7 @@ impl Proofs {
         self.is_signed_by(&key, statement, fields, &digest(data), signature)
     }
 
-    /// Does as [`is_signed_with`](Self::is_signed_with), and keeps the signature as the last one.
+    /// Like [`is_signed_with`](Self::is_signed_with), but keeps the signature as the last one.
     pub(crate) fn is_signed_by(
         &mut self,
         key: &PublicKey,
@@ -293,7 +293,7 @@ impl Proofs {
         }
     }
 
-    /// Returns whether a member behind an address translation has answered from the address with this hash.
+    /// Returns whether a member behind a NAT has answered from the address with this hash.
     pub(crate) fn answers_from(&self, id: &NodeId, address: u64) -> bool {
         self.members.get(id).is_some_and(|member| member.answers_from == Some(address))
     }
@@ -303,7 +303,7 @@ impl Proofs {
         self.members.remove(id);
     }
 
-    /// Returns the bytes behind the record of a member with these accusers.
+    /// Returns the proof that follows the record of a member with these accusers.
     pub(crate) fn behind(&self, id: &NodeId, accusers: &[ShortId]) -> Vec<u8> {
         let Some(member) = self.members.get(id) else { return Vec::new() };
         let certificate = member.certificate.as_deref();
@@ -316,7 +316,7 @@ impl Proofs {
         bytes
     }
 
-    /// Returns the bytes behind the record of a member that goes without its metadata.
+    /// Returns the proof that follows the record of a member that goes without its metadata.
     pub(crate) fn behind_bare(&self, id: &NodeId, meta: &[u8]) -> Vec<u8> {
         let signature = self.members.get(id).map(|member| &member.signature);
         signature.map_or(Vec::new(), |signature| RecordProof::write_bare(signature, &digest(meta)))

@@ -23,7 +23,7 @@ pub(crate) struct RecordProof<'a> {
 }
 
 impl<'a> RecordProof<'a> {
-    /// Reads the bytes behind a record; `None` if they hold no proof.
+    /// Reads the bytes after a record; `None` if they hold no proof.
     pub(crate) fn read(rest: &'a [u8]) -> Option<Self> {
         let mut reader = Reader(rest);
         let signature = reader.array()?;

@@ -1,4 +1,4 @@
-//! The spread of histories: what one member has seen of keys outlives it in the others.
+//! The exchange of histories: the key versions that one member has seen stay known after it is gone.
 //!
 //! A node requests the history of a peer, page by page. It may learn a page only if it has all keys that the peer had
 //! then, or it would take the missing ones for removed. So it learns a page at once if both hold equal keys. Otherwise
@@ -14,16 +14,16 @@ use crate::transport::draft::KeysDraft;
 use crate::wire::keys::Place;
 use crate::{Address, Instant, NodeId};
 
-/// Number of requests for one page before a node gives the peer up.
+/// Number of requests for one page before a node gives up on the peer.
 const MAX_TRIES: u8 = 3;
 
 /// Number of exchanges that follow the first one soon, because a peer that is new itself has little history.
 const EARLY_REPEATS: u8 = 3;
 
-/// The least time between two exchanges, for each page.
+/// Minimum pause between two exchanges, per page.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Number of new gaps in its history for which a node asks early, and the least time until then.
+/// Number of new gaps in its history that trigger an early exchange, and the minimum pause before it.
 const GAP_THRESHOLD: usize = 64;
 const GAP_PAUSE: Duration = Duration::from_secs(10);
 
@@ -53,7 +53,7 @@ enum Stage {
     },
 }
 
-/// The exchange of this node with the history of a peer.
+/// This node's fetch of a peer's history.
 #[derive(Clone, Debug)]
 pub(super) struct Exchange {
     stage: Stage,
@@ -81,7 +81,7 @@ impl Exchange {
         self.ended > 0
     }
 
-    /// Returns the peer whose pages wait for a sweep, and the earliest beginning of that.
+    /// Returns the peer whose pages wait for a sweep, and the earliest start of that sweep.
     pub(super) fn awaited_sweep(&self) -> Option<(NodeId, Instant)> {
         match self.stage {
             Stage::Waiting { source, ready } => Some((source.0, ready)),

@@ -1,4 +1,4 @@
-//! Barriers, hand-over, and the answers that move a round on.
+//! Barriers, hand-over, and the answers that advance a round.
 
 use super::round::Step;
 use super::{Barrier, Freshness, Handover, busy};

@@ -1,8 +1,8 @@
 //! How a node knows that it has the keys of the cluster, and that the cluster has its own.
 //!
-//! In a quiet cluster the digests in pings show that, at no cost. Beside busy writers they hardly ever agree, so the
-//! node runs a [`round`] of [`sweep`]s every few seconds, which also fetches what rumours have missed. The application
-//! asks for a round with a [`Barrier`], and a node that leaves runs one to hand its shared keys over.
+//! In a quiet cluster the digests in pings show that, at no cost. With busy writers they hardly ever agree, so the node
+//! runs a [`round`] of [`sweep`]s every few seconds, which also fetches what rumours have missed. The application asks
+//! for a round with a [`Barrier`], and a node that leaves runs one to hand its shared keys over.
 
 pub(crate) mod exchange;
 mod handle;
@@ -61,7 +61,7 @@ enum Handover {
 pub(crate) struct Convergence {
     rng: Rng,
     freshness: Freshness,
-    /// Whether the node has neither had the keys of a cluster nor heard its hybrid clock.
+    /// Whether the node has neither had the keys of a cluster nor received its hybrid clock.
     lacks_clock: bool,
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     seed: Option<NodeId>,
@@ -70,7 +70,7 @@ pub(crate) struct Convergence {
     round: Option<Round>,
     /// The timeout of the round, or the beginning of the next one.
     due: Option<Instant>,
-    /// The last barrier that was set, the last one before the present round, and the last one that was passed.
+    /// The last barrier that was set, the last one before the current round, and the last one that was passed.
     last_barrier: Barrier,
     covered_barrier: Barrier,
     passed_barrier: Barrier,
@@ -133,7 +133,7 @@ impl Convergence {
         }
     }
 
-    /// Draws a live peer with keys.
+    /// Picks a random live peer with keys.
     pub(super) fn sample_peer<A: Address>(&mut self, table: &Table<A>) -> Option<NodeId> {
         table.sample_of(Group::Keys, &mut self.rng, 1, &|_| true).pop()
     }
@@ -194,7 +194,7 @@ impl Convergence {
         }
     }
 
-    /// Returns the peer without which the present round does not finish.
+    /// Returns the peer without which the current round does not finish.
     fn required_peer<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
         let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
@@ -223,7 +223,7 @@ impl Convergence {
             (Some(round), self.last_barrier, false);
     }
 
-    /// Lets the round do what needs no waiting, and restarts its timeout.
+    /// Advances the round as far as it can without waiting, and restarts its timeout.
     fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<Step> {
         let required = self.required_peer(cx);
         let round = self.round.as_mut()?;
@@ -261,8 +261,8 @@ impl Convergence {
         }
     }
 
-    /// Begins a round if one is needed, or repeats what the present one has no answer to. Returns whether there is a
-    /// round.
+    /// Begins a round if one is needed, or retransmits the unanswered requests of the current one. Returns whether
+    /// there is a round.
     fn on_due<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,

@@ -14,10 +14,10 @@ use crate::transport::requests::RequestKind;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
-/// Number of timeouts in a row after which a round gives a peer up.
+/// Number of timeouts in a row after which a round gives up on a peer.
 const MAX_TIMEOUTS: u8 = 4;
 
-/// Number of further peers that a round pings if it is in a hurry, or a ping had no answer.
+/// Number of further peers that a round pings during a hand-over, or after a ping timed out.
 const SPARE_PEERS: usize = 2;
 
 type Peers = SmallVec<[NodeId; 4]>;
@@ -81,7 +81,7 @@ impl Round {
         table.cookie(to, 0) ^ self.salt
     }
 
-    /// Returns the time after which the round repeats what has no answer.
+    /// Returns the time after which the round retransmits unanswered requests.
     pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
         let is_idle = self.sweep.is_none() && self.unanswered == 0;
         let doublings = if is_idle { self.failures.min(7) } else { self.timeouts.min(3) };
@@ -117,8 +117,8 @@ impl Round {
         }
     }
 
-    /// Does what needs no waiting. The round does not finish before the `required` peer has confirmed, which it asks
-    /// last.
+    /// Advances as far as possible without waiting. The round does not finish before the `required` peer has confirmed,
+    /// which it asks last.
     pub(super) fn advance<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -136,7 +136,7 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(Step::Overdue(sweep.with));
         }
-        // Peers that are live but out of reach, or have no room for keys, hold nobody up.
+        // Peers that are live but unreachable, or have no room for keys, must not block the round.
         if self.timeouts > MAX_TIMEOUTS || self.failures > 1 {
             self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }
@@ -155,8 +155,8 @@ impl Round {
         None
     }
 
-    /// Repeats what has no answer. `is_syncing` is whether a request is transferring keys. Returns a peer that the
-    /// round gives up.
+    /// Retransmits unanswered requests. `is_syncing` is whether a request is transferring keys. Returns a peer that the
+    /// round gives up on.
     pub(super) fn on_timeout<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -213,7 +213,7 @@ impl Round {
             let attach = (!cx.table.is_verified(&to)).then(|| cx.table.local().member.id);
             let nonce = self.nonce(cx.table, &to);
             cx.push(Effect::Ping { to, nonce, attach, ring: None });
-            // A firewall may pass requests alone.
+            // A firewall may pass only streams.
             if self.timeouts > 1 && self.timeouts.is_power_of_two() {
                 cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce } });
             }

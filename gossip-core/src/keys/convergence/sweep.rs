@@ -1,7 +1,7 @@
 //! A sweep: one comparison of all keys with one peer, which ends however fast they change.
 //!
-//! Two busy stores are never equal as a whole. So a sweep descends the tree of digests and ticks off each part that is
-//! equal at some moment. It exchanges the keys that still differ, and ticks off each one once the peer sends a version
+//! Two busy stores are never equal as a whole. So a sweep descends the tree of digests and completes each part that is
+//! equal at some moment. It exchanges the keys that still differ, and completes each one once the peer sends a version
 //! at least as great as the one that this node had. Nothing is looked at twice, so later writes add no work.
 //!
 //! At its end this node has all that the peer had at its beginning, or later versions. If the sweep `pushes`, the peer
@@ -26,13 +26,14 @@ use crate::{Address, Instant, NodeId};
 /// Number of requests for digests in flight. Each brings up to sixteen answers.
 const WINDOW: usize = 4;
 
-/// Number of parts at which a sweep accepts no further answer. It descends depth-first, so only a liar causes so many.
+/// Number of parts at which a sweep accepts no further answer. It descends depth-first, so only a malicious peer causes
+/// so many.
 const MAX_PARTS: usize = 1_024;
 
-/// Number of differing keys from which on a sweep descends no further until some are ticked off.
+/// Number of differing keys from which a sweep descends no further until some are completed.
 const MAX_KEYS: usize = 256;
 
-/// Number of keys of this node below a prefix from which on a sweep splits it, although the peer has few.
+/// Number of keys of this node below a prefix from which a sweep splits it, although the peer has few.
 const MAX_LISTED: usize = 4 * LISTED;
 
 /// Number of keys whose versions a sweep requests again after a timeout.
@@ -44,7 +45,7 @@ const DEADLINE_INTERVALS: u32 = 300;
 /// The fields that order two records of a key: stamp, writer, and whether it is removed.
 type Version = (u64, ShortId, bool);
 
-/// No record reaches this version. Keys that share a short id are ticked off by equal lists alone.
+/// No record reaches this version. Keys that share a short id are completed only by equal lists.
 const UNREACHABLE: Version = (u64::MAX, ShortId(u32::MAX), true);
 
 /// The children of a prefix that the peer has yet to describe, one bit for each.
@@ -59,7 +60,7 @@ struct Part {
 #[derive(Clone, Copy, Debug)]
 struct Difference {
     short: ShortId,
-    /// The version that the peer must reach, if this node owes it one.
+    /// The version that the peer must reach, if this node must push one.
     to_push: Option<Version>,
     /// Whether the peer has any version.
     is_listed: bool,
@@ -73,7 +74,7 @@ pub(super) struct Sweep {
     pub(super) deadline: Instant,
     /// Whether only the shared keys of this node matter, because it leaves.
     is_handover: bool,
-    /// Whether the peer gets the keys that it has in no version. Otherwise it must fetch them itself.
+    /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
     /// The deepest last.
     parts: Vec<Part>,
@@ -99,12 +100,12 @@ impl Sweep {
         self.keys.len()
     }
 
-    /// Returns how many of them the peer has in no version.
+    /// Returns how many of them the peer lacks entirely.
     pub(super) fn missing_at_peer(&self) -> usize {
         self.keys.iter().filter(|key| !key.is_listed).count()
     }
 
-    /// Leaves the keys that the peer has in no version to the peer. This node still gets all keys of the peer.
+    /// Leaves the keys that the peer lacks entirely to the peer. This node still gets all keys of the peer.
     pub(super) fn stop_pushing(&mut self) {
         self.pushes = false;
         self.keys.retain(|key| key.is_listed);
@@ -122,7 +123,7 @@ impl Sweep {
         }
     }
 
-    /// Requests again all that has no answer.
+    /// Retransmits all unanswered requests.
     pub(super) fn retry<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         self.parts.iter_mut().for_each(|part| part.is_requested = false);
         self.request_parts(cx, true);
@@ -203,7 +204,7 @@ impl Sweep {
         exchange_keys(cx, self.with, &found);
     }
 
-    /// Handles a record of the peer, after the store has. Returns whether that ticks off a key.
+    /// Handles a record of the peer, after the store has. Returns whether that completes a key.
     pub(super) fn on_record(
         &mut self,
         store: &Store,
@@ -299,7 +300,7 @@ fn digest_request(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
     RepairDraft { set: Set::Keys, content: Content::Describe { parent, digits, is_padded } }
 }
 
-/// Sends the owed versions of some keys, and then requests the peer's, which show that they have arrived.
+/// Pushes this node's versions of some keys, and then requests the peer's, which show that they have arrived.
 fn exchange_keys<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
     let to_push = keys.iter().filter(|key| key.to_push.is_some());
     let to_push: ShortIds = to_push.map(|key| key.short).collect();

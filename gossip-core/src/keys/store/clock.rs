@@ -27,7 +27,7 @@ pub(crate) struct Clock {
     /// The last stamp that moved the clock, and the time of that in microseconds.
     last: u64,
     moved_at: u64,
-    /// Number of writes under the present name.
+    /// Number of writes under the current writer name.
     writes: u16,
     wall: WallTime,
 }
@@ -60,7 +60,7 @@ impl Clock {
         self.lead(now, stamp).is_some_and(|lead| lead > drift.as_millis() as i64)
     }
 
-    /// Begins to count the writes anew, since the writer has a new name.
+    /// Restarts the count of writes, since the writer has a new name.
     pub(crate) fn reset_count(&mut self) {
         self.writes = 0;
     }
@@ -77,13 +77,13 @@ impl Clock {
         stamp
     }
 
-    /// Returns whether the writer must take a new name after this write of its own: the count ends, or the stamp
-    /// moved no clock, and the next one would be smaller.
+    /// Returns whether the writer must take a new name after this write of its own: the counter is exhausted, or the
+    /// stamp moved no clock, and the next one would be smaller.
     pub(crate) fn needs_new_name(&self, stamp: u64) -> bool {
         self.writes == u16::MAX || stamp > MAX_STAMP
     }
 
-    /// Notes a stamp that this node has seen, in a key or in the clock of a peer. Returns whether it can be true.
+    /// Notes a stamp that this node has seen, in a key or in the clock of a peer. Returns whether it is plausible.
     pub(crate) fn observe(&mut self, now: Instant, stamp: u64) -> bool {
         if (self.reading(now) + 1..=MAX_STAMP).contains(&stamp) {
             (self.last, self.moved_at) = (stamp, now.as_micros());

@@ -14,9 +14,9 @@ use crate::signed::Signature;
 const SHARED: u32 = 1 << 31;
 const DELETED: u32 = 1 << 30;
 const SIGNED: u32 = 1 << 29;
-/// Set if this node created the shared key. It is no part of the record.
+/// Set if this node created the shared key. It is not part of the record.
 const CREATED: u32 = 1 << 28;
-/// Set while the key is in [quarantine](super::quarantine). It is no part of the record either.
+/// Set while the key is in [quarantine](super::quarantine). It is not part of the record either.
 const QUARANTINED: u32 = 1 << 27;
 
 /// The bits of the flags beside the index of the writer. A store has at most 2^24 keys.
@@ -141,9 +141,9 @@ impl Held {
         self.is_set() && !is_reserved(self.key())
     }
 
-    /// Compares the version with that of a record of the same key. `own` is the short id of the
-    /// present writer. The order is total: the stamp, then the writer, then the content. A record
-    /// without its value equals those that differ in the value alone.
+    /// Compares the version with that of a record of the same key. `own` is the short id of the current writer. The
+    /// order is total: the stamp, then the writer, then the content. A record without its value equals those that
+    /// differ in the value alone.
     pub(super) fn order(&self, own: ShortId, record: &KeyRecord<'_>, ttl: Option<u32>) -> Ordering {
         let fields = (self.stamp, own, self.is_deleted(), ttl);
         let fields = fields.cmp(&(record.stamp, record.writer.short(), record.deleted, record.ttl));

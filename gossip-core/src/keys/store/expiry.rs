@@ -1,4 +1,4 @@
-//! The end of records: their time has passed, their owner is gone, or others need their place.
+//! Removal of records: they have expired, their owner is gone, or they are evicted.
 
 use core::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::wire::keys::Sequence;
 use crate::{Instant, NodeId};
 
 impl Store {
-    /// Removes all keys of an owner, unless they are of this life. Returns whether there were any.
+    /// Removes all keys of an owner, unless they are of this generation. Returns whether there were any.
     pub(crate) fn void(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
         let holder = Holder::Owner(owner);
         let Some(writer) = self.writers.find(holder) else { return false };
@@ -35,8 +35,8 @@ impl Store {
         crate::time::earliest([self.expiring.next(), self.tombstones.next()])
     }
 
-    /// Ends a record that has had its time at `now`. Returns the name of the key, and whether the application
-    /// saw it until now.
+    /// Removes a record that has expired at `now`. Returns the name of the key, and whether the application saw it
+    /// until now.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<(KeyName, bool)> {
         let ended = self.expiring.pop(now).or_else(|| self.tombstones.pop(now));
         let (slot, _) = ended?;
@@ -56,7 +56,7 @@ impl Store {
         }
     }
 
-    /// Tells the history that the value in a slot ends, if there is one.
+    /// Records in the history that the value in a slot, if any, is going away.
     pub(super) fn add_value_to_history(&mut self, now: Instant, slot: u32) {
         let record = self.record(slot, NOT_A_RUMOR, now).filter(|record| !record.deleted);
         if let Some(KeyRecord { writer, stamp, .. }) = record {
@@ -77,7 +77,7 @@ impl Store {
         Sequence::of_removal(self.cluster.hash(key))
     }
 
-    /// Returns whether a tombstone ends soon, or another one would have to make room for it.
+    /// Returns whether a tombstone expires soon, or another one would have to make room for it.
     pub(crate) fn is_tombstone_expiring(&self, record: &KeyRecord<'_>) -> bool {
         self.tombstones.len() >= self.limits.store.keys || self.expires_within(record, self.linger)
     }
@@ -100,7 +100,7 @@ impl Store {
         shown
     }
 
-    /// Returns how long a record lasts, if it ends.
+    /// Returns how long a record lasts, if it expires.
     fn lifetime(&self, record: &KeyRecord<'_>) -> Option<Duration> {
         let ttl = record
             .ttl
@@ -112,28 +112,27 @@ impl Store {
         self.expires_within(record, Duration::ZERO)
     }
 
-    /// Returns whether a record ends after this time at the latest.
+    /// Returns whether a record expires within this time.
     pub(super) fn expires_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
         let age = Duration::from_millis(record.age.into());
         self.lifetime(record).is_some_and(|lifetime| age + time >= lifetime)
     }
 
-    /// Returns whether a record that has ended here ends at its sender by itself: the clocks of two nodes differ by
-    /// one part in 256 at most, and it was on its way.
+    /// Returns whether a record that has expired here is about to expire at its sender too: the clocks of two nodes
+    /// differ by one part in 256 at most, and it was in transit.
     pub(super) fn expires_soon(&self, record: &KeyRecord<'_>) -> bool {
         let drift = self.lifetime(record).unwrap_or_default() / 256;
         self.expires_within(record, drift + Duration::from_secs(1))
     }
 
-    /// Returns the age of a record. No word of another node ends a tombstone here at once: this node passes it on
-    /// first.
+    /// Returns the age of a record. No peer can make a tombstone expire here at once: this node passes it on first.
     pub(super) fn clamped_age(&self, record: &KeyRecord<'_>) -> Duration {
         let most =
             if record.deleted { self.grace.saturating_sub(self.linger) } else { Duration::MAX };
         Duration::from_millis(record.age.into()).min(most)
     }
 
-    /// Notes when a record was written, and when it ends.
+    /// Notes when a record was written, and when it expires.
     pub(super) fn set_expiry(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         self.expiring.remove(&slot);
         self.tombstones.remove(&slot);

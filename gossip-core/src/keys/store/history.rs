@@ -1,11 +1,11 @@
 //! The versions of keys that a node has seen, whether it holds them or not: a version vector with gaps.
 //!
-//! A version that a node has seen and does not hold was replaced or removed, or has ended. So the node
-//! recognises it when somebody brings it back, however long that was away, and nobody needs a record of
-//! the removal. Members [exchange](super::exchange) their histories, so that the knowledge outlives each of them.
+//! A version that a node has seen and does not hold was replaced or removed, or has expired. So the node recognises it
+//! when somebody brings it back, however long that was away, and nobody needs a record of the removal. Members
+//! [exchange](crate::keys::convergence::exchange) their histories, so that the knowledge outlives each of them.
 //!
 //! That does not cover a version that was written before a removal on the other side of a partition. So the last
-//! removals of shared keys also have a line each, which counts all earlier versions of the key as seen.
+//! removals of shared keys also have an entry each, which counts all earlier versions of the key as seen.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -27,7 +27,7 @@ pub(crate) enum Extent {
     All,
 }
 
-/// Number of sequences at which a node looks for one page.
+/// Maximum number of sequences that a node scans for one page.
 const MAX_SCANNED: usize = 4_096;
 
 #[derive(Clone, Debug)]
@@ -42,17 +42,18 @@ struct Entry {
 pub(crate) struct History {
     entries: BTreeMap<Sequence, Entry>,
     sums: Sums,
-    /// The last versions that were removed or have expired. Most others were replaced, so these outlast lack of room.
+    /// The last versions that were removed or have expired. Most others were replaced, so these survive when gaps are
+    /// shed.
     ended: VecDeque<(KeyWriter, u64)>,
     capacity: usize,
 }
 
-/// Sums over all lines.
+/// Sums over all entries.
 #[derive(Clone, Debug)]
 struct Sums {
     /// Number of missing ranges.
     gaps: usize,
-    /// Number of lines that stand for a removal.
+    /// Number of entries that stand for a removal.
     removals: usize,
     /// Sum of the hashes.
     digest: u64,
@@ -164,8 +165,8 @@ impl History {
         }
     }
 
-    /// Frees a quarter of the room for missing ranges. The lines that have most of them forget their oldest
-    /// versions, so a busy writer costs no other one its history.
+    /// Frees a quarter of the room for missing ranges. The entries that have most of them forget their oldest versions,
+    /// so a busy writer costs no other one its history.
     fn shed_gaps(&mut self) {
         let mut most = self.entries.values().map(|entry| entry.seen.gaps()).max().unwrap_or(0);
         while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
@@ -212,7 +213,7 @@ impl History {
         earliest.into_iter().for_each(|of| self.forget(of));
     }
 
-    /// Drops the eighth of the lines that had no new version for longest.
+    /// Drops the eighth of the entries that had no new version for longest.
     fn drop_oldest(&mut self) {
         let times: Vec<_> = self.entries.values().map(|entry| entry.at).collect();
         let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
@@ -348,7 +349,7 @@ fn to_range(bytes: [u8; Extract::RANGE]) -> Range {
     Range { first: word(0), last: word(8) }
 }
 
-/// Returns a line's share of the digest. Of the missing ranges, the first one and the number of further ones count.
+/// Returns an entry's share of the digest. Of the missing ranges, the first one and the number of further ones count.
 fn hash(cluster: HashKey, of: Sequence, seen: &Seen) -> u64 {
     let first = seen.missing_from(0).next().map_or(0, |range| range.first);
     let mut bytes = [0; 20];

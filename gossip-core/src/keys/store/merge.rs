@@ -26,8 +26,8 @@ pub(crate) enum KeyMerge {
         short: ShortId,
     },
     Refused(Refusal),
-    /// This node has seen the version, and holds the key no more: it was removed, or has ended. The sender
-    /// does not know that.
+    /// This node has seen the version, and no longer holds the key: it was removed, or has expired. The sender does not
+    /// know that.
     Zombie,
     /// The store changed.
     Changed(KeyChange),
@@ -40,9 +40,9 @@ pub(crate) enum Refusal {
     Full,
     /// The owner has as many keys, or bytes, as it may.
     Quota,
-    /// The version cannot be true.
+    /// The version is impossible.
     Implausible,
-    /// The record had ended before it came.
+    /// The record had expired before it arrived.
     Expired,
 }
 
@@ -120,8 +120,8 @@ impl Store {
         held.order(self.writers.get(held.writer()).short, record, ttl)
     }
 
-    /// Takes the greater age of two equal records, and the longer time to live: members of minor version 0 pass
-    /// on the first 49.7 days of it.
+    /// Takes the greater age of two equal records, and the longer TTL: members of minor version 0 pass on the first
+    /// 49.7 days of it.
     fn merge_age(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         let Some(known) = self.timing(slot).map(|timing| timing.age(now)) else { return };
         let (known_more, age) = (self.more(slot, millis(known), now), self.clamped_age(record));
@@ -173,14 +173,14 @@ impl Store {
         }
     }
 
-    /// Forgets to have seen a version that this node had to refuse, and would take again.
+    /// Removes from the history a version that this node had to refuse, and would take again.
     pub(crate) fn forget_version(&mut self, now: Instant, record: &KeyRecord<'_>) {
         if !self.has_expired(record) {
             self.history.remove(now, record.writer.sequence(), record.stamp);
         }
     }
 
-    /// Removes a ghost from the cluster, by the tombstone that all nodes write for it.
+    /// Removes a zombie from the cluster, by the tombstone that all nodes write for it.
     pub(crate) fn remove_again(
         &mut self,
         now: Instant,

@@ -1,12 +1,11 @@
 //! Replicated keys: those that one member owns, and those that all members share.
 //!
-//! - An *owned* key has one writer, its owner. It belongs to a life of the owner: a new life, a leave,
-//!   or the end of the owner's retention voids all its keys at once. The keys of a dead owner stay.
+//! - An *owned* key has one writer, its owner. It belongs to a generation of the owner: a new generation, a leave, or
+//!   the end of the owner's retention voids all its keys at once. The keys of a dead owner stay.
 //! - A *shared* key has many writers. The last one wins, by a hybrid logical clock.
 //!
-//! The record of a key is an element of a join-semilattice, like that of a member. A tombstone spreads the
-//! news that a key was removed, and ends after the grace period. The history keeps the key from coming
-//! back for ever.
+//! The record of a key is an element of a join-semilattice, like that of a member. A tombstone spreads the removal of a
+//! key, and expires after the grace period. After that, the history keeps the key from coming back.
 
 mod clock;
 mod entry;
@@ -50,7 +49,7 @@ use crate::{Config, Instant, MAX_KEY, NodeId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Scope {
-    /// This member alone writes the key, and the key ends with this member's life.
+    /// This member alone writes the key, and the key is removed when this member's generation ends.
     Own,
     /// Every member may write the key, and the last write wins.
     Shared,
@@ -61,14 +60,14 @@ pub enum Scope {
 pub(crate) struct OwnWriter {
     pub(crate) id: NodeId,
     pub(crate) short: ShortId,
-    /// The tag of its life.
+    /// The tag of its generation.
     pub(crate) generation_tag: u32,
     /// Its name as a writer of shared keys. It is new after each start: a node with an old file would repeat
     /// versions that others have seen.
     pub(crate) name: ShortId,
 }
 
-/// When a key was written, and its time to live, if either matters.
+/// When a key was written, and its TTL, if either matters.
 #[derive(Clone, Copy, Debug)]
 struct Timing {
     /// Microseconds, negative before the origin of this node's clock.
@@ -90,7 +89,7 @@ pub(crate) struct Store {
     pub(crate) records: Records<Held>,
     writers: Writers,
     pub(crate) history: History,
-    /// Keys with a time to live, and tombstones.
+    /// Keys with a TTL, and tombstones.
     expiring: Deadlines<u32, Timing>,
     tombstones: Deadlines<u32, Timing>,
     pub(crate) clock: Clock,
@@ -153,7 +152,7 @@ impl Store {
         self.bytes
     }
 
-    /// Returns the slot of a key. Any last writer stands for a shared key.
+    /// Returns the slot of a key. For a shared key, any last writer matches.
     pub(crate) fn find(&self, holder: Holder, key: &[u8]) -> Option<u32> {
         let is_match = |held: &Held| {
             let fits = match holder {
@@ -227,7 +226,7 @@ impl Store {
         self.expiring.get(&slot).or_else(|| self.tombstones.get(&slot))
     }
 
-    /// Returns how much longer a key lives than its time to live and its age tell, if that was longer than 2^32 ms.
+    /// Returns how much longer a key lives than its TTL and its age imply, if that was longer than 2^32 ms.
     fn more(&self, slot: u32, age: u32, now: Instant) -> More {
         match self.expiring.entry(&slot) {
             Some((end, &Timing { ttl: Some(u32::MAX), .. })) => {

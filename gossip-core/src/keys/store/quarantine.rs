@@ -27,9 +27,9 @@ pub(crate) struct Quarantine {
     pub(crate) written_at: u64,
     /// Whether a peer has a key of the file in the same version. A cluster that started empty has none.
     pub(crate) has_common_key: bool,
-    /// Number of contacts with peers that had equal keys.
+    /// Number of times that a peer had equal keys.
     pub(crate) agreements: u8,
-    /// When the next such contact counts.
+    /// When the next agreement counts.
     pub(crate) next_count: Instant,
 }
 

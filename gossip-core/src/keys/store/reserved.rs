@@ -1,9 +1,9 @@
 //! The keys that nodes use themselves. Applications neither see nor set them.
 
-/// The key in which a member announces the keys of its seal.
+/// The key in which a member announces its keyring.
 pub(crate) const KEYRING: &[u8] = b"\0seal";
 
-/// The key in which a member tells the round trips from its region.
+/// The key in which a member publishes the RTTs from its region.
 pub(crate) const ZONE_RTTS: &[u8] = b"\0zones";
 
 /// The key in which a member announces that its shared keys come from an old file without a history.

@@ -1,4 +1,4 @@
-//! Shared keys and the history of this node as bytes that outlive it: entries, each behind its length.
+//! Shared keys and the history of this node as bytes to persist: length-prefixed entries.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -86,7 +86,7 @@ fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
     bytes.truncate(start + len);
 }
 
-/// Reads entries. Yields `None` in place of the first one that is malformed, and nothing behind it.
+/// Reads entries. Yields `None` in place of the first one that is malformed, and nothing after it.
 pub(crate) fn read_saved(bytes: &[u8]) -> impl Iterator<Item = Option<Saved<'_>>> + Clone {
     let mut rest = bytes;
     core::iter::from_fn(move || {

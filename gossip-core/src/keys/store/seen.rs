@@ -20,12 +20,12 @@ impl Range {
 /// The versions that a node has seen: the greatest one, and the ranges below it that are missing. Next to a range
 /// is a version of the sequence.
 ///
-/// Versions of shared keys grow by more than one, since they hold the time of a write. If their lowest sixteen
-/// bits count the writes, they tell whether any version lies between two.
+/// Versions of shared keys grow by more than one, since they hold the time of a write. If their lowest sixteen bits
+/// count the writes, they show whether any version lies between two.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Seen {
     last: u64,
-    /// The last version of each missing range, by the first one. A node that copies many keys hears of their versions
+    /// The last version of each missing range, by the first one. A node that copies many keys receives their versions
     /// in any order, and has as many ranges for a moment.
     missing: BTreeMap<u64, u64>,
 }
@@ -61,7 +61,7 @@ impl Seen {
         self.missing.extend(range.map(|range| (range.first, range.last)));
     }
 
-    /// Adds a version. `counts` tells whether its lowest bits are the number of the write.
+    /// Adds a version. `counts` is whether its lowest bits are the number of the write.
     pub(crate) fn add(&mut self, version: u64, counts: bool) {
         let gap = if version > self.last {
             let last = core::mem::replace(&mut self.last, version);

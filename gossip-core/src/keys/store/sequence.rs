@@ -6,7 +6,7 @@ use crate::wire::keys::Sequence;
 /// The only node that may write a key, or the last of all that may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyWriter {
-    /// The owner, and the tag of its life.
+    /// The owner, and the tag of its generation.
     Owner { short: ShortId, generation_tag: u32 },
     /// The last writer of a shared key, by its name, and whether its stamps count its writes. Those of minor
     /// version 0 do not.
@@ -29,7 +29,7 @@ impl KeyWriter {
         matches!(self, Self::Last { counts: true, .. })
     }
 
-    /// Returns the tag of the life of an owner, or 0.
+    /// Returns the tag of the generation of an owner, or 0.
     pub(crate) fn generation(self) -> u32 {
         match self {
             Self::Owner { generation_tag, .. } => generation_tag,

@@ -234,7 +234,7 @@ fn owner_supersedes_what_it_did_not_write() {
     store.set(NOW, Scope::Own, b"d", b"mine", Some(1)).unwrap();
     store.expire(NOW + Duration::from_millis(1)).unwrap();
     assert!(is_changed(store.refute(NOW, &forged(b"d", 9))), "the key has ended");
-    // Another node slept, and sends what has ended.
+    // Another node slept, and sends what has expired.
     let late = |deleted| KeyRecord {
         age: u32::MAX,
         deleted,
@@ -384,7 +384,7 @@ fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
     store.set(NOW, Scope::Shared, key, value, None).unwrap().unwrap().slot
 }
 
-/// Lets a store hear of the records in some slots of another, in this order. Returns whether it takes each.
+/// Sends a store the records in some slots of another, in this order. Returns whether it takes each.
 fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
     let merge = |&slot: &u32| {
         let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();

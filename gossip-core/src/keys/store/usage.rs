@@ -45,8 +45,8 @@ impl SubAssign for Usage {
     }
 }
 
-/// The limits of one writing application, and the wider ones for what other members have accepted. A write
-/// that one member accepted must find room on all, though they hear of others meanwhile.
+/// The limits of one writing application, and the wider ones for what other members have accepted. A write that one
+/// member accepted must find room on all, even if they receive other writes meanwhile.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     /// Limit of all keys.

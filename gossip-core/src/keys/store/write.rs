@@ -15,7 +15,7 @@ use crate::keys::message::{KeyRecord, More, Value};
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Sequence;
 
-/// The counter from which on an owner surpasses no forged record: it leaves room for later writes.
+/// The counter from which an owner supersedes no forged record: it leaves room for later writes.
 const MAX_FORGED: u64 = 1 << 63;
 
 impl Store {
@@ -49,8 +49,8 @@ impl Store {
             == if of.is_shared { (name, 0) } else { (short, generation_tag) }
     }
 
-    /// Sets a key, with a time to live in milliseconds. Returns `None` if an own key already had the value, for good.
-    /// A shared key is written all the same, since this node may have missed another write of it.
+    /// Sets a key, with a TTL in milliseconds. Returns `None` if an own key already had the value, for good. A shared
+    /// key is written all the same, since this node may have missed another write of it.
     pub(crate) fn set(
         &mut self,
         now: Instant,
@@ -204,10 +204,10 @@ impl Store {
         }
     }
 
-    /// Handles a record of a key of this node. This node owns exactly the keys that it has set: it
-    /// surpasses a version that it did not write, and removes a key that it does not have.
+    /// Handles a record of a key of this node. This node owns exactly the keys that it has set: it supersedes a version
+    /// that it did not write, and removes a key that it does not have.
     ///
-    /// It refuses a record that it cannot surpass. Only a new life of this node voids that.
+    /// It refuses a record that it cannot supersede. Only a new generation of this node voids that.
     pub(crate) fn refute(&mut self, now: Instant, record: &KeyRecord<'_>) -> KeyMerge {
         let holder = self.holder(Scope::Own);
         let slot = self.find(holder, record.key);
@@ -221,8 +221,8 @@ impl Store {
             return self.supersede(now, slot, record.stamp);
         }
         if record.deleted {
-            // Others remember a tombstone for longer, or it is forged and does no harm. To surpass it
-            // would keep it for ever.
+            // Others remember a tombstone for longer, or it is forged and does no harm. Superseding it would keep it
+            // indefinitely.
             let adopted = self.put(now, holder, record);
             let is_changed = matches!(adopted, KeyMerge::Changed(_));
             return if is_changed { adopted } else { KeyMerge::Known };
@@ -247,8 +247,8 @@ impl Store {
         KeyMerge::Changed(KeyChange { slot, was_shown, is_same: true, evicted: None })
     }
 
-    /// Begins a new life of this node, to which its keys belong from now on. It needs no tombstones of
-    /// the former. Returns whether there are keys.
+    /// Begins a new generation of this node, to which its keys belong from now on. It needs no tombstones of the
+    /// former. Returns whether there are keys.
     pub(crate) fn begin_generation(&mut self, generation_tag: u32) -> bool {
         if self.own.generation_tag == generation_tag {
             return false;

@@ -26,7 +26,7 @@ pub(crate) struct Writer {
     pub(super) holder: Holder,
     /// The short id of an owner, or the name of a writer of shared keys.
     pub(super) short: ShortId,
-    /// The tag of an owner's life.
+    /// The tag of an owner's generation.
     pub(super) generation_tag: u32,
     /// Whether the stamps of a writer of shared keys count its writes.
     pub(super) counts: bool,
@@ -64,7 +64,7 @@ impl Writers {
         self.all[writer as usize].as_mut().expect("a writer of keys is kept")
     }
 
-    /// Sets the tag of an owner's life.
+    /// Sets the tag of an owner's generation.
     pub(super) fn set_generation(&mut self, writer: u32, generation_tag: u32) {
         self.get_mut(writer).generation_tag = generation_tag;
     }

@@ -9,7 +9,7 @@ use crate::membership::Membership;
 use crate::{Address, DetectorEvent, Event, NodeId, Scope};
 
 impl ReplicatedKeys {
-    /// Goes on with the survey if this node is the surveyor of its region, and else removes what it has told. It
+    /// Advances the survey if this node is the surveyor of its region, and else removes what it has published. It
     /// pauses while there are members of minor version 0, which would show the key to their applications.
     pub(crate) fn survey_zones<A: Address>(&mut self, base: &mut Membership<A>) {
         if !base.state.table.zones.is_used() {
@@ -35,7 +35,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Compares the round trip to a member that has just answered a probe with that of the zones.
+    /// Compares the RTT to a member that has just answered a probe with that of the zones.
     pub(crate) fn check_zone<A: Address>(&mut self, base: &mut Membership<A>, id: NodeId) {
         if base.state.table.zones.is_used()
             && let Some(measured) = base.detector().rtt(&id)

@@ -1,7 +1,7 @@
 //! The survey: once a minute the surveyor of a region pings some members of its zone, of its region and of each other
-//! region, one after the other, and tells the medians if one has changed.
+//! region, one after the other, and publishes the medians if one has changed.
 //!
-//! A survey has no deadline of its own. It goes on with each ack, and whenever the node wakes up.
+//! A survey has no deadline of its own. It advances with each ack, and whenever the node wakes up.
 
 pub(crate) mod agreement;
 pub(crate) mod handle;
@@ -23,7 +23,7 @@ use crate::{Address, Instant, NodeId};
 /// Number of regions that a surveyor measures. They are the same ones everywhere.
 const MAX_REGIONS: usize = 64;
 
-/// Number of round trips to each destination, and the number that is enough when the time is over.
+/// Number of RTTs to each destination, and the number that is enough when the time is over.
 const SAMPLES: usize = 7;
 const MIN_SAMPLES: usize = 3;
 
@@ -33,10 +33,10 @@ const PERIOD: u32 = 60;
 const MIN_PERIOD: u32 = 5;
 const MAX_DURATION: u32 = 10;
 
-/// Microseconds by which a round trip must change to be told, besides a quarter. Short ones vary more than that.
+/// Microseconds by which an RTT must change to be published, besides a quarter. Short ones vary more than that.
 const MIN_CHANGE: u32 = 1_000;
 
-/// What a node does to know the round trips between zones.
+/// The measurement of RTTs between zones.
 #[derive(Clone, Debug)]
 pub(crate) struct Survey {
     rng: Rng,
@@ -47,20 +47,20 @@ pub(crate) struct Survey {
     pub(crate) agreement: Agreement,
 }
 
-/// What calls for a new survey when it changes.
+/// The inputs whose change triggers a new survey.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Topology {
     zones: usize,
     own: Zone,
     is_alone: bool,
-    /// Keys end with a life.
+    /// Keys are voided with their generation.
     generation_tag: u32,
 }
 
 #[derive(Clone, Debug)]
 struct Destination {
     region: Region,
-    /// Round trips in microseconds, in order.
+    /// RTTs in microseconds, in order.
     samples: [u32; SAMPLES],
     count: usize,
     ping: Option<Ping>,
@@ -84,7 +84,7 @@ impl Survey {
         (self.last, self.destinations) = (None, Vec::new());
     }
 
-    /// Begins a survey that is due, or goes on with it. Returns the next value of the key, if a survey has ended that
+    /// Begins a survey that is due, or advances it. Returns the next value of the key, if a survey has ended that
     /// differs enough from `published`.
     pub(crate) fn advance<A: Address>(
         &mut self,
@@ -133,7 +133,7 @@ impl Survey {
         self.last = Some((cx.now, topology));
     }
 
-    /// Returns the value of the key, if it has to change. A destination that does not answer keeps its round trip.
+    /// Returns the value of the key, if it has to change. A destination that does not answer keeps its RTT.
     fn finish(&mut self, published: &[u8]) -> Option<Vec<u8>> {
         let differs = |to: &Destination| match (to.median(), read(published, to.region)) {
             (Some(now), Some(before)) => now.abs_diff(before) > MIN_CHANGE.max(before / 4),

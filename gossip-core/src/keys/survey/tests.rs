@@ -1,4 +1,4 @@
-//! Tests of the index, of the key of round trips, and of the check of tags. Surveys run in the simulator.
+//! Tests of the index, of the key of RTTs, and of the check of tags. Surveys run in the simulator.
 
 use alloc::format;
 use alloc::vec::Vec;

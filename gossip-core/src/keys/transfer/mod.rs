@@ -4,8 +4,8 @@
 //! ids from one source, one page after the other. Short ids are hashes, so the width of a page determines the size of
 //! its reply, and the node adapts the width to the link: no reply should run into `requests.timeout`.
 //!
-//! While a pass delivers on time it is *exclusive*: the node invites no keys by other means, because these would be the
-//! same keys on the same link.
+//! While a pass delivers on time it is *exclusive*: the node requests no keys by other means, because these would be
+//! the same keys on the same link.
 
 mod handle;
 #[cfg(test)]
@@ -17,7 +17,7 @@ use crate::id::ShortId;
 use crate::transport::requests::Delivered;
 use crate::{Config, Instant, NodeId};
 
-/// Number of keys from which on a pass transfers them better than datagrams or pushes.
+/// Number of keys from which a pass transfers them better than datagrams or pushes.
 pub(crate) const BULK_THRESHOLD: usize = 8;
 
 /// Number of short ids.
