@@ -99,7 +99,7 @@ impl Serialize for NodeId {
 impl<'de> Deserialize<'de> for NodeId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {
-            deserializer.deserialize_str(Text)
+            deserializer.deserialize_str(NodeIdVisitor)
         } else {
             <[u8; 16]>::deserialize(deserializer).map(Self)
         }
@@ -107,9 +107,9 @@ impl<'de> Deserialize<'de> for NodeId {
 }
 
 /// A visitor that parses a [`NodeId`].
-struct Text;
+struct NodeIdVisitor;
 
-impl serde::de::Visitor<'_> for Text {
+impl serde::de::Visitor<'_> for NodeIdVisitor {
     type Value = NodeId;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -199,10 +199,10 @@ impl Epoch {
 
     /// The longest step beyond [`Epoch::MAX`] that a node believes. To surpass a claim takes one epoch,
     /// so honest nodes follow each other for long. A liar needs almost 2^38 steps to the end of the range.
-    const STEP: u64 = 1 << 10;
+    const MAX_STEP: u64 = 1 << 10;
 
     /// Number of steps that a node sends before a record.
-    const STEPS: u64 = 16;
+    const MAX_STEPS: u64 = 16;
 
     /// Returns the epoch `value`, or `None` above [`Epoch::MAX`].
     #[must_use]
@@ -231,7 +231,7 @@ impl Epoch {
     /// the member itself to surpass a lie.
     pub(crate) fn is_plausible(self, known: Option<Self>) -> bool {
         match known {
-            Some(known) if known >= Self::MAX => self.0 <= known.0 + Self::STEP,
+            Some(known) if known >= Self::MAX => self.0 <= known.0 + Self::MAX_STEP,
             _ => self <= Self::MAX,
         }
     }
@@ -246,8 +246,8 @@ impl Epoch {
     /// steps.
     pub(crate) fn steps(self) -> impl Iterator<Item = Self> {
         let beyond = self.0.saturating_sub(Self::MAX.0);
-        let steps = beyond.div_ceil(Self::STEP).min(Self::STEPS);
-        (1..=steps).rev().map(move |step| Self(self.0 - beyond.min(step * Self::STEP)))
+        let steps = beyond.div_ceil(Self::MAX_STEP).min(Self::MAX_STEPS);
+        (1..=steps).rev().map(move |step| Self(self.0 - beyond.min(step * Self::MAX_STEP)))
     }
 }
 
@@ -406,14 +406,14 @@ mod tests {
         use serde::de::IntoDeserializer;
         use serde::de::value::{Error, StrDeserializer};
 
-        struct Text(NodeId);
-        impl Display for Text {
+        struct NodeIdVisitor(NodeId);
+        impl Display for NodeIdVisitor {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 self.0.serialize(f)
             }
         }
         let id = NodeId::from_u128(0x0123_4567_89ab_cdef_0123_4567_89ab_cdef);
-        let text = Text(id).to_string();
+        let text = NodeIdVisitor(id).to_string();
         assert_eq!(text, "0123456789abcdef0123456789abcdef");
         let deserializer: StrDeserializer<'_, Error> = text.as_str().into_deserializer();
         assert_eq!(NodeId::deserialize(deserializer), Ok(id));

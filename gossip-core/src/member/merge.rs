@@ -35,7 +35,7 @@ pub(crate) struct Change {
     /// Set if this node should spread the change. It does not spread a further accuser of a dead
     /// member, or of a suspect with a full list of accusers. Lifeguard likewise passes on only
     /// the first three confirmations.
-    pub(crate) news: bool,
+    pub(crate) should_spread: bool,
     /// Set if the application of some node has forgotten the member, and this node showed it until
     /// now.
     pub(crate) forgotten: bool,
@@ -55,33 +55,34 @@ impl<A: Address> Table<A> {
             return self.admit(now, id, claim, accusation, age);
         };
         let address = &self.slot(slot).member.claim.address;
-        let left = (*address != claim.address).then(|| self.address_hash(address));
+        let old_hash = (*address != claim.address).then(|| self.address_hash(address));
         let entry = self.slot_mut(slot);
         let (before, was_visible) = (entry.member.status(), !entry.is_hidden());
-        let (settled, known) = (entry.member.settled_accusation(), entry.member.incarnation());
-        let Merged { claimed, visible, accused } = entry.member.merge(claim, accusation);
+        let (saturated, known) = (entry.member.saturated_accusation(), entry.member.incarnation());
+        let Merged { claim_changed, visible, accusation_changed } =
+            entry.member.merge(claim, accusation);
         if visible.is_some_and(|changes| changes.address) {
             entry.unverify();
         }
-        if claimed {
+        if claim_changed {
             entry.on_claim(now, before, known);
         }
-        if let Some(left) = left.filter(|_| claimed) {
-            self.addresses.remove(left, slot);
+        if let Some(old_hash) = old_hash.filter(|_| claim_changed) {
+            self.addresses.remove(old_hash, slot);
             self.addresses.insert(self.address_hash(&claim.address), slot);
         }
-        let changed = claimed || accused;
+        let changed = claim_changed || accusation_changed;
         if !changed && before.is_live() {
             return Merge::Known;
         }
-        self.settle(now, slot, before, claimed, age);
+        self.finish_merge(now, slot, before, claim_changed, age);
         if changed {
-            self.recount(slot);
+            self.reindex(slot);
             let member = &self.slot(slot).member;
-            let news = claimed || is_news(settled, member);
+            let should_spread = claim_changed || should_spread(saturated, member);
             let (before, after) = (was_visible.then_some(before), member.status());
             let forgotten = was_visible && member.is_forgotten();
-            Merge::Changed(Change { before, after, visible, news, forgotten })
+            Merge::Changed(Change { before, after, visible, should_spread, forgotten })
         } else {
             Merge::Known
         }
@@ -92,17 +93,17 @@ impl<A: Address> Table<A> {
         let Some(slot) = self.find(id) else { return Merge::Refused { full: false } };
         let entry = self.slot_mut(slot);
         let was_visible = !entry.is_hidden();
-        let (before, settled) = (entry.member.status(), entry.member.settled_accusation());
+        let (before, saturated) = (entry.member.status(), entry.member.saturated_accusation());
         if !entry.member.accuse(accusation) {
             return Merge::Known;
         }
-        self.settle(now, slot, before, false, Duration::ZERO);
-        self.recount(slot);
+        self.finish_merge(now, slot, before, false, Duration::ZERO);
+        self.reindex(slot);
         let member = &self.slot(slot).member;
-        let news = is_news(settled, member);
+        let should_spread = should_spread(saturated, member);
         let (before, after) = (was_visible.then_some(before), member.status());
         let forgotten = was_visible && member.is_forgotten();
-        Merge::Changed(Change { before, after, visible: None, news, forgotten })
+        Merge::Changed(Change { before, after, visible: None, should_spread, forgotten })
     }
 
     /// Returns the time of the next expiry.
@@ -125,7 +126,7 @@ impl<A: Address> Table<A> {
         let member = &mut self.slot_mut(slot).member;
         member.accuse(&Accusation::nobodys(member.incarnation(), Level::Forgotten));
         self.set_departed(now, slot, age);
-        self.recount(slot);
+        self.reindex(slot);
         true
     }
 
@@ -147,9 +148,9 @@ impl<A: Address> Table<A> {
                 let was_shown = !self.slot(slot).is_hidden();
                 self.unlist(slot, false);
                 self.slot_mut(slot).expired = true;
-                self.recount(slot);
-                self.expiry.set(id, now + self.memory(), ());
-                self.remember(id);
+                self.reindex(slot);
+                self.expiry.set(id, now + self.tombstone_ttl(), ());
+                self.add_tombstone(id);
                 return Some((id, was_shown));
             }
         }
@@ -165,7 +166,7 @@ impl<A: Address> Table<A> {
         accusation: Option<&Accusation>,
         age: Duration,
     ) -> Merge {
-        self.forget_remembered();
+        self.evict_tombstones();
         let short = self.cluster.short(&id);
         let full = self.records.is_full();
         if full || self.records.count_by_short(short) >= MAX_SAME_SHORT {
@@ -196,20 +197,33 @@ impl<A: Address> Table<A> {
         if !after.is_live() {
             self.set_departed(now, slot, age);
         }
-        self.recount(slot);
-        Merge::Changed(Change { before: None, after, visible: None, news: true, forgotten: false })
+        self.reindex(slot);
+        Merge::Changed(Change {
+            before: None,
+            after,
+            visible: None,
+            should_spread: true,
+            forgotten: false,
+        })
     }
 
     /// Completes a merge: moves the member to the list of its new status and updates its age. The
     /// oldest account of a departure counts, and a later claim does not prolong the retention.
-    fn settle(&mut self, now: Instant, slot: u32, before: Status, claimed: bool, age: Duration) {
+    fn finish_merge(
+        &mut self,
+        now: Instant,
+        slot: u32,
+        before: Status,
+        claim_changed: bool,
+        age: Duration,
+    ) {
         let entry = self.slot(slot);
         let after = entry.member.status();
         let known_age = entry.age(now);
-        let is_new = before.is_live() || claimed && entry.expired;
+        let is_new = before.is_live() || claim_changed && entry.expired;
         // A member that has answered since has not departed before.
-        let answered = entry.answered(now);
-        let age = self.believed(age).min(answered.unwrap_or(Duration::MAX));
+        let since_last_ack = entry.since_last_ack(now);
+        let age = self.clamp_age(age).min(since_last_ack.unwrap_or(Duration::MAX));
         if before.is_live() != after.is_live() {
             self.unlist(slot, before.is_live());
             self.list(slot);
@@ -228,8 +242,8 @@ impl<A: Address> Table<A> {
 
     /// Returns the age that this node believes of a known member. No word of another node ends the
     /// retention: the member itself must have time to hear of it.
-    fn believed(&self, age: Duration) -> Duration {
-        age.min(self.retention.saturating_sub(self.notice))
+    fn clamp_age(&self, age: Duration) -> Duration {
+        age.min(self.retention.saturating_sub(self.min_retention))
     }
 
     /// Sets when the member departed, and when its retention ends.
@@ -246,9 +260,9 @@ impl<A: Address> Table<A> {
     }
 
     /// Updates the member's share of the fingerprint, its advert, its zone and its groups.
-    pub(super) fn recount(&mut self, slot: u32) {
-        self.relist(slot);
-        self.regroup(slot);
+    pub(super) fn reindex(&mut self, slot: u32) {
+        self.update_zone_index(slot);
+        self.update_groups(slot);
         let entry = self.slot(slot);
         let is_visible = !entry.expired;
         let share = if is_visible { share(self.cluster, &entry.member) } else { 0 };
@@ -275,8 +289,8 @@ fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
 
 /// Returns whether this node should spread the accusation of a member. `before` is the settled
 /// accusation before the change.
-fn is_news<A: Address>(before: Option<(Incarnation, Level)>, member: &Member<A>) -> bool {
-    before.is_none() || before != member.settled_accusation()
+fn should_spread<A: Address>(before: Option<(Incarnation, Level)>, member: &Member<A>) -> bool {
+    before.is_none() || before != member.saturated_accusation()
 }
 
 /// Returns the version in an advert: 16 bits that change with the record, except with the accusers.
@@ -288,9 +302,9 @@ pub(super) fn version<A>(cluster: HashKey, member: &Member<A>) -> u16 {
             && (!has_left || accusation.level == Level::Forgotten)
     };
     let level = member.accusation.as_deref().filter(has_effect).map(|accusation| accusation.level);
-    let news = (member.claim.incarnation, member.claim.phase, level);
+    let fields = (member.claim.incarnation, member.claim.phase, level);
     let mut bytes = [0; 32];
-    let Ok(bytes) = postcard::to_slice(&news, &mut bytes) else {
+    let Ok(bytes) = postcard::to_slice(&fields, &mut bytes) else {
         unreachable!("these are at most 22 bytes")
     };
     cluster.hash(bytes) as u16

@@ -46,7 +46,8 @@ pub(crate) struct Record<A, M> {
 impl<A, M> Record<A, M> {
     /// Returns whether the record shows its member as live.
     pub(crate) fn is_live(&self) -> bool {
-        let is_dead = self.accusation.as_ref().is_some_and(|told| told.level >= Level::Dead);
+        let is_dead =
+            self.accusation.as_ref().is_some_and(|accusation| accusation.level >= Level::Dead);
         self.claim.phase != Phase::Left && !is_dead
     }
 

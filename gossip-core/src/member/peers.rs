@@ -100,7 +100,7 @@ impl<A: Address> Table<A> {
     }
 
     /// Lists a member in its groups, after a change. The first one outside a group of this node gets all members listed.
-    pub(super) fn regroup(&mut self, slot: u32) {
+    pub(super) fn update_groups(&mut self, slot: u32) {
         for group in Group::OPTIONAL {
             let is_in = |slot| self.slot(slot).member.claim.is_in(group);
             let slots = if self.groups.get(group).is_some() {
@@ -119,7 +119,7 @@ impl<A: Address> Table<A> {
     }
 
     /// Takes a member that is removed from its groups.
-    pub(super) fn ungroup(&mut self, short: ShortId, slot: u32) {
+    pub(super) fn remove_from_groups(&mut self, short: ShortId, slot: u32) {
         for group in Group::OPTIONAL {
             if let Some(index) = self.groups.get_mut(group) {
                 set_listed(index, short, slot, false);

@@ -10,7 +10,7 @@ use crate::{Member, NodeId};
 const BATCH: usize = 24;
 
 /// The ranks of the first eighth of all members, without weights. Most choices end among these.
-const EARLY: u64 = u64::MAX / 8;
+const LOW_RANK_LIMIT: u64 = u64::MAX / 8;
 
 /// The scores of all members for one key.
 #[derive(Clone, Copy)]
@@ -33,7 +33,7 @@ pub(crate) struct Ranking<'a, A> {
     scores: Scores,
     /// The members that are left, each with its rank. The smallest comes first, from the end.
     rest: Vec<(u64, &'a Member<A>)>,
-    /// Those with ranks above [`EARLY`], until no others are left.
+    /// Those with ranks above [`LOW_RANK_LIMIT`], until no others are left.
     later: Vec<(u64, &'a Member<A>)>,
     /// Number of members at the end of `rest` that are in order.
     sorted: usize,
@@ -52,7 +52,7 @@ impl<'a, A> Ranking<'a, A> {
         for member in members {
             let score = scores.get(&member.id);
             match weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag))) {
-                Some(rank @ ..=EARLY) => rest.push((rank, member)),
+                Some(rank @ ..=LOW_RANK_LIMIT) => rest.push((rank, member)),
                 Some(rank) => later.push((rank, member)),
                 None => {}
             }
@@ -111,14 +111,14 @@ fn minus_log2(score: u64) -> u64 {
     let whole = score.leading_zeros();
     // From 1 to 2, in units of 2^−63.
     let mut rest = score << whole;
-    let mut places = 0;
+    let mut fraction = 0;
     for _ in 0..32 {
         let square = u128::from(rest) * u128::from(rest);
         let place = (square >> 127) as u32;
-        places = places << 1 | u64::from(place);
+        fraction = fraction << 1 | u64::from(place);
         rest = (square >> (63 + place)) as u64;
     }
-    (u64::from(whole + 1) << 32) - places
+    (u64::from(whole + 1) << 32) - fraction
 }
 
 #[cfg(test)]

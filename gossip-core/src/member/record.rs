@@ -192,12 +192,12 @@ impl Status {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Merged {
     /// Set if the claim grew.
-    pub(crate) claimed: bool,
+    pub(crate) claim_changed: bool,
     /// The changes of the claim that an application can see, if any: more than the number of its
     /// incarnation.
     pub(crate) visible: Option<Changes>,
     /// Set if the accusation grew.
-    pub(crate) accused: bool,
+    pub(crate) accusation_changed: bool,
 }
 
 /// A node of the cluster, as this node knows it.
@@ -276,13 +276,13 @@ impl<A> Member<A> {
     pub fn status(&self) -> Status {
         let claim = &self.claim;
         let accusation = self.accusation.as_deref();
-        let dead_in_this_life = accusation.is_some_and(|a| {
+        let dead_in_this_generation = accusation.is_some_and(|a| {
             a.level >= Level::Dead && a.incarnation.generation() == claim.incarnation.generation()
         });
         let accused = accusation.filter(|a| a.incarnation == claim.incarnation).map(|a| a.level);
         match (claim.phase, accused) {
             (Phase::Left, _) => Status::Left,
-            (Phase::Leaving, _) if dead_in_this_life => Status::Left,
+            (Phase::Leaving, _) if dead_in_this_generation => Status::Left,
             (_, Some(Level::Dead | Level::Forgotten)) => Status::Dead,
             (_, Some(Level::Suspect)) => Status::Suspect,
             (Phase::Leaving, None) => Status::Leaving,
@@ -307,9 +307,9 @@ impl<A> Member<A> {
     }
 
     /// Removes an accusation of an earlier incarnation.
-    pub(super) fn normalise(&mut self) {
-        let outgrown = |a: &Accusation| a.incarnation < self.claim.incarnation;
-        if self.accusation.as_deref().is_some_and(outgrown) {
+    pub(super) fn drop_stale_accusation(&mut self) {
+        let is_stale = |a: &Accusation| a.incarnation < self.claim.incarnation;
+        if self.accusation.as_deref().is_some_and(is_stale) {
             self.accusation = None;
         }
     }
@@ -325,21 +325,21 @@ impl<A: Ord + Clone> Member<A> {
         let mut merged = Merged::default();
         let known = &self.claim;
         if known.order(claim) == Ordering::Less {
-            merged.claimed = true;
+            merged.claim_changed = true;
             merged.visible = known.changes(claim);
             self.claim.assign(claim);
-            self.normalise();
+            self.drop_stale_accusation();
         }
-        merged.accused = accusation.is_some_and(|accusation| self.accuse(accusation));
+        merged.accusation_changed = accusation.is_some_and(|accusation| self.accuse(accusation));
         merged
     }
 
     /// Returns the accusation once further accusers make no difference. They make none if the level
     /// is dead, or if the accusation already names as many accusers as it can.
-    pub(super) fn settled_accusation(&self) -> Option<(Incarnation, Level)> {
+    pub(super) fn saturated_accusation(&self) -> Option<(Incarnation, Level)> {
         let Accusation { incarnation, level, accusers } = self.accusation.as_deref()?;
-        let settled = *level >= Level::Dead || accusers.is_full();
-        settled.then_some((*incarnation, *level))
+        let saturated = *level >= Level::Dead || accusers.is_full();
+        saturated.then_some((*incarnation, *level))
     }
 
     /// Merges an accusation. Returns whether the record changed.
@@ -436,8 +436,8 @@ mod tests {
         fn merge_reports_exactly_the_changes(a in member(), b in member()) {
             let mut after = a.clone();
             let merged = after.merge(&b.claim, b.accusation.as_deref());
-            prop_assert_eq!(merged.claimed, after.claim != a.claim);
-            prop_assert_eq!(merged.claimed || merged.accused, after != a);
+            prop_assert_eq!(merged.claim_changed, after.claim != a.claim);
+            prop_assert_eq!(merged.claim_changed || merged.accusation_changed, after != a);
             let moved = merged.visible.is_some_and(|changes| changes.address);
             prop_assert_eq!(moved, after.address() != a.address());
             let visible = |m: &Member<u8>| (m.epoch(), m.claim.phase, *m.address(), m.claim.meta.clone());
@@ -490,7 +490,7 @@ mod tests {
         let leaving = Claim { phase: Phase::Leaving, ..member.claim.clone() };
         let merged = member.clone().merge(&leaving, None);
         let visible = Some(Changes { leaving: true, ..Changes::default() });
-        assert_eq!(merged, Merged { claimed: true, visible, accused: false });
+        assert_eq!(merged, Merged { claim_changed: true, visible, accusation_changed: false });
         let mut left = member.clone();
         left.merge(&leaving, None);
         assert_eq!(left.status(), Status::Left);

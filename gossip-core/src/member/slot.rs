@@ -21,17 +21,17 @@ pub(crate) struct Slot<A> {
     pub(super) position: u32,
     /// When the member last answered from the address that it claims, in [`tenths`] of a second. Zero
     /// if it never did.
-    answered: u32,
+    last_ack: u32,
     /// Set when the retention has ended: this node no longer offers or shows the record.
     pub(crate) expired: bool,
-    /// Number of refutations, each within [`REFUTATION_MEMORY`] of the last.
+    /// Number of refutations, each within [`REFUTATION_WINDOW`] of the last.
     refutations: u8,
     /// Time of the last refutation, in units of ten seconds modulo 2^16 (a week).
     refuted_at: u16,
 }
 
 /// Units of ten seconds after which a refutation no longer counts, if the member has made no other.
-const REFUTATION_MEMORY: u16 = 60;
+const REFUTATION_WINDOW: u16 = 60;
 
 /// Maximum number of refutations that count.
 const MAX_REFUTATIONS: u8 = 2;
@@ -44,7 +44,7 @@ impl<A> Slot<A> {
             departed_at: 0,
             short,
             position: 0,
-            answered: 0,
+            last_ack: 0,
             expired: false,
             refutations: 0,
             refuted_at: 0,
@@ -64,21 +64,21 @@ impl<A> Slot<A> {
 
     /// Notes an answer of the member from the address that it claims.
     pub(super) fn verify(&mut self, now: Instant) {
-        self.answered = tenths(now);
+        self.last_ack = tenths(now);
     }
 
     pub(super) fn unverify(&mut self) {
-        self.answered = 0;
+        self.last_ack = 0;
     }
 
     /// Returns whether the member has answered from the address that it claims.
     pub(crate) fn is_verified(&self) -> bool {
-        self.answered != 0
+        self.last_ack != 0
     }
 
     /// Returns the time since the member last answered from the address that it claims.
-    pub(crate) fn answered(&self, now: Instant) -> Option<Duration> {
-        let tenths = tenths(now).wrapping_sub(self.answered);
+    pub(crate) fn since_last_ack(&self, now: Instant) -> Option<Duration> {
+        let tenths = tenths(now).wrapping_sub(self.last_ack);
         self.is_verified().then_some(Duration::from_millis(100) * tenths)
     }
 
@@ -97,7 +97,7 @@ impl<A> Slot<A> {
 
     /// Returns the number of recent refutations, at most [`MAX_REFUTATIONS`].
     pub(crate) fn refutations(&self, now: Instant) -> u8 {
-        let is_recent = tens_of_seconds(now).wrapping_sub(self.refuted_at) < REFUTATION_MEMORY;
+        let is_recent = tens_of_seconds(now).wrapping_sub(self.refuted_at) < REFUTATION_WINDOW;
         if is_recent { self.refutations } else { 0 }
     }
 

@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::addresses::Addresses;
 use super::annotations::{Annotation, Annotations};
 use super::groups::Groups;
-use super::zone::index::{Place, Zones};
+use super::zone::index::{Placement, Zones};
 use super::{Claim, Member, Meta, Slot, Status};
 use crate::id::ShortId;
 use crate::replica::{Records, grow, only};
@@ -21,14 +21,14 @@ pub(super) const LOCAL: u32 = 0;
 
 /// How long a table with room remembers a member after its retention. A node that was cut off or slept may
 /// bring it back as live until then, and hears of its end instead.
-const REMEMBERED: Duration = Duration::from_secs(24 * 3_600);
+const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 
 /// All members that this node knows, including itself.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<A> {
     pub(crate) records: Records<Slot<A>>,
     /// The slot of the member that the present input is about. It is looked up again and again, and so without a hash.
-    focus: u32,
+    cached_slot: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
     /// The members that are dead or have left, until the end of their retention, unordered.
@@ -39,7 +39,7 @@ pub(crate) struct Table<A> {
     annotations: Annotations,
     pub(super) groups: Groups,
     /// The members after the end of their retention, the oldest first. Some may have come back.
-    remembered: VecDeque<NodeId>,
+    tombstones: VecDeque<NodeId>,
     /// When each of those expires, and later when the table forgets it.
     pub(super) expiry: Deadlines<NodeId>,
     pub(crate) cluster: HashKey,
@@ -48,7 +48,7 @@ pub(crate) struct Table<A> {
     local_tag: u32,
     pub(super) retention: Duration,
     /// The end of a retention that no word of other nodes takes away.
-    pub(super) notice: Duration,
+    pub(super) min_retention: Duration,
     /// The proofs of all records, if this node signs.
     pub(crate) proofs: Option<BoxedProofs>,
 }
@@ -57,10 +57,10 @@ impl<A: Address> Table<A> {
     pub(crate) fn new(own: Member<A>, config: &Config, cluster: HashKey, secret: HashKey) -> Self {
         let mut table = Self {
             records: Records::new(config.members.max as usize),
-            focus: LOCAL,
+            cached_slot: LOCAL,
             live: Vec::new(),
             departed: Vec::new(),
-            remembered: VecDeque::new(),
+            tombstones: VecDeque::new(),
             addresses: Addresses::new(),
             zones: Zones::default(),
             annotations: Annotations::default(),
@@ -70,11 +70,11 @@ impl<A: Address> Table<A> {
             secret,
             local_tag: cluster.target_tag(&own.id, own.incarnation()),
             retention: config.members.retention,
-            notice: config.notice(config.members.retention),
+            min_retention: config.notice(config.members.retention),
             proofs: None,
         };
         table.insert(own);
-        table.recount(LOCAL);
+        table.reindex(LOCAL);
         table
     }
 
@@ -139,10 +139,10 @@ impl<A: Address> Table<A> {
         let before = member.claim.incarnation;
         change(&mut member.claim);
         debug_assert!(member.claim.incarnation >= before);
-        member.normalise();
+        member.drop_stale_accusation();
         let (id, incarnation) = (member.id, member.incarnation());
         self.local_tag = self.cluster.target_tag(&id, incarnation);
-        self.recount(LOCAL);
+        self.reindex(LOCAL);
         self.sign(now);
     }
 
@@ -211,9 +211,12 @@ impl<A: Address> Table<A> {
 
     /// Returns the member with this short id: the one at this address, or the only one.
     pub(crate) fn sender(&self, short: ShortId, from: &A) -> Option<&Slot<A>> {
-        let focus = self.slot(self.focus);
-        if focus.short == short && !focus.expired && focus.member.claim.address == *from {
-            return Some(focus);
+        let cached_slot = self.slot(self.cached_slot);
+        if cached_slot.short == short
+            && !cached_slot.expired
+            && cached_slot.member.claim.address == *from
+        {
+            return Some(cached_slot);
         }
         let mut matches = self.records.all_by_short(short);
         matches.find(|slot| slot.member.claim.address == *from).or_else(|| self.by_short(short))
@@ -286,11 +289,11 @@ impl<A: Address> Table<A> {
     /// ago, or a suspect that never answered. The newcomer `for_id` decides where to look. Returns the
     /// member's id, and whether the application saw it until now.
     pub(crate) fn drop_least(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
-        const LOOKED_AT: usize = 64;
+        const MAX_SCANNED: usize = 64;
         let slots = self.records.slots();
         let start = self.secret.table_hash(self.cluster.short(for_id)) as usize % slots;
-        let order = (0..slots.min(LOOKED_AT)).map(|step| (start + step) % slots);
-        let worth = |slot: &Slot<A>| match (slot.member.status(), slot.is_verified()) {
+        let order = (0..slots.min(MAX_SCANNED)).map(|step| (start + step) % slots);
+        let keep_priority = |slot: &Slot<A>| match (slot.member.status(), slot.is_verified()) {
             _ if slot.expired => Some((0, slot.departed_at)),
             (Status::Dead | Status::Left, false) => Some((1, slot.departed_at)),
             (Status::Dead | Status::Left, true) => Some((2, slot.departed_at)),
@@ -300,7 +303,7 @@ impl<A: Address> Table<A> {
         let others = order.filter(|&index| index != LOCAL as usize);
         let known = others.filter_map(|index| {
             let slot = self.records.get(index as u32)?;
-            Some((worth(slot)?, index as u32))
+            Some((keep_priority(slot)?, index as u32))
         });
         let (_, slot) = known.min()?;
         let Slot { member, expired, .. } = self.slot(slot);
@@ -315,31 +318,31 @@ impl<A: Address> Table<A> {
     }
 
     /// Returns how long the table remembers a member after its retention.
-    pub(super) fn memory(&self) -> Duration {
-        if self.records.is_crowded() { self.notice } else { REMEMBERED }
+    pub(super) fn tombstone_ttl(&self) -> Duration {
+        if self.records.is_crowded() { self.min_retention } else { TOMBSTONE_TTL }
     }
 
     /// Notes a member after the end of its retention. A member can expire repeatedly, so the list needs a bound.
-    pub(super) fn remember(&mut self, id: NodeId) {
-        while self.remembered.len() > 2 * self.records.len()
+    pub(super) fn add_tombstone(&mut self, id: NodeId) {
+        while self.tombstones.len() > 2 * self.records.len()
             || self
-                .remembered
+                .tombstones
                 .front()
                 .is_some_and(|id| self.get(id).is_none_or(|slot| !slot.expired))
         {
-            self.remembered.pop_front();
+            self.tombstones.pop_front();
         }
-        self.remembered.push_back(id);
+        self.tombstones.push_back(id);
     }
 
     /// Forgets two of the members that ended longest ago if the table is more than half full. So they never keep
     /// anybody out.
-    pub(super) fn forget_remembered(&mut self) {
+    pub(super) fn evict_tombstones(&mut self) {
         for _ in 0..2 {
             if !self.records.is_crowded() {
                 return;
             }
-            let Some(id) = self.remembered.pop_front() else { return };
+            let Some(id) = self.tombstones.pop_front() else { return };
             if let Some(slot) = self.find(&id).filter(|&slot| self.slot(slot).expired) {
                 self.expiry.remove(&id);
                 self.remove(slot, false);
@@ -357,20 +360,20 @@ impl<A: Address> Table<A> {
 
     /// Returns the member's slot.
     pub(crate) fn find(&self, id: &NodeId) -> Option<u32> {
-        if self.slot(self.focus).member.id == *id {
-            return Some(self.focus);
+        if self.slot(self.cached_slot).member.id == *id {
+            return Some(self.cached_slot);
         }
         self.records.find(self.cluster.short(id), |slot| slot.member.id == *id)
     }
 
     /// Makes the next look-ups of a member quick.
     pub(crate) fn focus_on(&mut self, id: &NodeId) {
-        self.focus = self.find(id).unwrap_or(LOCAL);
+        self.cached_slot = self.find(id).unwrap_or(LOCAL);
     }
 
     /// Does the same for the sender of a datagram or frame.
     pub(crate) fn focus_on_sender(&mut self, short: ShortId) {
-        self.focus = self.records.slots_by_short(short).next().unwrap_or(LOCAL);
+        self.cached_slot = self.records.slots_by_short(short).next().unwrap_or(LOCAL);
     }
 
     pub(super) fn insert(&mut self, member: Member<A>) -> u32 {
@@ -380,14 +383,14 @@ impl<A: Address> Table<A> {
 
     pub(super) fn remove(&mut self, slot: u32, live: bool) {
         self.unlist(slot, live);
-        self.focus = LOCAL;
+        self.cached_slot = LOCAL;
         let hash = self.address_hash(&self.slot(slot).member.claim.address);
         self.addresses.remove(hash, slot);
         self.annotations.clear(slot);
         let removed = self.records.remove(slot);
-        self.ungroup(removed.short, slot);
+        self.remove_from_groups(removed.short, slot);
         if self.zones.is_used() {
-            self.zones.set(slot, removed.short, Place::Absent);
+            self.zones.set(slot, removed.short, Placement::Absent);
         }
         if let Some(proofs) = &mut self.proofs {
             proofs.remove(&removed.member.id);

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 /// The byte before each key and each value. It appears in no UTF-8.
-const MARK: u8 = 0xff;
+const SEPARATOR: u8 = 0xff;
 
 /// The bytes before the first mark.
 const MAGIC: &[u8] = b"\xfftag";
@@ -58,7 +58,7 @@ impl Tags {
             meta.extend_from_slice(MAGIC);
         }
         for part in self.0.iter().flat_map(|(key, value)| [key, value]) {
-            meta.push(MARK);
+            meta.push(SEPARATOR);
             meta.extend_from_slice(part.as_bytes());
         }
         meta
@@ -126,8 +126,8 @@ pub(crate) fn get<'a>(meta: &'a [u8], key: &str) -> Option<&'a str> {
 
 /// Iterates over the keys and values in metadata, in turn: none without the magic bytes.
 fn strings(meta: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let strings = meta.strip_prefix(MAGIC).and_then(|rest| rest.strip_prefix(&[MARK]));
-    strings.into_iter().flat_map(|strings| strings.split(|byte| *byte == MARK))
+    let strings = meta.strip_prefix(MAGIC).and_then(|rest| rest.strip_prefix(&[SEPARATOR]));
+    strings.into_iter().flat_map(|strings| strings.split(|byte| *byte == SEPARATOR))
 }
 
 #[cfg(test)]
@@ -138,7 +138,7 @@ mod tests {
 
     /// Generates bytes that are tags, or almost.
     fn almost_tags() -> impl Strategy<Value = Vec<u8>> {
-        let byte = prop_oneof![3 => Just(MARK), 3 => b'a'..b'd', 1 => any::<u8>()];
+        let byte = prop_oneof![3 => Just(SEPARATOR), 3 => b'a'..b'd', 1 => any::<u8>()];
         (any::<bool>(), prop::collection::vec(byte, 0..12)).prop_map(|(marked, rest)| {
             let magic = if marked { MAGIC } else { &[] };
             [magic, rest.as_slice()].concat()

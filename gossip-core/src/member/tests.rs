@@ -27,9 +27,9 @@ fn table(config: &Config) -> Table<u32> {
 }
 
 /// A record to merge: id, claim and accusation.
-type News = (u128, Claim<u32, Meta>, Option<Accusation>);
+type Update = (u128, Claim<u32, Meta>, Option<Accusation>);
 
-fn news() -> impl Strategy<Value = News> {
+fn update() -> impl Strategy<Value = Update> {
     let phase =
         prop_oneof![4 => Just(Phase::Up), 1 => Just(Phase::Leaving), 1 => Just(Phase::Left)];
     let level = prop_oneof![Just(Level::Suspect), Just(Level::Dead)];
@@ -45,7 +45,7 @@ fn news() -> impl Strategy<Value = News> {
     )
 }
 
-fn learn(table: &mut Table<u32>, (id, claim, accusation): &News) -> Merge {
+fn learn(table: &mut Table<u32>, (id, claim, accusation): &Update) -> Merge {
     let id = NodeId::from_u128(*id);
     table.merge(NOW, id, claim, accusation.as_ref(), Duration::ZERO)
 }
@@ -60,22 +60,22 @@ fn contents(table: &Table<u32>) -> Vec<(Member<u32>, u32)> {
 
 proptest! {
     #[test]
-    fn table_ignores_order_and_duplicates_of_news(
-        news in prop::collection::vec(news(), 0..60),
+    fn table_ignores_order_and_duplicates_of_updates(
+        updates in prop::collection::vec(update(), 0..60),
         seed in any::<u8>(),
     ) {
         let config = Config::lan();
         let (mut one, mut other) = (table(&config), table(&config));
         let mut rng = Rng::new(&[seed; 32], "test");
-        let mut shuffled: Vec<_> = news.iter().chain(&news).collect();
+        let mut shuffled: Vec<_> = updates.iter().chain(&updates).collect();
         for index in (1..shuffled.len()).rev() {
             shuffled.swap(index, rng.below(index + 1));
         }
-        for news in &news {
-            learn(&mut one, news);
+        for update in &updates {
+            learn(&mut one, update);
         }
-        for news in shuffled {
-            learn(&mut other, news);
+        for update in shuffled {
+            learn(&mut other, update);
         }
         prop_assert_eq!(contents(&one), contents(&other));
         prop_assert_eq!(one.records.fingerprint(), other.records.fingerprint());
@@ -83,16 +83,16 @@ proptest! {
 
     #[test]
     fn lists_index_and_fingerprint_agree_with_slots(
-        news in prop::collection::vec(news(), 0..60),
+        updates in prop::collection::vec(update(), 0..60),
         late in 0..4u64,
     ) {
         let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(1));
         let mut table = table(&config);
-        for news in &news {
-            let before = table.get(&NodeId::from_u128(news.0)).map(|slot| slot.member.status());
-            if let Merge::Changed(change) = learn(&mut table, news) {
+        for update in &updates {
+            let before = table.get(&NodeId::from_u128(update.0)).map(|slot| slot.member.status());
+            if let Merge::Changed(change) = learn(&mut table, update) {
                 prop_assert_eq!(change.before, before);
-                let after = table.get(&NodeId::from_u128(news.0)).unwrap().member.status();
+                let after = table.get(&NodeId::from_u128(update.0)).unwrap().member.status();
                 prop_assert_eq!(change.after, after);
             }
         }
@@ -177,8 +177,13 @@ fn departed_member_is_forgotten_after_retention() {
     // The table accepts a new life at any time.
     let back = claim(2, 0, Phase::Up, 1);
     let merged = table.merge(later, id, &back, None, Duration::ZERO);
-    let change =
-        Change { before: None, after: Status::Up, visible: None, news: true, forgotten: false };
+    let change = Change {
+        before: None,
+        after: Status::Up,
+        visible: None,
+        should_spread: true,
+        forgotten: false,
+    };
     assert_eq!(merged, Merge::Changed(change));
 }
 
@@ -248,44 +253,44 @@ fn memory_of_forgotten_members_gives_way_to_others() {
 
 /// Accuses member 7 several times, each by incarnation, level and accuser. Returns for each whether
 /// it is news, or `None` if it changes nothing. Own accusations and merged records must agree.
-fn news_of(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
+fn spread_flags(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let config = Config::lan();
     let [mut accused, mut merged] = [table(&config), table(&config)];
     let generation_tag = |number| claim(1, number, Phase::Up, 1);
     for table in [&mut accused, &mut merged] {
         learn(table, &(7, generation_tag(0), None));
     }
-    let news = accusations.iter().map(|&(number, level, accuser)| {
+    let flags = accusations.iter().map(|&(number, level, accuser)| {
         let accusation =
             Accusation::new(generation_tag(number).incarnation, level, ShortId(accuser));
         let outcome = accused.accuse(NOW, &NodeId::from_u128(7), &accusation);
         assert_eq!(learn(&mut merged, &(7, generation_tag(0), Some(accusation))), outcome);
         match outcome {
-            Merge::Changed(change) => Some(change.news),
+            Merge::Changed(change) => Some(change.should_spread),
             _ => None,
         }
     });
-    news.collect()
+    flags.collect()
 }
 
 #[test]
-fn accusers_beyond_the_limit_are_no_news() {
+fn accusers_beyond_the_limit_do_not_spread() {
     let suspected = |accuser| (0, Level::Suspect, accuser);
-    let news = news_of(&[50, 40, 60, 40, 30, 20, 90].map(suspected));
+    let flags = spread_flags(&[50, 40, 60, 40, 30, 20, 90].map(suspected));
     // The fourth repeats the second. The fifth fills the list, the sixth replaces another accuser,
     // and the seventh does not.
     let [yes, no] = [Some(true), Some(false)];
-    assert_eq!(news, [yes, yes, yes, None, yes, no, None]);
+    assert_eq!(flags, [yes, yes, yes, None, yes, no, None]);
 
     let mut accusations = [5, 4, 3, 2].map(suspected).to_vec();
     // A verdict, other accusers with it, and the next incarnation.
     accusations.extend([(0, Level::Dead, 9), (0, Level::Dead, 8), (0, Level::Dead, 1)]);
     accusations.push((1, Level::Suspect, 7));
-    assert_eq!(news_of(&accusations), [yes, yes, yes, yes, yes, None, no, yes]);
+    assert_eq!(spread_flags(&accusations), [yes, yes, yes, yes, yes, None, no, yes]);
 }
 
 #[test]
-fn full_table_refuses_newcomers_but_not_news() {
+fn full_table_refuses_newcomers_but_not_updates() {
     let config = Config::lan().with(|config| config.members.max = 3);
     let mut table = table(&config);
     let up = |id| (id, claim(1, 0, Phase::Up, 1), None);
@@ -319,7 +324,7 @@ fn samples_are_distinct_and_short_lists_searched_whole() {
 }
 
 #[test]
-fn refutation_is_larger_claim_in_same_life() {
+fn refutation_is_larger_claim_in_same_generation() {
     let up = |epoch, number| claim(epoch, number, Phase::Up, 1);
     let against = |number, level| Accusation::new(up(1, number).incarnation, level, ShortId(9));
     let refutations = |accused: &[Accusation], then: &Claim<u32, Meta>| {
@@ -392,13 +397,13 @@ fn answer_ages_alike_at_any_clock_origin() {
         assert!(table.verify(then, &one, &1));
         let slot = table.get(&one).unwrap();
         for age in [0, 2, 60].map(Duration::from_secs) {
-            assert_eq!(slot.answered(then + age), Some(age));
+            assert_eq!(slot.since_last_ack(then + age), Some(age));
         }
     }
 }
 
 #[test]
-fn word_of_others_ends_no_retention() {
+fn reported_age_ends_no_retention() {
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
     let id = NodeId::from_u128(1);
     let ever = Duration::from_secs(u64::from(u32::MAX));

@@ -20,9 +20,9 @@ impl<A: Debug> Member<A> {
     pub(crate) fn write_line(
         &self,
         f: &mut fmt::Formatter<'_>,
-        news: fmt::Arguments<'_>,
+        change: fmt::Arguments<'_>,
     ) -> fmt::Result {
-        write!(f, "{:.8}{news} ", self.id)?;
+        write!(f, "{:.8}{change} ", self.id)?;
         match self.status() {
             Status::Left => f.write_str("has left")?,
             status => write!(f, "is {status}")?,
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn events_say_news_and_status() {
+    fn events_say_change_and_status() {
         let mut suspect = member(b"");
         let accusation = Accusation::new(suspect.incarnation(), Level::Suspect, ShortId(1));
         suspect.accuse(&accusation);

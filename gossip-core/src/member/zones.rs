@@ -1,14 +1,14 @@
 //! The zones of the members in the table.
 
 use super::table::LOCAL;
-use super::zone::index::Place;
+use super::zone::index::Placement;
 use super::zone::label::Zone;
 use super::{Member, Slot, Table};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId};
 
 /// Number of members that a draw from a zone looks at.
-const LOOKED_AT: usize = 16;
+const MAX_SCANNED: usize = 16;
 
 impl<A: Address> Table<A> {
     /// Returns the zone that the tags of a member name.
@@ -34,7 +34,7 @@ impl<A: Address> Table<A> {
     ) -> Option<NodeId> {
         let (_, members) = self.zones.all().get(number)?;
         let first = rng.below(members.len());
-        (first..first + members.len().min(LOOKED_AT)).find_map(|place| {
+        (first..first + members.len().min(MAX_SCANNED)).find_map(|place| {
             let slot = members.numbers(place % members.len()).next()?;
             let Slot { member, .. } = self.slot(slot);
             (slot != LOCAL && member.status().is_healthy() && Some(member.id) != besides)
@@ -43,7 +43,7 @@ impl<A: Address> Table<A> {
     }
 
     /// Lists a member in its zone, after a change. The first one that has a zone gets all members listed.
-    pub(super) fn relist(&mut self, slot: u32) {
+    pub(super) fn update_zone_index(&mut self, slot: u32) {
         let slots = if self.zones.is_used() {
             slot..slot + 1
         } else if self.label(&self.slot(slot).member) != Zone::NONE {
@@ -54,9 +54,9 @@ impl<A: Address> Table<A> {
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
             let place = match member.status().is_live() {
-                true if member.claim.supports_zones() => Place::In(self.label(member)),
-                true => Place::Unlisted,
-                false => Place::Absent,
+                true if member.claim.supports_zones() => Placement::In(self.label(member)),
+                true => Placement::Unlisted,
+                false => Placement::Absent,
             };
             self.zones.set(slot, *short, place);
         }

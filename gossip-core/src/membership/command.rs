@@ -38,14 +38,14 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether this node has begun to leave.
     pub(crate) fn is_leaving(&self) -> bool {
-        self.claim.is_waiting().is_some()
+        self.claim.is_draining().is_some()
     }
 
     /// Begins a new generation, which voids all that others know of the present one. Returns whether that is possible
     /// now.
     pub(crate) fn begin_generation(&mut self) -> bool {
-        let situation = self.situation();
-        self.claim.begin_generation(&mut self.state, situation)
+        let condition = self.condition();
+        self.claim.begin_generation(&mut self.state, condition)
     }
 
     /// Returns this node's metadata: what it will claim, if a change waits.
@@ -59,8 +59,8 @@ impl<A: Address> Membership<A> {
             return Err(CommandError::TooLarge { limit });
         }
         self.ensure_running()?;
-        let situation = self.situation();
-        self.claim.set_meta(&mut self.state, meta, situation);
+        let condition = self.condition();
+        self.claim.set_meta(&mut self.state, meta, condition);
         Ok(())
     }
 

@@ -15,18 +15,18 @@ pub(crate) trait Timer {
 /// read some cold cache lines for each.
 #[derive(Clone, Debug)]
 pub(crate) struct Dormant<M> {
-    machine: Box<M>,
+    inner: Box<M>,
     /// `None` if the machine may have changed.
     deadline: Option<Option<Instant>>,
 }
 
 impl<M: Timer> Dormant<M> {
-    pub(crate) fn new(machine: M) -> Self {
-        Self { machine: Box::new(machine), deadline: None }
+    pub(crate) fn new(inner: M) -> Self {
+        Self { inner: Box::new(inner), deadline: None }
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
-        let compute = || self.machine.next_timeout();
+        let compute = || self.inner.next_timeout();
         debug_assert!(self.deadline.is_none_or(|deadline| deadline == compute()));
         self.deadline.unwrap_or_else(compute)
     }
@@ -50,13 +50,13 @@ impl<M> Deref for Dormant<M> {
     type Target = M;
 
     fn deref(&self) -> &M {
-        &self.machine
+        &self.inner
     }
 }
 
 impl<M> DerefMut for Dormant<M> {
     fn deref_mut(&mut self) -> &mut M {
         self.deadline = None;
-        &mut self.machine
+        &mut self.inner
     }
 }

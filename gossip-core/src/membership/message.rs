@@ -82,15 +82,15 @@ impl<A: Address> Membership<A> {
                 self.on_payload(payload, source, reply);
             }
             Message::Claim(claim::message::Message::Standing(standing)) => {
-                let believed = if self.is_signed() {
-                    self.believed_standing(standing, reply)
+                let filtered = if self.is_signed() {
+                    self.filter_standing(standing, reply)
                 } else {
                     Some(standing)
                 };
-                if let Some(standing) = believed {
-                    let situation = self.situation();
+                if let Some(standing) = filtered {
+                    let condition = self.condition();
                     reply.own_record |=
-                        self.claim.on_standing(&mut self.state, standing, situation);
+                        self.claim.on_standing(&mut self.state, standing, condition);
                 }
             }
         }
@@ -99,7 +99,7 @@ impl<A: Address> Membership<A> {
     /// Tells a sender that showed up with less than this node knows of it. The record comes before
     /// all other answers, since little may fit.
     pub(crate) fn correct_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
-        let Some((id, incarnation, phase)) = reply.shown.take() else { return };
+        let Some((id, incarnation, phase)) = reply.sender_claim.take() else { return };
         let Some(slot) = self.state.table.get(&id) else { return };
         let known = (slot.member.incarnation(), slot.member.claim.phase);
         let is_gone = match slot.member.status() {
@@ -150,18 +150,18 @@ impl<A: Address> Membership<A> {
         draft: &mut Draft,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let second = self.shared_replica(protocols, to).map(|(view, _)| view);
+        let replica = self.shared_replica(protocols, to).map(|(view, _)| view);
         let cx = &mut self.state.cx();
         match draft {
             Draft::Detector(draft) => {
-                draft.write(cx, second, writer);
+                draft.write(cx, replica, writer);
                 let is_ping = matches!(draft, DetectorDraft::Ping { .. });
                 if is_ping || matches!(draft, DetectorDraft::Ack { .. }) {
                     self.piggyback(protocols, to, is_ping, writer);
                 }
             }
-            Draft::Join(draft) => draft.write(cx, second, &mut self.seeds.rng, to, writer),
-            Draft::Direct(draft) => draft.write(cx, second, writer),
+            Draft::Join(draft) => draft.write(cx, replica, &mut self.seeds.rng, to, writer),
+            Draft::Direct(draft) => draft.write(cx, replica, writer),
             Draft::Claim(draft) => draft.write(cx, writer),
             _ => return self.replication.encode(cx, cx.table, to, draft, writer),
         }

@@ -32,8 +32,8 @@ use core::time::Duration;
 use claim::OwnClaim;
 use context::{Context, State};
 use detector::FailureDetector;
-use direct::limits::Limits;
-use direct::recent::Recent;
+use direct::limits::RateLimiter;
+use direct::recent::DedupCache;
 use effect::Effect;
 use join::Seeds;
 use protocol::{Notice, Protocols};
@@ -51,8 +51,8 @@ pub(crate) struct Membership<A> {
     pub(crate) replication: Replication,
     claim: OwnClaim<A>,
     seeds: Seeds<A>,
-    payload_limits: Limits,
-    recent_payloads: Recent,
+    payload_limits: RateLimiter,
+    recent_payloads: DedupCache,
     /// The tag of the generation of which the protocols know.
     generation: u32,
     table_full_reported: bool,
@@ -65,8 +65,8 @@ impl<A: Address> Membership<A> {
             replication: Replication::new(entropy, Set::Members),
             claim: OwnClaim::new(entropy),
             seeds: Seeds::new(now, &config, entropy),
-            payload_limits: Limits::new(table.secret),
-            recent_payloads: Recent::default(),
+            payload_limits: RateLimiter::new(table.secret),
+            recent_payloads: DedupCache::default(),
             generation: table.local_tag(),
             table_full_reported: false,
             state: State::new(now, config, table),
@@ -102,7 +102,7 @@ impl<A: Address> Membership<A> {
 
     /// Asks a member for a welcome, as if it were a seed. [`Notice::Joined`] follows its answer.
     pub(crate) fn rejoin(&mut self, through: NodeId) {
-        self.seeds.ask_member(&mut self.state.cx(), through);
+        self.seeds.send_join(&mut self.state.cx(), through);
     }
 
     /// Notes that a node of another cluster or version is at this address.

@@ -10,38 +10,38 @@ use crate::util::rtt::Rtt;
 pub(crate) struct Paths {
     rtt: Rtt,
     /// The round trip of copies that stay in their zone. They are so many that they would hide all others.
-    near: Rtt,
+    zone_rtt: Rtt,
     /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
     /// never answered this node.
-    unverified: u32,
+    unverified_ack_rate: u32,
     /// The number of silences since the last answer to a first datagram, and the end of the last one. Each but the
     /// first doubles the patience.
-    silences: u8,
-    silent_until: Instant,
+    backoffs: u8,
+    backoff_until: Instant,
 }
 
 /// Number of silences that count.
-const MAX_SILENCES: u8 = 8;
+const MAX_BACKOFFS: u8 = 8;
 
 impl Paths {
     pub(crate) const UNKNOWN: Self = Self {
         rtt: Rtt::UNKNOWN,
-        near: Rtt::UNKNOWN,
-        unverified: 1 << 16,
-        silences: 0,
-        silent_until: Instant::ORIGIN,
+        zone_rtt: Rtt::UNKNOWN,
+        unverified_ack_rate: 1 << 16,
+        backoffs: 0,
+        backoff_until: Instant::ORIGIN,
     };
 
     /// Notes that a member answered the first datagram after `rtt`.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
-        self.silences = 0;
+        self.backoffs = 0;
     }
 
     /// Notes such an answer to a copy that stayed in its zone.
     pub(crate) fn on_near_answer(&mut self, rtt: Duration) {
-        self.near.sample(rtt);
-        self.silences = 0;
+        self.zone_rtt.sample(rtt);
+        self.backoffs = 0;
     }
 
     /// Returns the round trip to all members together.
@@ -53,21 +53,21 @@ impl Paths {
     /// may be a loss. If the round trip has risen, an answer then comes in time and teaches it: answers to repeated
     /// datagrams say nothing about it (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
     pub(crate) fn back_off(&mut self, now: Instant, timeout: Duration) {
-        if self.silent_until <= now && self.silences < MAX_SILENCES {
-            self.silences += 1;
-            self.silent_until = now + timeout;
+        if self.backoff_until <= now && self.backoffs < MAX_BACKOFFS {
+            self.backoffs += 1;
+            self.backoff_until = now + timeout;
         }
     }
 
     /// Notes whether an unverified member answered.
     pub(crate) fn on_unverified(&mut self, answered: bool) {
-        self.unverified -= self.unverified / 16;
-        self.unverified += if answered { 1 << 12 } else { 0 };
+        self.unverified_ack_rate -= self.unverified_ack_rate / 16;
+        self.unverified_ack_rate += if answered { 1 << 12 } else { 0 };
     }
 
     /// Returns whether most unverified members are silent: many members may not exist.
     pub(crate) fn unverified_are_silent(&self) -> bool {
-        self.unverified < 1 << 15
+        self.unverified_ack_rate < 1 << 15
     }
 
     /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
@@ -78,7 +78,7 @@ impl Paths {
 
     /// Returns the same for a copy that stays in its zone.
     pub(crate) fn near_timeout(&self) -> Option<Duration> {
-        self.timeout_by(self.near)
+        self.timeout_by(self.zone_rtt)
     }
 
     fn timeout_by(&self, rtt: Rtt) -> Option<Duration> {
@@ -88,7 +88,7 @@ impl Paths {
 
     /// Returns a time to wait, doubled for each silence that [counts](Self::back_off).
     pub(crate) fn backed_off(&self, time: Duration) -> Duration {
-        time * (1 << self.silences.saturating_sub(1))
+        time * (1 << self.backoffs.saturating_sub(1))
     }
 }
 
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patience_doubles_from_the_second_silence_on() {
+    fn timeout_doubles_from_the_second_expiry_on() {
         let mut paths = Paths::UNKNOWN;
         paths.on_answer(Duration::from_millis(10));
         let usual = paths.timeout().unwrap();
@@ -115,19 +115,19 @@ mod tests {
     }
 
     #[test]
-    fn equal_round_trips_leave_room_for_a_longer_one() {
+    fn equal_rtts_leave_room_for_a_longer_one() {
         let mut paths = Paths::UNKNOWN;
         (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
         assert_eq!(paths.timeout(), Some(Duration::from_millis(20)));
     }
 
     #[test]
-    fn unverified_members_are_doubted_while_most_are_silent() {
+    fn unverified_members_count_as_silent_while_most_are() {
         let mut paths = Paths::UNKNOWN;
-        let until = |paths: &mut Paths, answered, doubted| {
+        let until = |paths: &mut Paths, answered, are_silent| {
             (1..).find(|_| {
                 paths.on_unverified(answered);
-                paths.unverified_are_silent() == doubted
+                paths.unverified_are_silent() == are_silent
             })
         };
         assert_eq!(until(&mut paths, false, true), Some(11));

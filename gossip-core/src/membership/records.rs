@@ -26,13 +26,13 @@ impl<A: Address> Membership<A> {
     ) {
         match message {
             Message::Record(record) => {
-                let Some(record) = self.proven(record, source) else { return };
+                let Some(record) = self.verify_record(record, source) else { return };
                 self.apply_record(protocols, &record, source, reply);
                 if self.state.table.short(&record.id) == source.sender
                     && source.sender != self.state.table.local().short
                 {
                     let Claim { incarnation, phase, .. } = record.claim;
-                    reply.shown = Some((record.id, incarnation, phase));
+                    reply.sender_claim = Some((record.id, incarnation, phase));
                 }
                 if source.member.is_none() && source.sender != self.state.table.local().short {
                     // The sender may have just introduced itself.
@@ -77,8 +77,8 @@ impl<A: Address> Membership<A> {
             return;
         }
         if *id == state.table.local().member.id {
-            let situation = self.situation();
-            reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, situation);
+            let condition = self.condition();
+            reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, condition);
             return;
         }
         let age = Duration::from_millis(u64::from(record.age));
@@ -89,9 +89,10 @@ impl<A: Address> Membership<A> {
             self.make_room(protocols, id);
         }
         let state = &mut self.state;
-        let weighed =
-            accusation.and_then(|accusation| self.detector.weigh(&mut state.cx(), id, accusation));
-        let accusation = weighed.as_ref().or(accusation);
+        let downgraded = accusation.and_then(|accusation| {
+            self.detector.downgrade_unfounded(&mut state.cx(), id, accusation)
+        });
+        let accusation = downgraded.as_ref().or(accusation);
         match state.table.merge(state.now, *id, claim, accusation, age) {
             Merge::Known => state.stats.members.records_known += 1,
             Merge::Refused { full } => {
@@ -123,12 +124,12 @@ impl<A: Address> Membership<A> {
     fn on_expired_record(&mut self, record: &Record<A, &[u8]>, reply: &mut Reply) {
         let state = &mut self.state;
         let age = Duration::from_millis(u64::from(record.age));
-        let tolerance = state.config.repair.interval * EXPIRY_TOLERANCE;
+        let min_remaining = state.config.repair.interval * EXPIRY_TOLERANCE;
         if record.is_live() {
             if reply.take_items(1) > 0 {
                 self.replication.difference.records.push(state.table.short(&record.id));
             }
-        } else if state.table.retain_forgotten(state.now, &record.id, age, tolerance) {
+        } else if state.table.retain_forgotten(state.now, &record.id, age, min_remaining) {
             self.replication.reconciler.on_change();
             let round = if record.round == NOT_A_RUMOR { 0 } else { record.round + 1 };
             self.spread(record.id, round, None);
@@ -182,7 +183,7 @@ impl<A: Address> Membership<A> {
         round: Option<u8>,
         from: Option<NodeId>,
     ) {
-        let Change { before, after, news, .. } = change;
+        let Change { before, after, should_spread, .. } = change;
         let was_live = before.is_some_and(Status::is_live);
         let cx = &mut self.state.cx();
         self.detector.on_change(cx, id, after.is_live() && !was_live);
@@ -193,7 +194,7 @@ impl<A: Address> Membership<A> {
         if after == Status::Dead && before != Some(Status::Dead) {
             self.seeds.on_dead(cx.table, &id);
         }
-        if let Some(round) = round.filter(|_| news) {
+        if let Some(round) = round.filter(|_| should_spread) {
             self.spread(id, round, from);
         }
         self.report(id, change, was_live);

@@ -19,7 +19,7 @@ use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId, time};
 
 /// Bytes of the end of a reply.
-const END: usize = 8;
+const SYNC_END_LEN: usize = 8;
 
 /// The machines that keep one set of records equal on all nodes.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ impl Replication {
         from: NodeId,
         digest: u32,
     ) {
-        self.reconciler.on_contact(cx, view, from, digest, !self.rumors.is_idle());
+        self.reconciler.on_digest(cx, view, from, digest, !self.rumors.is_idle());
     }
 
     /// Requests the advertised records that this node lacks: at once, or later if another member does not answer. Sets
@@ -214,7 +214,7 @@ impl Replication {
             }) => {
                 write_want(writer, *set, wants, &mut cx.transport.scratch);
                 let whole = writer.len() + writer.room();
-                writer.limit(whole.saturating_sub(END));
+                writer.limit(whole.saturating_sub(SYNC_END_LEN));
                 let more = self.rumors.write_records(cx, view, records, writer)
                     || !wants.is_empty()
                     || *more;

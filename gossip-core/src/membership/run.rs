@@ -15,8 +15,8 @@ impl<A: Address> Membership<A> {
     /// Runs the queued effects. Every input and command ends with it.
     pub(crate) fn run_effects(&mut self, protocols: &mut Protocols<'_, A>) {
         if !self.state.is_stopped && self.claim.has_next_meta() {
-            let situation = self.situation();
-            self.claim.claim_meta(&mut self.state, situation);
+            let condition = self.condition();
+            self.claim.claim_meta(&mut self.state, condition);
         }
         let generation = self.state.table.local_tag();
         if core::mem::replace(&mut self.generation, generation) != generation {
@@ -26,10 +26,10 @@ impl<A: Address> Membership<A> {
             protocols.iter_mut().for_each(|protocol| protocol.flush(self));
         }
         self.drain_effects(protocols);
-        if let Some(was_waiting) = self.claim.is_waiting()
-            && was_waiting != protocols.have_undelivered_data()
+        if let Some(was_draining) = self.claim.is_draining()
+            && was_draining != protocols.have_undelivered_data()
         {
-            self.claim.set_waiting(&mut self.state, !was_waiting);
+            self.claim.set_draining(&mut self.state, !was_draining);
             self.drain_effects(protocols);
         }
     }

@@ -12,7 +12,7 @@ impl<A: Address> Membership<A> {
     /// Returns what a signed node believes of a record. It checks signatures of news alone, and none after a wrong one:
     /// a datagram or frame of a liar costs one check. Nor does it check a second member for which the table has no room,
     /// or a second live one for which it makes none.
-    pub(super) fn proven<'b>(
+    pub(super) fn verify_record<'b>(
         &mut self,
         record: Record<A, &'b [u8]>,
         source: &Source<'_, A>,
@@ -25,7 +25,7 @@ impl<A: Address> Membership<A> {
         {
             return None;
         }
-        self.proven_record(record)
+        self.verify_signed_record(record)
     }
 
     /// Returns whether this node signs, and checks the signatures of others.
@@ -34,7 +34,7 @@ impl<A: Address> Membership<A> {
     }
 
     /// Returns the record with the accusers that count, if its subject signed it.
-    fn proven_record<'b>(
+    fn verify_signed_record<'b>(
         &mut self,
         mut record: Record<A, &'b [u8]>,
     ) -> Option<Record<A, &'b [u8]>> {
@@ -48,32 +48,34 @@ impl<A: Address> Membership<A> {
         };
         let Record { id, ref claim, .. } = record;
         let known = self.state.table.get(&id).map(|slot| &slot.member);
-        let is_news = known.is_none_or(|known| known.claim.order(claim).is_lt());
-        let is_gone = known.is_none_or(|known| !is_news && !known.status().is_live());
+        let is_newer = known.is_none_or(|known| known.claim.order(claim).is_lt());
+        let is_gone = known.is_none_or(|known| !is_newer && !known.status().is_live());
         let incarnation =
             known.map_or(claim.incarnation, |known| known.incarnation().max(claim.incarnation));
-        if is_news {
+        if is_newer {
             self.check_claim(&record, &proof)?;
         }
-        let told = record.accusation.take();
-        if id == self.local_id() && told.as_ref().is_some_and(|told| told.incarnation < incarnation)
+        let received = record.accusation.take();
+        if id == self.local_id()
+            && received.as_ref().is_some_and(|received| received.incarnation < incarnation)
         {
             // The sender missed the refutation, and gets it again.
-            record.accusation = told;
+            record.accusation = received;
             return Some(record);
         }
-        record.accusation = told.filter(|told| told.incarnation == incarnation).and_then(|told| {
-            let proven = self.proven_accusation(&id, &told, &proof);
-            let is_founded = !proven.accusers.as_slice().is_empty()
+        record.accusation =
+            received.filter(|received| received.incarnation == incarnation).and_then(|received| {
+                let verified = self.verify_accusation(&id, &received, &proof);
+                let is_founded = !verified.accusers.as_slice().is_empty()
                 // A member that this node has never known as live hears of it, and refutes.
-                || is_gone && told.level >= Level::Dead
+                || is_gone && received.level >= Level::Dead
                 || id == self.local_id() && self.refutes_unfounded();
-            self.state.stats.proofs.unfounded += u64::from(!is_founded);
-            if !is_founded && told.level >= Level::Dead {
-                self.detector.on_unsigned_death(&mut self.state.cx(), id);
-            }
-            is_founded.then_some(proven)
-        });
+                self.state.stats.proofs.unfounded += u64::from(!is_founded);
+                if !is_founded && received.level >= Level::Dead {
+                    self.detector.on_unsigned_death(&mut self.state.cx(), id);
+                }
+                is_founded.then_some(verified)
+            });
         Some(record)
     }
 
@@ -94,36 +96,36 @@ impl<A: Address> Membership<A> {
     }
 
     /// Returns an accusation with those accusers that this node knows, and that have signed it.
-    fn proven_accusation(
+    fn verify_accusation(
         &mut self,
         id: &NodeId,
-        told: &Accusation,
+        received: &Accusation,
         proof: &RecordProof<'_>,
     ) -> Accusation {
-        let Accusation { incarnation, level, ref accusers } = *told;
-        let mut proven = Accusation::nobodys(incarnation, level);
+        let Accusation { incarnation, level, ref accusers } = *received;
+        let mut verified = Accusation::nobodys(incarnation, level);
         let stats = &mut self.state.stats.proofs;
         let table = &mut self.state.table;
-        let Some(proofs) = &mut table.proofs else { return proven };
+        let Some(proofs) = &mut table.proofs else { return verified };
         for (&short, signature) in accusers.as_slice().iter().zip(proof.accusers) {
-            let mut is_proven = proofs.accuses(id, incarnation, short);
-            if !is_proven {
+            let mut is_verified = proofs.accuses(id, incarnation, short);
+            if !is_verified {
                 let mut known = table.records.all_by_short(short).map(|slot| slot.member.id);
                 let Some(first) = known.next() else { continue };
-                is_proven = core::iter::once(first).chain(known).any(|by| {
+                is_verified = core::iter::once(first).chain(known).any(|by| {
                     let fields = (id, incarnation);
                     proofs.is_signed(&by, Statement::Accusation, &fields, &[], signature)
                 });
-                if !is_proven {
+                if !is_verified {
                     stats.forged += 1;
                     break;
                 }
                 stats.valid += 1;
                 proofs.add_accuser(id, incarnation, short, *signature);
             }
-            proven.merge(&Accusation::new(incarnation, level, short));
+            verified.merge(&Accusation::new(incarnation, level, short));
         }
-        proven
+        verified
     }
 
     /// Returns whether this node refutes an accusation that nobody has signed.
@@ -136,7 +138,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns what counts of a message about this node's claim, which has no signature. For a greater claim
     /// this node shows its own: the sender answers with the record.
-    pub(super) fn believed_standing(
+    pub(super) fn filter_standing(
         &mut self,
         standing: Standing,
         reply: &mut Reply,

@@ -103,14 +103,14 @@ impl<A: Address> Outbox<A> {
         mut out: Outgoing<A>,
     ) -> bool {
         // Answers have a bound of their own, and joins and payloads are orders of this application.
-        let is_free = out.answered.is_some() || out.draft.is_ordered();
-        if !is_free && !self.take_allowance(now, table, &mut out) {
+        let is_exempt = out.answered.is_some() || out.draft.is_user_initiated();
+        if !is_exempt && !self.take_allowance(now, table, &mut out) {
             stats.withheld += 1;
             return false;
         }
         let (max_len, was_empty) = (self.max_len, self.is_empty());
         let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
-        let lane = self.lane(&out.draft);
+        let lane = self.queue_for(&out.draft);
         if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
             return true;
         }
@@ -133,7 +133,7 @@ impl<A: Address> Outbox<A> {
         }
         match self.unverified.take(now, table.address_hash(&out.to), out.draft.is_copy()) {
             Allowance::Anything => true,
-            Allowance::Ping if out.draft.is_answered() => true,
+            Allowance::Ping if out.draft.is_ack_eliciting() => true,
             Allowance::Ping => {
                 let Some(Slot { member, .. }) = slot else { return false };
                 out.draft = Draft::Detector(DetectorDraft::Ping {
@@ -163,7 +163,7 @@ impl<A: Address> Outbox<A> {
 
     /// Queues the rest of a draft that did not fit into one datagram, before all others.
     pub(crate) fn push_rest(&mut self, out: Outgoing<A>) {
-        self.lane(&out.draft).push_front(out);
+        self.queue_for(&out.draft).push_front(out);
     }
 
     /// Queues as much of some bulk as finds room. The last items are sent first, and the receiver may request the first
@@ -178,7 +178,7 @@ impl<A: Address> Outbox<A> {
     }
 
     /// Returns the queue of a message.
-    fn lane(&mut self, draft: &Draft) -> &mut VecDeque<Outgoing<A>> {
+    fn queue_for(&mut self, draft: &Draft) -> &mut VecDeque<Outgoing<A>> {
         match draft {
             Draft::Broadcast(draft) if draft.is_ack() => &mut self.control,
             Draft::Broadcast(_) | Draft::Query(_) => &mut self.broadcasts,

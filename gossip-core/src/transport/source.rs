@@ -110,7 +110,7 @@ pub(crate) struct Reply {
     /// Whether the member in whose name it came was pinged for it.
     pub(crate) has_pinged: bool,
     /// The sender, and its own claim as it last showed it in this datagram or frame.
-    pub(crate) shown: Option<(NodeId, Incarnation, Phase)>,
+    pub(crate) sender_claim: Option<(NodeId, Incarnation, Phase)>,
 }
 
 impl Reply {
@@ -138,8 +138,8 @@ impl Reply {
     /// Takes all items from the budget, for an answer with messages or heads. Returns the bytes that it may have.
     pub(crate) fn take_answer(&mut self) -> usize {
         // An unverified source also gets a ping, the head, and where to go on.
-        const OTHERS: usize = 256;
-        let bytes = self.bytes.map_or(usize::MAX, |bytes| bytes.saturating_sub(OTHERS).max(1));
+        const OVERHEAD: usize = 256;
+        let bytes = self.bytes.map_or(usize::MAX, |bytes| bytes.saturating_sub(OVERHEAD).max(1));
         (self.take_items(MAX_ITEMS) * ITEM_BYTES).min(bytes)
     }
 

@@ -12,26 +12,26 @@ use core::time::Duration;
 use crate::Instant;
 
 /// Number of datagrams that an address gets before it has answered.
-const FREE: u8 = 3;
+const INITIAL_ALLOWANCE: u8 = 3;
 
 /// Number of copies of messages that it gets besides during a pause: their receiver acknowledges each.
-const COPIES: u8 = 5;
+const EXTRA_COPIES: u8 = 5;
 
 /// The pause after them. Each further pause is four times as long.
-const PAUSE: Duration = Duration::from_secs(4);
-const MAX_PAUSES: u8 = 6;
+const INITIAL_BACKOFF: Duration = Duration::from_secs(4);
+const MAX_BACKOFFS: u8 = 6;
 
 /// Bounds of the number of addresses that a node counts.
-const MIN_COUNTED: usize = 16;
-const MAX_COUNTED: usize = 512;
+const MIN_TRACKED: usize = 16;
+const MAX_TRACKED: usize = 512;
 
 /// The addresses that have not answered, by a secret hash. A newer address takes the place of another
 /// one, which then counts anew.
 #[derive(Clone, Debug)]
-pub(crate) struct Unverified(Vec<Bound>);
+pub(crate) struct Unverified(Vec<Entry>);
 
 #[derive(Clone, Copy, Debug)]
-struct Bound {
+struct Entry {
     key: u32,
     sent: u8,
     /// The copies during this pause.
@@ -40,7 +40,7 @@ struct Bound {
     is_validated: bool,
 }
 
-impl Bound {
+impl Entry {
     const NEW: Self =
         Self { key: 0, sent: 0, copies: 0, next: Instant::ORIGIN, is_validated: false };
 }
@@ -56,36 +56,36 @@ pub(crate) enum Allowance {
 
 impl Unverified {
     pub(crate) fn new(max_members: u32) -> Self {
-        let counted = (max_members as usize).clamp(MIN_COUNTED, MAX_COUNTED);
-        Self(alloc::vec![Bound::NEW; counted])
+        let tracked = (max_members as usize).clamp(MIN_TRACKED, MAX_TRACKED);
+        Self(alloc::vec![Entry::NEW; tracked])
     }
 
     /// Takes the next datagram for the address with this hash, if it may get one.
     pub(crate) fn take(&mut self, now: Instant, hash: u64, is_copy: bool) -> Allowance {
-        let (place, key) = self.place(hash);
-        let known = &mut self.0[place];
+        let (bucket, key) = self.bucket(hash);
+        let known = &mut self.0[bucket];
         if known.key != key {
-            *known = Bound { key, next: now, ..Bound::NEW };
+            *known = Entry { key, next: now, ..Entry::NEW };
         }
-        if known.sent >= FREE && now < known.next {
-            let goes_on = is_copy && known.copies < COPIES;
-            known.copies += u8::from(goes_on);
-            return if goes_on { Allowance::Ping } else { Allowance::Nothing };
+        if known.sent >= INITIAL_ALLOWANCE && now < known.next {
+            let is_allowed = is_copy && known.copies < EXTRA_COPIES;
+            known.copies += u8::from(is_allowed);
+            return if is_allowed { Allowance::Ping } else { Allowance::Nothing };
         }
         known.copies = 0;
         // The last free datagram is a ping, so an address that answers never meets the pause.
-        let is_free = known.sent < FREE - 1;
+        let is_free = known.sent < INITIAL_ALLOWANCE - 1;
         let allowance = if is_free { Allowance::Anything } else { Allowance::Ping };
         known.sent = known.sent.saturating_add(1);
-        let pauses = known.sent.saturating_sub(FREE).min(MAX_PAUSES);
-        known.next = now + PAUSE * (1 << (2 * pauses));
+        let backoffs = known.sent.saturating_sub(INITIAL_ALLOWANCE).min(MAX_BACKOFFS);
+        known.next = now + INITIAL_BACKOFF * (1 << (2 * backoffs));
         allowance
     }
 
     /// Notes a packet from the address with this hash. It counts anew. Returns whether the address is validated.
     pub(crate) fn on_heard(&mut self, hash: u64) -> bool {
-        let (place, key) = self.place(hash);
-        let known = Some(&mut self.0[place]).filter(|known| known.key == key);
+        let (bucket, key) = self.bucket(hash);
+        let known = Some(&mut self.0[bucket]).filter(|known| known.key == key);
         known.is_some_and(|known| {
             known.sent = 0;
             known.is_validated
@@ -94,16 +94,16 @@ impl Unverified {
 
     /// Notes that the address with this hash has answered a ping that went there.
     pub(crate) fn validate(&mut self, hash: u64) {
-        let (place, key) = self.place(hash);
-        self.0[place] = Bound { key, is_validated: true, ..Bound::NEW };
+        let (bucket, key) = self.bucket(hash);
+        self.0[bucket] = Entry { key, is_validated: true, ..Entry::NEW };
     }
 
     pub(crate) fn is_validated(&self, hash: u64) -> bool {
-        let (place, key) = self.place(hash);
-        self.0[place].key == key && self.0[place].is_validated
+        let (bucket, key) = self.bucket(hash);
+        self.0[bucket].key == key && self.0[bucket].is_validated
     }
 
-    fn place(&self, hash: u64) -> (usize, u32) {
+    fn bucket(&self, hash: u64) -> (usize, u32) {
         (hash as usize % self.0.len(), (hash >> 32) as u32)
     }
 }
@@ -145,9 +145,9 @@ mod tests {
     fn copies_go_on_after_other_datagrams_stop() {
         let mut unverified = Unverified::new(1_000);
         let mut taken = |is_copy| unverified.take(Instant::ORIGIN, 7, is_copy);
-        (0..FREE).for_each(|_| assert_ne!(taken(false), Allowance::Nothing));
+        (0..INITIAL_ALLOWANCE).for_each(|_| assert_ne!(taken(false), Allowance::Nothing));
         assert_eq!(taken(false), Allowance::Nothing);
-        (0..COPIES).for_each(|_| assert_eq!(taken(true), Allowance::Ping));
+        (0..EXTRA_COPIES).for_each(|_| assert_eq!(taken(true), Allowance::Ping));
         assert_eq!(taken(true), Allowance::Nothing);
     }
 }

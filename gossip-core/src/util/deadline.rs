@@ -66,12 +66,12 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         if before.is_none_or(|(before, _)| before != at) {
             self.heap.push(Reverse((at, key)));
         }
-        self.tidy();
+        self.prune();
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let (_, value) = self.values.remove(key)?;
-        self.tidy();
+        self.prune();
         Some(value)
     }
 
@@ -105,7 +105,7 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         self.values.shrink_to_fit();
     }
 
-    fn tidy(&mut self) {
+    fn prune(&mut self) {
         if self.heap.len() == self.values.len() {
             return;
         }

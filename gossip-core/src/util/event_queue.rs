@@ -29,8 +29,8 @@ pub(crate) trait Queued {
 pub(crate) struct EventQueue<E> {
     events: VecDeque<E>,
     /// The events that are no payloads.
-    others: Share,
-    payloads: Share,
+    others: Quota,
+    payloads: Quota,
     /// Bytes of the queued payloads, and their bound.
     bytes: usize,
     max_bytes: usize,
@@ -38,13 +38,13 @@ pub(crate) struct EventQueue<E> {
 
 /// A part of the queue. After a loss it takes nothing more until the reader has drained the queue.
 #[derive(Clone, Debug)]
-struct Share {
+struct Quota {
     len: usize,
     capacity: usize,
     lost: u64,
 }
 
-impl Share {
+impl Quota {
     fn new(capacity: usize) -> Self {
         Self { len: 0, capacity, lost: 0 }
     }
@@ -52,10 +52,10 @@ impl Share {
     /// Takes a place for an event that `fits` otherwise, and has `least` places even in a smaller share. Returns
     /// whether there was one.
     fn take(&mut self, fits: bool, least: usize) -> bool {
-        let has_place = fits && self.lost == 0 && self.len < self.capacity.max(least);
-        self.len += usize::from(has_place);
-        self.lost += u64::from(!has_place);
-        has_place
+        let has_room = fits && self.lost == 0 && self.len < self.capacity.max(least);
+        self.len += usize::from(has_room);
+        self.lost += u64::from(!has_room);
+        has_room
     }
 }
 
@@ -65,8 +65,8 @@ impl<E: Queued> EventQueue<E> {
     pub(crate) fn new(capacity: usize, max_bytes: usize) -> Self {
         Self {
             events: VecDeque::new(),
-            others: Share::new(capacity),
-            payloads: Share::new(capacity / 2),
+            others: Quota::new(capacity),
+            payloads: Quota::new(capacity / 2),
             bytes: 0,
             max_bytes,
         }
@@ -104,7 +104,7 @@ impl<E: Queued> EventQueue<E> {
     pub(crate) fn pop(&mut self) -> Option<E> {
         let Some(event) = queue::pop(&mut self.events) else {
             let lost = [&mut self.others, &mut self.payloads]
-                .map(|share| core::mem::take(&mut share.lost))
+                .map(|quota| core::mem::take(&mut quota.lost))
                 .iter()
                 .sum();
             return (lost > 0).then_some(E::lagged(lost));

@@ -6,7 +6,7 @@ use core::ops::{Index, Range};
 use super::queue;
 
 /// Distance from the end up to which an insertion shifts the items behind it, and leaves the gap where it is.
-const NEAR: usize = 64;
+const MAX_SHIFT: usize = 64;
 
 /// A sequence in two parts, as in a text editor. Consecutive insertions anywhere take constant time, and so do
 /// appending and removing the first item.
@@ -73,7 +73,7 @@ impl<T> GapBuffer<T> {
     }
 
     pub(crate) fn insert(&mut self, index: usize, item: T) {
-        if self.len() - index > NEAR {
+        if self.len() - index > MAX_SHIFT {
             self.move_gap(index);
             self.low.push_back(item);
         } else {

@@ -109,21 +109,21 @@ impl ClusterMark {
 }
 
 impl BuildHasher for HashKey {
-    type Hasher = Folded;
+    type Hasher = FoldedHasher;
 
-    fn build_hasher(&self) -> Folded {
-        Folded { state: self.0, factor: self.1 | 1 }
+    fn build_hasher(&self) -> FoldedHasher {
+        FoldedHasher { state: self.0, factor: self.1 | 1 }
     }
 }
 
 /// A hasher for hash tables: one folded multiplication per word. With a secret key this prevents
 /// chosen collisions by anyone who cannot observe bucket positions.
-pub(crate) struct Folded {
+pub(crate) struct FoldedHasher {
     state: u64,
     factor: u64,
 }
 
-impl Hasher for Folded {
+impl Hasher for FoldedHasher {
     #[inline]
     fn write_u64(&mut self, word: u64) {
         let product = u128::from(self.state ^ word) * u128::from(self.factor);

@@ -6,12 +6,12 @@ use crate::Instant;
 ///
 /// It halves the span of the times until one is left. That reads them some dozen times, but takes far less
 /// code than a selection by comparisons, which counts on a microcontroller.
-pub(crate) fn nth_time(times: &[Instant], place: usize) -> Instant {
+pub(crate) fn nth_time(times: &[Instant], rank: usize) -> Instant {
     let micros = || times.iter().map(|time| time.as_micros());
     let (mut low, mut high) = (micros().min().unwrap_or(0), micros().max().unwrap_or(0));
     while low < high {
         let middle = low.midpoint(high);
-        if micros().filter(|time| *time <= middle).count() > place {
+        if micros().filter(|time| *time <= middle).count() > rank {
             high = middle;
         } else {
             low = middle + 1;
@@ -34,7 +34,7 @@ mod tests {
             let times: Vec<_> = micros.into_iter().map(Instant::from_micros).collect();
             let mut sorted = times.clone();
             sorted.sort_unstable();
-            prop_assert!((0..times.len()).map(|place| nth_time(&times, place)).eq(sorted));
+            prop_assert!((0..times.len()).map(|rank| nth_time(&times, rank)).eq(sorted));
         }
     }
 }

@@ -3,7 +3,7 @@
 use alloc::collections::VecDeque;
 
 /// Capacity that an empty queue keeps, more than steady state needs.
-const KEPT: usize = 64;
+const RETAINED_CAPACITY: usize = 64;
 
 /// Takes the first item. An empty queue that was long, as after a join, frees its memory. Any empty
 /// queue begins again at its front, which is in the cache.
@@ -11,19 +11,19 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     let first = queue.pop_front()?;
     if queue.is_empty() {
         queue.clear();
-        if queue.capacity() > 2 * KEPT {
-            queue.shrink_to(KEPT);
+        if queue.capacity() > 2 * RETAINED_CAPACITY {
+            queue.shrink_to(RETAINED_CAPACITY);
         }
     }
     Some(first)
 }
 
 /// Number of items for which a trimmed queue keeps room.
-const MIN_ROOM: usize = 32;
+const MIN_CAPACITY: usize = 32;
 
 /// Frees the room of a queue that is mostly empty.
 pub(crate) fn trim<T>(queue: &mut VecDeque<T>) {
-    if queue.capacity() > MIN_ROOM.max(4 * queue.len()) {
+    if queue.capacity() > MIN_CAPACITY.max(4 * queue.len()) {
         queue.shrink_to(2 * queue.len());
     }
 }
@@ -41,7 +41,10 @@ mod tests {
             queue.capacity()
         };
         assert!(room(1_000, 999) >= 1_000);
-        assert!((KEPT..=2 * KEPT).contains(&room(1_000, 1_000)));
-        assert!(room(2 * KEPT, 2 * KEPT) >= 2 * KEPT, "or steady state allocates");
+        assert!((RETAINED_CAPACITY..=2 * RETAINED_CAPACITY).contains(&room(1_000, 1_000)));
+        assert!(
+            room(2 * RETAINED_CAPACITY, 2 * RETAINED_CAPACITY) >= 2 * RETAINED_CAPACITY,
+            "or steady state allocates"
+        );
     }
 }

@@ -17,13 +17,13 @@ pub(crate) struct Rng {
 }
 
 impl Rng {
-    pub(crate) fn new(entropy: &[u8; 32], machine: &str) -> Self {
+    pub(crate) fn new(entropy: &[u8; 32], stream: &str) -> Self {
         let mut seed = [0; 32];
         for (lane, chunk) in (2..).zip(seed.chunks_exact_mut(8)) {
-            let key = HashKey::new(HashKey::new(lane, 0).hash(machine.as_bytes()), lane);
+            let key = HashKey::new(HashKey::new(lane, 0).hash(stream.as_bytes()), lane);
             chunk.copy_from_slice(&key.hash(entropy).to_le_bytes());
         }
-        let secret = HashKey::of_bytes(&[machine.as_bytes(), entropy].concat());
+        let secret = HashKey::of_bytes(&[stream.as_bytes(), entropy].concat());
         Self { inner: Xoshiro256PlusPlus::from_seed(seed), secret }
     }
 
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn machines_draw_independently() {
-        let draw = |machine| Rng::new(&[7; 32], machine).next_u64();
+        let draw = |stream| Rng::new(&[7; 32], stream).next_u64();
         assert_eq!(draw("probe"), draw("probe"));
         assert_ne!(draw("probe"), draw("rumor"));
     }

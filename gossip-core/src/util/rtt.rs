@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timeout_converges_on_even_round_trips() {
+    fn timeout_converges_on_constant_rtt() {
         let mut rtt = Rtt::UNKNOWN;
         assert_eq!(rtt.timeout(), None);
         let millis = Duration::from_millis;

@@ -39,11 +39,11 @@ impl Envelope {
         if let Self::Seal { marks, .. } = self {
             space[ENVELOPE..ENVELOPE + SEAL_MARKS].copy_from_slice(marks);
         }
-        self.before()
+        self.header_len()
     }
 
     /// Returns the number of bytes before the messages.
-    pub(super) const fn before(&self) -> usize {
+    pub(super) const fn header_len(&self) -> usize {
         match self {
             Self::Check(_) => ENVELOPE,
             Self::Seal { .. } => ENVELOPE + SEAL_MARKS,
@@ -51,7 +51,7 @@ impl Envelope {
     }
 
     /// Returns the number of bytes behind the messages.
-    pub(super) const fn behind(&self) -> usize {
+    pub(super) const fn trailer_len(&self) -> usize {
         match self {
             Self::Check(_) => CHECK,
             Self::Seal { .. } => SEAL_TAG,

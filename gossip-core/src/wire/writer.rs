@@ -51,7 +51,7 @@ impl<'b> Writer<'b> {
     ) -> Self {
         let envelope = envelope.into();
         bytes.clear();
-        bytes.resize(envelope.before(), 0);
+        bytes.resize(envelope.header_len(), 0);
         Self::begin(Buffer::Frame(bytes), limit, envelope, own)
     }
 
@@ -75,7 +75,7 @@ impl<'b> Writer<'b> {
 
     /// Returns the number of bytes written, with those that follow the messages.
     pub(crate) fn len(&self) -> usize {
-        self.len + self.envelope.behind()
+        self.len + self.envelope.trailer_len()
     }
 
     /// Returns whether the messages will be sealed.
@@ -85,7 +85,7 @@ impl<'b> Writer<'b> {
 
     /// Returns whether no message is written yet.
     pub(crate) fn is_empty(&self) -> bool {
-        self.len == self.envelope.before()
+        self.len == self.envelope.header_len()
     }
 
     /// Returns the number of bytes that still fit.
@@ -100,8 +100,8 @@ impl<'b> Writer<'b> {
 
     /// Sets the limit of the whole length to `limit` bytes, or to what the buffer allows.
     pub(crate) fn limit(&mut self, limit: usize) {
-        let behind = self.envelope.behind();
-        self.limit = limit.saturating_sub(behind).min(self.max_limit).max(self.len);
+        let trailer_len = self.envelope.trailer_len();
+        self.limit = limit.saturating_sub(trailer_len).min(self.max_limit).max(self.len);
     }
 
     /// Appends a message and returns `true`. Writes nothing and returns `false` if it does not fit.

@@ -12,7 +12,7 @@ const MAX_ZONES: usize = 1_024;
 
 /// The place of a member in the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Placement {
     /// It is not live.
     Absent,
     /// It is of a version without zones, or its zone was one too many when its record last changed.
@@ -27,7 +27,7 @@ pub(crate) struct Zones {
     /// The zones that have members, in order.
     zones: Vec<(Zone, Trie)>,
     /// The places by slot.
-    places: Vec<Place>,
+    places: Vec<Placement>,
     unlisted: u32,
 }
 
@@ -81,16 +81,16 @@ impl Zones {
     /// Returns the zone of the member in a slot, if it is listed, and else none.
     pub(crate) fn of(&self, slot: u32) -> Zone {
         match self.places.get(slot as usize) {
-            Some(Place::In(zone)) => *zone,
+            Some(Placement::In(zone)) => *zone,
             _ => Zone::NONE,
         }
     }
 
     /// Moves the member in a slot.
-    pub(crate) fn set(&mut self, slot: u32, short: ShortId, place: Place) {
+    pub(crate) fn set(&mut self, slot: u32, short: ShortId, place: Placement) {
         while self.places.len() <= slot as usize {
             grow(&mut self.places);
-            self.places.push(Place::Absent);
+            self.places.push(Placement::Absent);
         }
         let before = self.places[slot as usize];
         if before != place {
@@ -99,9 +99,9 @@ impl Zones {
         }
     }
 
-    fn remove(&mut self, slot: u32, short: ShortId, place: Place) {
-        self.unlisted -= u32::from(place == Place::Unlisted);
-        let Place::In(zone) = place else { return };
+    fn remove(&mut self, slot: u32, short: ShortId, place: Placement) {
+        self.unlisted -= u32::from(place == Placement::Unlisted);
+        let Placement::In(zone) = place else { return };
         let number = self.before(zone);
         let (_, members) = &mut self.zones[number];
         members.remove(short, slot, &no_share);
@@ -111,17 +111,17 @@ impl Zones {
     }
 
     /// Returns the place that the member has got.
-    fn insert(&mut self, slot: u32, short: ShortId, mut place: Place) -> Place {
-        if let Place::In(zone) = place {
+    fn insert(&mut self, slot: u32, short: ShortId, mut place: Placement) -> Placement {
+        if let Placement::In(zone) = place {
             if self.number(zone).is_none() && self.zones.len() < MAX_ZONES {
                 self.zones.insert(self.before(zone), (zone, Trie::new()));
             }
             match self.number(zone) {
                 Some(number) => self.zones[number].1.insert(short, slot, &no_share),
-                None => place = Place::Unlisted,
+                None => place = Placement::Unlisted,
             }
         }
-        self.unlisted += u32::from(place == Place::Unlisted);
+        self.unlisted += u32::from(place == Placement::Unlisted);
         place
     }
 }

@@ -41,15 +41,15 @@ pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
 /// not told it, the other one's word counts.
 pub(crate) fn between<A: Address>(table: &Table<A>, zones: [Zone; 2]) -> Option<Duration> {
     let [one, other] = [zones[0].min(zones[1]), zones[0].max(zones[1])];
-    let told = |region, destination| {
+    let published = |region, destination| {
         let surveyor = surveyor(table, region)?.member.id;
         read(table.annotation(&surveyor, Annotation::ZoneRtts)?, destination)
     };
     let (from, to) = (one.region(), other.region());
     let micros = match one {
         Zone::NONE => None,
-        _ if one == other => told(from, OWN_ZONE),
-        _ => told(from, to).or_else(|| told(to, from)),
+        _ if one == other => published(from, OWN_ZONE),
+        _ => published(from, to).or_else(|| published(to, from)),
     };
     micros.map(|micros| Duration::from_micros(micros.into()))
 }

@@ -16,17 +16,17 @@ use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 const MAX_PINGS: u8 = 4;
 
 /// Time for which a node remembers its duels.
-const DUELS_REMEMBERED: Duration = Duration::from_secs(600);
+const ROUND_WINDOW: Duration = Duration::from_secs(600);
 
 /// Pause before the second duel in a row ends. It doubles with each further one.
-const PAUSE: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The longest pause, as a power of two: while no rival has answered, and once one has.
-const MAX_SILENT_DOUBLINGS: u32 = 3;
-const MAX_PROVEN_DOUBLINGS: u32 = 6;
+const MAX_UNCONFIRMED_DOUBLINGS: u32 = 3;
+const MAX_CONFIRMED_DOUBLINGS: u32 = 6;
 
 /// Duels in a row from which on a silent rival counts as proven: it keeps surpassing this node.
-const TELLING_DUELS: u32 = 4;
+const ROUNDS_TO_CONFIRM: u32 = 4;
 
 /// Time between two reports of a conflict.
 const REPORT_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -36,23 +36,23 @@ const FORMER_ADDRESSES: usize = 4;
 
 /// Other bearers of this node's id, and the claims that this node has yet to surpass.
 #[derive(Clone, Debug)]
-pub(super) struct Rivalry<A> {
-    rival: Option<Rival<A>>,
+pub(super) struct Conflicts<A> {
+    duplicate: Option<Duplicate<A>>,
     /// The greatest claim to surpass, and when.
     pending: Option<(Instant, Incarnation)>,
     /// When this node last surpassed a claim.
-    surpassed: Option<Instant>,
+    last_superseded: Option<Instant>,
     /// Duels in a row, and the end of the last one.
-    duels: (u32, Instant),
+    rounds: (u32, Instant),
     /// Whether a rival has answered in one of these duels.
-    proven: bool,
+    is_confirmed: bool,
     reported: Option<Instant>,
-    former: Vec<A>,
+    former_addresses: Vec<A>,
 }
 
 /// Another process that claims this node's id and may be live.
 #[derive(Clone, Debug)]
-struct Rival<A> {
+struct Duplicate<A> {
     incarnation: Incarnation,
     address: A,
     nonce: u32,
@@ -60,70 +60,71 @@ struct Rival<A> {
     next: Instant,
 }
 
-impl<A> Rivalry<A> {
+impl<A> Conflicts<A> {
     pub(super) fn new() -> Self {
         Self {
-            rival: None,
+            duplicate: None,
             pending: None,
-            surpassed: None,
-            duels: (0, Instant::ORIGIN),
-            proven: false,
+            last_superseded: None,
+            rounds: (0, Instant::ORIGIN),
+            is_confirmed: false,
             reported: None,
-            former: Vec::new(),
+            former_addresses: Vec::new(),
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        let rival = self.rival.as_ref().map(|rival| rival.next);
-        time::earliest([rival, self.pending.map(|(at, _)| at)])
+        let duplicate = self.duplicate.as_ref().map(|duplicate| duplicate.next);
+        time::earliest([duplicate, self.pending.map(|(at, _)| at)])
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
-        if let Some(rival) = &mut self.rival {
-            rival.next = rival.next + pause;
+        if let Some(duplicate) = &mut self.duplicate {
+            duplicate.next = duplicate.next + pause;
         }
     }
 
     /// Notes an address that this node gives up.
-    pub(super) fn move_from(&mut self, address: A) {
-        self.former.truncate(FORMER_ADDRESSES - 1);
-        self.former.insert(0, address);
+    pub(super) fn add_former_address(&mut self, address: A) {
+        self.former_addresses.truncate(FORMER_ADDRESSES - 1);
+        self.former_addresses.insert(0, address);
     }
 
     /// Returns the pause before this node surpasses a rival.
-    fn pause(&self, now: Instant) -> Duration {
-        let (duels, last) = self.duels;
-        if duels == 0 || now.saturating_duration_since(last) > DUELS_REMEMBERED {
+    fn backoff(&self, now: Instant) -> Duration {
+        let (rounds, last) = self.rounds;
+        if rounds == 0 || now.saturating_duration_since(last) > ROUND_WINDOW {
             return Duration::ZERO;
         }
-        let most = if self.proven { MAX_PROVEN_DOUBLINGS } else { MAX_SILENT_DOUBLINGS };
-        PAUSE * (1 << (duels - 1).min(most))
+        let most =
+            if self.is_confirmed { MAX_CONFIRMED_DOUBLINGS } else { MAX_UNCONFIRMED_DOUBLINGS };
+        INITIAL_BACKOFF * (1 << (rounds - 1).min(most))
     }
 
     /// Counts a duel. Returns how many there were in a row.
-    fn count_duel(&mut self, now: Instant) -> u32 {
-        let (duels, last) = &mut self.duels;
-        if now.saturating_duration_since(*last) > DUELS_REMEMBERED {
-            (*duels, self.proven) = (0, false);
+    fn count_round(&mut self, now: Instant) -> u32 {
+        let (rounds, last) = &mut self.rounds;
+        if now.saturating_duration_since(*last) > ROUND_WINDOW {
+            (*rounds, self.is_confirmed) = (0, false);
         }
-        *duels = duels.saturating_add(1);
+        *rounds = rounds.saturating_add(1);
         *last = now;
-        *duels
+        *rounds
     }
 }
 
 impl<A: Address> OwnClaim<A> {
     /// Surpasses a greater claim of this node's id: at once, or a little later if it has just
     /// surpassed another.
-    pub(super) fn surpass(&mut self, state: &mut State<A>, other: Incarnation) {
-        let last = self.rivalry.surpassed;
+    pub(super) fn supersede(&mut self, state: &mut State<A>, other: Incarnation) {
+        let last = self.conflicts.last_superseded;
         let at = last.map_or(state.now, |last| last + state.config.rumors.interval);
-        self.surpass_at(state, other, at);
+        self.supersede_at(state, other, at);
     }
 
     /// Surpasses another claim of this node's id at a time.
-    fn surpass_at(&mut self, state: &mut State<A>, other: Incarnation, at: Instant) {
-        let pending = &mut self.rivalry.pending;
+    fn supersede_at(&mut self, state: &mut State<A>, other: Incarnation, at: Instant) {
+        let pending = &mut self.conflicts.pending;
         let (at, other) =
             pending.map_or((at, other), |(known, than)| (known.min(at), than.max(other)));
         if at > state.now {
@@ -135,85 +136,101 @@ impl<A: Address> OwnClaim<A> {
         if other < ours {
             return;
         }
-        self.rivalry.surpassed = Some(state.now);
+        self.conflicts.last_superseded = Some(state.now);
         let next = if other.generation() == ours.generation() {
             other.next()
         } else {
             other.epoch.next().map(|epoch| Incarnation { epoch, number: 0, ..ours })
         };
-        self.advance(state, next, |_| ());
+        self.set_incarnation(state, next, |_| ());
     }
 
     /// Handles a claim of this very life at an address that is not this node's: either somebody
     /// lies, or another process runs from a copy of this one's memory.
-    pub(super) fn on_copy(&mut self, state: &mut State<A>, other: Incarnation, address: &A) {
-        if self.rivalry.former.contains(address) {
-            return self.surpass(state, other);
+    pub(super) fn on_cloned_generation(
+        &mut self,
+        state: &mut State<A>,
+        other: Incarnation,
+        address: &A,
+    ) {
+        if self.conflicts.former_addresses.contains(address) {
+            return self.supersede(state, other);
         }
-        let at = state.now + self.rivalry.pause(state.now);
-        if self.rivalry.pending.is_none() {
-            self.rivalry.count_duel(state.now);
+        let at = state.now + self.conflicts.backoff(state.now);
+        if self.conflicts.pending.is_none() {
+            self.conflicts.count_round(state.now);
         }
-        self.surpass_at(state, other, at);
-        self.question(state, other, address.clone());
+        self.supersede_at(state, other, at);
+        self.probe_duplicate(state, other, address.clone());
     }
 
     /// Begins to ping another bearer of this node's id that has a better claim.
-    pub(super) fn question(&mut self, state: &State<A>, incarnation: Incarnation, address: A) {
-        let known = self.rivalry.rival.as_ref();
-        let pending = self.rivalry.pending.is_some_and(|(_, than)| than > incarnation);
+    pub(super) fn probe_duplicate(
+        &mut self,
+        state: &State<A>,
+        incarnation: Incarnation,
+        address: A,
+    ) {
+        let known = self.conflicts.duplicate.as_ref();
+        let pending = self.conflicts.pending.is_some_and(|(_, than)| than > incarnation);
         if !pending
-            && known.is_none_or(|rival| rival.incarnation.generation() < incarnation.generation())
+            && known.is_none_or(|duplicate| {
+                duplicate.incarnation.generation() < incarnation.generation()
+            })
         {
             let nonce = self.rng.next_u32();
-            let rival = Rival { incarnation, address, nonce, pings: 0, next: state.now };
-            self.rivalry.rival = Some(rival);
+            let duplicate = Duplicate { incarnation, address, nonce, pings: 0, next: state.now };
+            self.conflicts.duplicate = Some(duplicate);
         }
     }
 
     /// Handles a ping. Returns whether it is this node's own question to a rival, come back: the
     /// address leads to this node, and there is no rival.
     pub(crate) fn on_ping(&mut self, state: &mut State<A>, nonce: u32) -> bool {
-        let Some(rival) = self.rivalry.rival.take_if(|rival| rival.nonce == nonce) else {
+        let Some(duplicate) =
+            self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
+        else {
             return false;
         };
-        self.surpass(state, rival.incarnation);
+        self.supersede(state, duplicate.incarnation);
         true
     }
 
     /// Handles an ack for which no probe waits. Returns whether it came from the other bearer of
     /// this node's id, which then lives.
-    pub(crate) fn on_rival_ack(&mut self, state: &mut State<A>, nonce: u32) -> bool {
-        let Some(rival) = self.rivalry.rival.take_if(|rival| rival.nonce == nonce) else {
+    pub(crate) fn on_duplicate_ack(&mut self, state: &mut State<A>, nonce: u32) -> bool {
+        let Some(duplicate) =
+            self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
+        else {
             return false;
         };
-        self.rivalry.count_duel(state.now);
-        self.end_duel(state, rival, true);
+        self.conflicts.count_round(state.now);
+        self.end_round(state, duplicate, true);
         true
     }
 
     /// Reports a proven rival, and surpasses its claim after a pause, unless this node stops.
-    fn end_duel(&mut self, state: &mut State<A>, rival: Rival<A>, proven: bool) {
-        self.rivalry.proven |= proven;
-        let Rival { incarnation, address, .. } = rival;
-        if proven {
+    fn end_round(&mut self, state: &mut State<A>, duplicate: Duplicate<A>, is_confirmed: bool) {
+        self.conflicts.is_confirmed |= is_confirmed;
+        let Duplicate { incarnation, address, .. } = duplicate;
+        if is_confirmed {
             let stops = state.config.on_conflict == OnConflict::Stop;
-            self.report(state, address, stops);
+            self.report_conflict(state, address, stops);
             if stops {
                 return;
             }
         }
         if incarnation > own_incarnation(state) {
-            let at = state.now + self.rivalry.pause(state.now);
-            self.surpass_at(state, incarnation, at);
+            let at = state.now + self.conflicts.backoff(state.now);
+            self.supersede_at(state, incarnation, at);
         }
     }
 
     /// Reports a conflict, but not more than once an hour.
-    pub(super) fn report(&mut self, state: &mut State<A>, address: A, stops: bool) {
+    pub(super) fn report_conflict(&mut self, state: &mut State<A>, address: A, stops: bool) {
         let recent = |at: Instant| state.now.saturating_duration_since(at) < REPORT_INTERVAL;
-        if stops || !self.rivalry.reported.is_some_and(recent) {
-            self.rivalry.reported = Some(state.now);
+        if stops || !self.conflicts.reported.is_some_and(recent) {
+            self.conflicts.reported = Some(state.now);
             let mut cx = state.cx();
             cx.emit(Event::Local(LocalEvent::Conflict { address }));
             if stops {
@@ -222,21 +239,21 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    pub(super) fn on_rivalry_timeout(&mut self, state: &mut State<A>) {
-        if let Some((at, other)) = self.rivalry.pending.filter(|(at, _)| *at <= state.now) {
-            self.surpass_at(state, other, at);
+    pub(super) fn on_conflict_timeout(&mut self, state: &mut State<A>) {
+        if let Some((at, other)) = self.conflicts.pending.filter(|(at, _)| *at <= state.now) {
+            self.supersede_at(state, other, at);
         }
-        let due = |rival: &mut Rival<A>| rival.next <= state.now;
-        let Some(mut rival) = self.rivalry.rival.take_if(due) else { return };
-        if rival.pings == MAX_PINGS {
-            let duels = self.rivalry.count_duel(state.now);
-            return self.end_duel(state, rival, duels >= TELLING_DUELS);
+        let due = |duplicate: &mut Duplicate<A>| duplicate.next <= state.now;
+        let Some(mut duplicate) = self.conflicts.duplicate.take_if(due) else { return };
+        if duplicate.pings == MAX_PINGS {
+            let rounds = self.conflicts.count_round(state.now);
+            return self.end_round(state, duplicate, rounds >= ROUNDS_TO_CONFIRM);
         }
-        rival.pings += 1;
-        rival.next = state.now + state.config.detector.probe_timeout;
-        let (address, nonce) = (rival.address.clone(), rival.nonce);
-        let target_tag = state.table.target_tag(&own_id(state), rival.incarnation);
-        self.rivalry.rival = Some(rival);
+        duplicate.pings += 1;
+        duplicate.next = state.now + state.config.detector.probe_timeout;
+        let (address, nonce) = (duplicate.address.clone(), duplicate.nonce);
+        let target_tag = state.table.target_tag(&own_id(state), duplicate.incarnation);
+        self.conflicts.duplicate = Some(duplicate);
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: None };
         state.cx().push(Effect::SendTo { address, draft: Draft::Detector(ping) });
     }

@@ -10,10 +10,10 @@ mod tests;
 
 use core::time::Duration;
 
-use conflict::Rivalry;
-use leave::Farewell;
+use conflict::Conflicts;
+use leave::LeaveStage;
 use message::Standing;
-use refute::Absence;
+use refute::FlapDamping;
 
 use super::context::State;
 use super::effect::Effect;
@@ -22,13 +22,13 @@ use crate::util::rng::Rng;
 use crate::{Address, Incarnation, Instant, NodeId, time};
 
 /// The shortest life that this node ends to void what others know of it.
-const MIN_LIFE: Duration = Duration::from_secs(10);
+const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
 
 /// The situation of this node, as far as it matters to its own claim.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Situation {
+pub(crate) struct LocalCondition {
     /// Whether this node has lately been slow, paused or out of reach, by its own evidence.
-    pub(crate) is_troubled: bool,
+    pub(crate) is_degraded: bool,
     /// Whether this node hears from no member.
     pub(crate) is_cut_off: bool,
 }
@@ -37,9 +37,9 @@ pub(crate) struct Situation {
 #[derive(Clone, Debug)]
 pub(crate) struct OwnClaim<A> {
     rng: Rng,
-    farewell: Option<Farewell>,
-    rivalry: Rivalry<A>,
-    absence: Absence,
+    leave_stage: Option<LeaveStage>,
+    conflicts: Conflicts<A>,
+    damping: FlapDamping,
     /// When this node last reported an accusation to the application.
     reported: Option<Instant>,
     /// Metadata that this node has yet to claim.
@@ -52,9 +52,9 @@ impl<A: Address> OwnClaim<A> {
     pub(crate) fn new(entropy: &[u8; 32]) -> Self {
         Self {
             rng: Rng::new(entropy, "own"),
-            farewell: None,
-            rivalry: Rivalry::new(),
-            absence: Absence::default(),
+            leave_stage: None,
+            conflicts: Conflicts::new(),
+            damping: FlapDamping::default(),
             reported: None,
             next_meta: None,
             begun: None,
@@ -65,14 +65,19 @@ impl<A: Address> OwnClaim<A> {
     pub(crate) fn set_address(&mut self, state: &mut State<A>, address: A) {
         if state.table.local().member.claim.address != address {
             let own = own_incarnation(state);
-            self.outbid(state, own, |claim| claim.address = address);
+            self.bump_incarnation(state, own, |claim| claim.address = address);
         }
     }
 
     /// Changes the metadata, now or when this node hears from members again.
-    pub(crate) fn set_meta(&mut self, state: &mut State<A>, meta: &[u8], situation: Situation) {
+    pub(crate) fn set_meta(
+        &mut self,
+        state: &mut State<A>,
+        meta: &[u8],
+        condition: LocalCondition,
+    ) {
         self.next_meta = Some(meta.into());
-        self.claim_meta(state, situation);
+        self.claim_meta(state, condition);
     }
 
     /// Returns this node's metadata: what it will claim, if a change waits.
@@ -86,30 +91,34 @@ impl<A: Address> OwnClaim<A> {
 
     /// Claims the metadata that waits. A node that hears no member, or is absent, claims nothing new:
     /// a greater claim would refute accusations that are right.
-    pub(crate) fn claim_meta(&mut self, state: &mut State<A>, situation: Situation) {
-        if situation.is_cut_off || self.absence.is_absent() {
+    pub(crate) fn claim_meta(&mut self, state: &mut State<A>, condition: LocalCondition) {
+        if condition.is_cut_off || self.damping.is_held_down() {
             return;
         }
         let known = &state.table.local().member.claim.meta;
         if let Some(meta) = self.next_meta.take().filter(|meta| meta != known) {
             let own = own_incarnation(state);
-            self.outbid(state, own, |claim| claim.meta = meta);
+            self.bump_incarnation(state, own, |claim| claim.meta = meta);
         }
     }
 
     /// Begins a new life, which voids all that others know of the present one. Returns whether it does:
     /// not soon after the last, nor while this node hears no member, is absent or leaves.
-    pub(crate) fn begin_generation(&mut self, state: &mut State<A>, situation: Situation) -> bool {
-        let is_recent = |at| state.now.saturating_duration_since(at) < MIN_LIFE;
+    pub(crate) fn begin_generation(
+        &mut self,
+        state: &mut State<A>,
+        condition: LocalCondition,
+    ) -> bool {
+        let is_recent = |at| state.now.saturating_duration_since(at) < MIN_GENERATION_AGE;
         let is_up = state.table.local().member.claim.phase == Phase::Up;
-        let must_wait = situation.is_cut_off || self.absence.is_absent() || !is_up;
+        let must_wait = condition.is_cut_off || self.damping.is_held_down() || !is_up;
         if must_wait || self.begun.is_some_and(is_recent) {
             return false;
         }
         self.begun = Some(state.now);
         let ours = own_incarnation(state);
         let next = ours.epoch.next().map(|epoch| Incarnation { epoch, number: 0, ..ours });
-        self.advance(state, next, |_| ());
+        self.set_incarnation(state, next, |_| ());
         own_incarnation(state) > ours
     }
 
@@ -120,21 +129,21 @@ impl<A: Address> OwnClaim<A> {
         state: &mut State<A>,
         claim: &Claim<A, &[u8]>,
         accusation: Option<&Accusation>,
-        situation: Situation,
+        condition: LocalCondition,
     ) -> bool {
         let ours = &state.table.local().member.claim;
         let theirs = claim.incarnation;
         if claim.order(ours).is_le() {
             return accusation
-                .is_some_and(|accusation| self.on_accusation(state, accusation, situation));
+                .is_some_and(|accusation| self.on_accusation(state, accusation, condition));
         }
         if claim.address == ours.address || claim.phase == Phase::Left {
             // An earlier life of this node, whose clock went back, or a lie.
-            self.surpass(state, theirs);
+            self.supersede(state, theirs);
         } else if theirs.generation() == ours.incarnation.generation() {
-            self.on_copy(state, theirs, &claim.address);
+            self.on_cloned_generation(state, theirs, &claim.address);
         } else {
-            self.question(state, theirs, claim.address.clone());
+            self.probe_duplicate(state, theirs, claim.address.clone());
         }
         own_incarnation(state) > theirs
     }
@@ -145,7 +154,7 @@ impl<A: Address> OwnClaim<A> {
         &mut self,
         state: &mut State<A>,
         standing: Standing,
-        situation: Situation,
+        condition: LocalCondition,
     ) -> bool {
         let Standing { incarnation, left, accused } = standing;
         let ours = own_incarnation(state);
@@ -155,9 +164,9 @@ impl<A: Address> OwnClaim<A> {
         }
         let has_left = state.table.local().member.claim.phase == Phase::Left;
         let is_wrong = incarnation == ours && left && !has_left;
-        let is_same_life = incarnation.generation() == ours.generation();
-        if is_wrong || incarnation > ours && (left || is_same_life) {
-            self.surpass(state, incarnation);
+        let is_same_generation = incarnation.generation() == ours.generation();
+        if is_wrong || incarnation > ours && (left || is_same_generation) {
+            self.supersede(state, incarnation);
             return own_incarnation(state) > incarnation;
         }
         // The sender returns its whole record for this node's own. It tells the address of another
@@ -165,24 +174,24 @@ impl<A: Address> OwnClaim<A> {
         incarnation != ours
             || accused.is_some_and(|level| {
                 let accusation = Accusation::nobodys(incarnation, level);
-                self.on_accusation(state, &accusation, situation)
+                self.on_accusation(state, &accusation, condition)
             })
     }
 
     /// Makes a claim that is larger than `than`, with a change.
-    fn outbid(
+    fn bump_incarnation(
         &mut self,
         state: &mut State<A>,
         than: Incarnation,
         change: impl FnOnce(&mut Claim<A, Meta>),
     ) {
         let next = own_incarnation(state).max(than).next();
-        self.advance(state, next, change);
+        self.set_incarnation(state, next, change);
     }
 
     /// Moves the claim to `next`. `None` means that the incarnations are exhausted: this node keeps
     /// its claim, and reports that.
-    fn advance(
+    fn set_incarnation(
         &mut self,
         state: &mut State<A>,
         next: Option<Incarnation>,
@@ -191,7 +200,7 @@ impl<A: Address> OwnClaim<A> {
         let Some(next) = next else {
             state.stats.local.unrefutable += 1;
             let address = state.table.local().member.claim.address.clone();
-            return self.report(state, address, false);
+            return self.report_conflict(state, address, false);
         };
         let now = state.now;
         let before = state.table.local().member.claim.address.clone();
@@ -200,24 +209,24 @@ impl<A: Address> OwnClaim<A> {
             change(claim);
         });
         if state.table.local().member.claim.address != before {
-            self.rivalry.move_from(before);
+            self.conflicts.add_former_address(before);
         }
         state.cx().push(Effect::SpreadOwn);
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
-        let farewell = self.farewell.as_ref().map(Farewell::next_timeout);
-        time::earliest([farewell, self.rivalry.next_timeout(), self.absence.next_timeout()])
+        let leave_stage = self.leave_stage.as_ref().map(LeaveStage::next_timeout);
+        time::earliest([leave_stage, self.conflicts.next_timeout(), self.damping.next_timeout()])
     }
 
     pub(crate) fn on_timeout(&mut self, state: &mut State<A>) {
-        self.on_absence_timeout(state);
-        self.on_farewell_timeout(state);
-        self.on_rivalry_timeout(state);
+        self.on_hold_down_timeout(state);
+        self.on_leave_timeout(state);
+        self.on_conflict_timeout(state);
     }
 
     pub(crate) fn postpone(&mut self, pause: Duration) {
-        self.rivalry.postpone(pause);
+        self.conflicts.postpone(pause);
     }
 }
 

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{OwnClaim, Situation, own_incarnation};
+use super::{LocalCondition, OwnClaim, own_incarnation};
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Phase};
 use crate::membership::context::State;
@@ -12,43 +12,43 @@ use crate::membership::effect::Effect;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
 /// Time for which a node remembers its deaths.
-const DEATHS_REMEMBERED: Duration = Duration::from_secs(600);
+const FLAP_WINDOW: Duration = Duration::from_secs(600);
 
 /// Number of deaths that count.
 const MAX_DEATHS: usize = 8;
 
 /// Absence after the second death and those that follow: this, times two to the number of deaths.
-const ABSENCE: Duration = Duration::from_secs(5);
-const MAX_ABSENCE: Duration = Duration::from_secs(300);
+const BASE_HOLD_DOWN: Duration = Duration::from_secs(5);
+const MAX_HOLD_DOWN: Duration = Duration::from_secs(300);
 
 /// Number of probe intervals after an accusation within which a reachable node is pinged.
 const UNPINGED_INTERVALS: u32 = 8;
 
 /// The deaths of a node, and its absence after them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Absence {
+pub(super) struct FlapDamping {
     /// Times at which this node heard of its last deaths, latest first.
     deaths: Vec<Instant>,
     /// When this node refutes a death, and the incarnation that it refutes.
-    returning: Option<(Instant, Incarnation)>,
+    delayed_refutation: Option<(Instant, Incarnation)>,
     /// When this node heard the first accusation since the last ping at its address.
     unpinged_since: Option<Instant>,
     /// Whether this node is absent because it is unreachable, so that a ping ends the absence.
     awaits_ping: bool,
 }
 
-impl Absence {
+impl FlapDamping {
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        self.returning.map(|(at, _)| at)
+        self.delayed_refutation.map(|(at, _)| at)
     }
 
-    pub(super) fn is_absent(&self) -> bool {
-        self.returning.is_some()
+    pub(super) fn is_held_down(&self) -> bool {
+        self.delayed_refutation.is_some()
     }
 
     /// Ends the absence without a refutation: a node that leaves need not return.
     pub(super) fn cancel(&mut self) {
-        self.returning = None;
+        self.delayed_refutation = None;
     }
 
     /// Returns whether this node was accused a while ago, and no ping has reached its address since.
@@ -61,8 +61,9 @@ impl Absence {
 impl<A: Address> OwnClaim<A> {
     /// Notes a ping at this node's address, other than a ping-back. A node that was unreachable returns at once.
     pub(crate) fn on_reached(&mut self, now: Instant) {
-        self.absence.unpinged_since = None;
-        if let Some((at, _)) = self.absence.returning.as_mut().filter(|_| self.absence.awaits_ping)
+        self.damping.unpinged_since = None;
+        if let Some((at, _)) =
+            self.damping.delayed_refutation.as_mut().filter(|_| self.damping.awaits_ping)
         {
             *at = now;
         }
@@ -74,7 +75,7 @@ impl<A: Address> OwnClaim<A> {
         &mut self,
         state: &mut State<A>,
         accusation: &Accusation,
-        situation: Situation,
+        condition: LocalCondition,
     ) -> bool {
         let (accused, ours) = (accusation.incarnation, own_incarnation(state));
         let phase = state.table.local().member.claim.phase;
@@ -91,17 +92,17 @@ impl<A: Address> OwnClaim<A> {
             // A member that is dead while leaving has left. A suspicion is not refuted either: it
             // may be a verdict elsewhere by now, and no member returns from having left.
             if dead {
-                self.enter(state, Phase::Left, false);
+                self.enter_stage(state, Phase::Left, false);
             }
             return false;
         }
         // A suspicion that is as old as this node's death does not end its absence.
-        let absent = self.absence.returning.is_some_and(|(_, last)| accused <= last);
-        self.absence.unpinged_since.get_or_insert(state.now);
+        let is_held_down = self.damping.delayed_refutation.is_some_and(|(_, last)| accused <= last);
+        self.damping.unpinged_since.get_or_insert(state.now);
         // For an unreachable node a suspicion counts as a death: it would refute most of them in time.
-        let is_grave = self.absence.is_unreachable(state)
-            || dead && situation.is_troubled && is_supported(state, accusation);
-        if (absent || is_grave) && self.stay_away(state, accused) {
+        let counts_as_death = self.damping.is_unreachable(state)
+            || dead && condition.is_degraded && is_supported(state, accusation);
+        if (is_held_down || counts_as_death) && self.delay_refutation(state, accused) {
             return false;
         }
         self.refute(state, accused);
@@ -122,36 +123,36 @@ impl<A: Address> OwnClaim<A> {
     fn refute(&mut self, state: &mut State<A>, accused: Incarnation) {
         state.stats.local.refutations += 1;
         state.cx().push(Effect::Accused);
-        self.outbid(state, accused, |_| ());
+        self.bump_incarnation(state, accused, |_| ());
     }
 
     /// Returns whether this node leaves its death unrefuted for now. A node that keeps dying, and knows
     /// a reason for it, waits before it returns, so that others do not see it come and go.
-    fn stay_away(&mut self, state: &State<A>, accused: Incarnation) -> bool {
-        if let Some((_, last)) = &mut self.absence.returning {
+    fn delay_refutation(&mut self, state: &State<A>, accused: Incarnation) -> bool {
+        if let Some((_, last)) = &mut self.damping.delayed_refutation {
             *last = accused.max(*last);
             return true;
         }
-        if !state.rules.delays_returns {
+        if !state.rules.damps_flapping {
             return false;
         }
-        let deaths = &mut self.absence.deaths;
-        deaths.retain(|at| state.now.saturating_duration_since(*at) < DEATHS_REMEMBERED);
+        let deaths = &mut self.damping.deaths;
+        deaths.retain(|at| state.now.saturating_duration_since(*at) < FLAP_WINDOW);
         deaths.truncate(MAX_DEATHS - 1);
         deaths.insert(0, state.now);
         if deaths.len() < 2 {
             return false;
         }
-        let absence = (ABSENCE * (1 << deaths.len())).min(MAX_ABSENCE);
-        self.absence.returning = Some((state.now + absence, accused));
-        self.absence.awaits_ping = self.absence.is_unreachable(state);
+        let hold_down = (BASE_HOLD_DOWN * (1 << deaths.len())).min(MAX_HOLD_DOWN);
+        self.damping.delayed_refutation = Some((state.now + hold_down, accused));
+        self.damping.awaits_ping = self.damping.is_unreachable(state);
         true
     }
 
-    pub(super) fn on_absence_timeout(&mut self, state: &mut State<A>) {
+    pub(super) fn on_hold_down_timeout(&mut self, state: &mut State<A>) {
         let now = state.now;
         let ours = own_incarnation(state);
-        if let Some((_, accused)) = self.absence.returning.take_if(|(at, _)| *at <= now)
+        if let Some((_, accused)) = self.damping.delayed_refutation.take_if(|(at, _)| *at <= now)
             && accused.generation() == ours.generation()
             && accused >= ours
         {

@@ -10,7 +10,7 @@ use crate::transport::draft::{DetectorDraft, Draft};
 use crate::{Config, Epoch, Event, LocalEvent, OnConflict};
 
 /// The situation of a node without trouble.
-const CALM: Situation = Situation { is_troubled: false, is_cut_off: false };
+const HEALTHY: LocalCondition = LocalCondition { is_degraded: false, is_cut_off: false };
 
 fn own(world: &World) -> Incarnation {
     own_incarnation(world)
@@ -27,7 +27,7 @@ fn conflict() -> Event<u32> {
 }
 
 /// Returns the address, the target tag and the nonce of a ping to an address.
-fn rival_ping(effect: &Effect<u32>) -> Option<(u32, u32, u32)> {
+fn duplicate_ping(effect: &Effect<u32>) -> Option<(u32, u32, u32)> {
     match effect {
         Effect::SendTo {
             address,
@@ -47,7 +47,7 @@ fn hear(
 ) -> bool {
     let Claim { phase, versions, .. } = claim(0, 0);
     let claim = Claim { incarnation, phase, versions, address, meta: &[][..] };
-    own.on_record(world, &claim, accusation, CALM)
+    own.on_record(world, &claim, accusation, HEALTHY)
 }
 
 fn accusation(incarnation: Incarnation, level: Level) -> Accusation {
@@ -86,7 +86,7 @@ fn accusations_are_reported_once_per_interval() {
 }
 
 #[test]
-fn larger_claim_of_this_life_is_outbid() {
+fn larger_claim_of_this_generation_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let larger = Incarnation { number: 41, ..own(&world) };
@@ -96,25 +96,25 @@ fn larger_claim_of_this_life_is_outbid() {
 }
 
 #[test]
-fn earlier_life_at_own_address_is_outlived() {
+fn earlier_generation_at_own_address_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let earlier = Incarnation { epoch: Epoch::new(7).unwrap(), nonce: 5, number: 3 };
     assert!(hear(&mut claim, &mut world, earlier, 0, None));
     assert_eq!(own(&world).epoch, Epoch::new(8).unwrap());
-    assert_eq!(own(&world).nonce, 0, "it is still this life");
+    assert_eq!(own(&world).nonce, 0, "it is still this generation");
 }
 
 /// Runs timeouts until nothing is left to do. Answers each ping to a rival if `answers`.
-fn duel(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effect<u32>> {
+fn run_conflict(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effect<u32>> {
     let mut done = world.effects();
     while let Some(at) = claim.next_timeout() {
         world.now = at;
         claim.on_timeout(world);
         for effect in world.effects() {
-            if let Some((.., nonce)) = rival_ping(&effect) {
-                assert!(!claim.on_rival_ack(world, nonce ^ 1));
-                assert!(!answers || claim.on_rival_ack(world, nonce));
+            if let Some((.., nonce)) = duplicate_ping(&effect) {
+                assert!(!claim.on_duplicate_ack(world, nonce ^ 1));
+                assert!(!answers || claim.on_duplicate_ack(world, nonce));
             }
             done.push(effect);
         }
@@ -128,20 +128,20 @@ fn generation(epoch: u64) -> Incarnation {
 }
 
 #[test]
-fn silent_rival_is_surpassed() {
+fn silent_duplicate_is_superseded() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     assert!(!hear(&mut claim, &mut world, generation(7), 9, None));
-    let done = duel(&mut claim, &mut world, false);
+    let done = run_conflict(&mut claim, &mut world, false);
     let target_tag = world.table.target_tag(&id(0), generation(7));
-    let pings = done[..4].iter().filter_map(rival_ping);
+    let pings = done[..4].iter().filter_map(duplicate_ping);
     assert_eq!(pings.map(|(to, tag, _)| (to, tag)).collect::<Vec<_>>(), [(9, target_tag); 4]);
     assert_eq!(done[4..], [Effect::SpreadOwn]);
     assert!(own(&world) > generation(7));
 }
 
 #[test]
-fn live_rival_is_reported_hourly_and_surpassed() {
+fn live_duplicate_is_reported_hourly_and_superseded() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let mut reports = Vec::new();
@@ -149,7 +149,7 @@ fn live_rival_is_reported_hourly_and_surpassed() {
     for epoch in (7..).step_by(5).take(200) {
         let asked = world.now;
         hear(&mut claim, &mut world, generation(epoch), 9, None);
-        let done = duel(&mut claim, &mut world, true);
+        let done = run_conflict(&mut claim, &mut world, true);
         assert_eq!(done.last(), Some(&Effect::SpreadOwn));
         assert!(world.now.saturating_duration_since(asked) <= Duration::from_secs(64));
         reports.extend(world.reported().contains(&conflict()).then_some(asked));
@@ -160,24 +160,24 @@ fn live_rival_is_reported_hourly_and_surpassed() {
 }
 
 #[test]
-fn live_rival_stops_node_that_wants_it() {
+fn live_duplicate_stops_node_that_wants_it() {
     let config = Config::lan().with(|config| config.on_conflict = OnConflict::Stop);
     let mut world = World::new(config, 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
     hear(&mut claim, &mut world, generation(7), 9, None);
-    let done = duel(&mut claim, &mut world, true);
+    let done = run_conflict(&mut claim, &mut world, true);
     assert_eq!((done.last(), world.reported()), (Some(&Effect::Stop), vec![conflict()]));
     assert_eq!(own(&world), before);
 }
 
 #[test]
-fn rivals_out_of_reach_are_reported() {
+fn unreachable_duplicates_are_reported() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     for epoch in [7, 9, 11, 13] {
         hear(&mut claim, &mut world, generation(epoch), 9, None);
-        duel(&mut claim, &mut world, false);
+        run_conflict(&mut claim, &mut world, false);
     }
     assert_eq!(world.reported(), [conflict()]);
 }
@@ -188,29 +188,29 @@ fn copy_of_this_process_is_reported() {
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
     assert!(hear(&mut claim, &mut world, Incarnation { number: 7, ..before }, 9, None));
-    let done = duel(&mut claim, &mut world, true);
+    let done = run_conflict(&mut claim, &mut world, true);
     assert!(world.reported() == [conflict()] && !done.contains(&Effect::Stop));
     assert_eq!(own(&world).number, 8);
 }
 
 #[test]
-fn former_address_is_no_rival() {
+fn former_address_is_no_duplicate() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     claim.set_address(&mut world, 50);
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
     let before = own(&world);
     hear(&mut claim, &mut world, Incarnation { number: 41, ..before }, 0, None);
-    assert_eq!(duel(&mut claim, &mut world, false), [Effect::SpreadOwn]);
+    assert_eq!(run_conflict(&mut claim, &mut world, false), [Effect::SpreadOwn]);
 }
 
 #[test]
-fn question_that_returns_ends_the_duel() {
+fn ping_that_loops_back_ends_the_conflict() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     hear(&mut claim, &mut world, generation(7), 9, None);
     claim.on_timeout(&mut world);
-    let (.., nonce) = rival_ping(&world.effects()[0]).unwrap();
+    let (.., nonce) = duplicate_ping(&world.effects()[0]).unwrap();
     assert!(claim.on_ping(&mut world, nonce));
     assert_eq!(world.effects(), [Effect::SpreadOwn]);
     assert!(own(&world) > generation(7));
@@ -223,12 +223,12 @@ fn implausible_standing_changes_nothing() {
     let before = own(&world);
     let incarnation = Incarnation { epoch: Epoch::on_wire((1 << 48) - 1).unwrap(), ..before };
     let left = Standing { incarnation, left: true, accused: None };
-    assert!(!claim.on_standing(&mut world, left, CALM));
+    assert!(!claim.on_standing(&mut world, left, HEALTHY));
     assert_eq!((own(&world), world.stats.members.implausible), (before, 1));
 }
 
 #[test]
-fn leaver_waits_for_witnesses_of_both_stages() {
+fn leaver_waits_for_acks_of_both_stages() {
     let mut world = World::new(Config::lan(), 30);
     let mut claim = OwnClaim::new(&[1; 32]);
     claim.leave(&mut world, false);
@@ -238,8 +238,8 @@ fn leaver_waits_for_witnesses_of_both_stages() {
         assert_eq!(begun[0], Effect::SpreadOwn);
         for (index, ping) in (1..).zip(&begun[1..4]) {
             let &Effect::Ping { to, nonce, .. } = ping else { panic!("{ping:?}") };
-            claim.on_farewell_ack(&mut world, to, nonce ^ 1);
-            claim.on_farewell_ack(&mut world, to, nonce);
+            claim.on_leave_ack(&mut world, to, nonce ^ 1);
+            claim.on_leave_ack(&mut world, to, nonce);
             assert!(index == 3 || world.effects.is_empty());
         }
         assert_eq!(world.effects.back() == Some(&Effect::Leave), last);
@@ -256,14 +256,11 @@ fn acknowledge(
         Effect::Ping { to, nonce, .. } => Some((to, nonce)),
         _ => None,
     });
-    pings
-        .inspect(|(to, nonce)| claim.on_farewell_ack(world, *to, *nonce))
-        .map(|(to, _)| to)
-        .collect()
+    pings.inspect(|(to, nonce)| claim.on_leave_ack(world, *to, *nonce)).map(|(to, _)| to).collect()
 }
 
 #[test]
-fn witnesses_that_leave_too_do_not_count() {
+fn acks_of_other_leavers_do_not_count() {
     let mut world = World::new(Config::lan(), 60);
     let mut claim = OwnClaim::new(&[1; 32]);
     claim.leave(&mut world, false);
@@ -277,8 +274,11 @@ fn witnesses_that_leave_too_do_not_count() {
         world.now = claim.next_timeout().unwrap();
         claim.on_timeout(&mut world);
         done = world.effects();
-        let told = acknowledge(&mut claim, &mut world, &done);
-        assert!(told.iter().all(|to| (1..5).any(|index| *to == id(15 * index))), "{told:?}");
+        let notified = acknowledge(&mut claim, &mut world, &done);
+        assert!(
+            notified.iter().all(|to| (1..5).any(|index| *to == id(15 * index))),
+            "{notified:?}"
+        );
         done.extend(world.effects.iter().cloned());
     }
     // After the second round of the first stage, and after the news has spread.
@@ -287,7 +287,7 @@ fn witnesses_that_leave_too_do_not_count() {
 }
 
 #[test]
-fn leavers_are_witnesses_where_all_leave() {
+fn acks_of_leavers_count_where_all_leave() {
     let mut world = World::new(Config::lan(), 4);
     world.leave(1..=4);
     let mut claim = OwnClaim::new(&[1; 32]);
@@ -299,11 +299,11 @@ fn leavers_are_witnesses_where_all_leave() {
 
 #[test]
 fn leaver_gives_up_after_its_timeout() {
-    for (is_waiting, first_stage) in [(false, 3_000), (true, 4_600)] {
+    for (is_draining, first_stage) in [(false, 3_000), (true, 4_600)] {
         let mut world = World::new(Config::lan(), 30);
         let mut claim = OwnClaim::new(&[1; 32]);
         let start = world.now;
-        claim.leave(&mut world, is_waiting);
+        claim.leave(&mut world, is_draining);
         while world.table.local().member.claim.phase == Phase::Leaving {
             world.now = claim.next_timeout().unwrap();
             claim.on_timeout(&mut world);
@@ -323,20 +323,23 @@ fn standing_is_answered_like_a_record() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let first = own(&world);
-    assert!(claim.on_standing(&mut world, dead(first), CALM));
+    assert!(claim.on_standing(&mut world, dead(first), HEALTHY));
     assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
     assert_eq!(world.reported(), [accused(true)]);
-    assert!(claim.on_standing(&mut world, dead(first), CALM), "the sender missed the refutation");
+    assert!(
+        claim.on_standing(&mut world, dead(first), HEALTHY),
+        "the sender missed the refutation"
+    );
     assert_eq!(world.effects(), []);
     let larger = Incarnation { number: 41, ..first };
-    assert!(claim.on_standing(&mut world, dead(larger), CALM));
+    assert!(claim.on_standing(&mut world, dead(larger), HEALTHY));
     assert_eq!(own(&world).number, 42);
     let other = Incarnation { epoch: Epoch::new(9).unwrap(), ..first };
-    assert!(claim.on_standing(&mut world, dead(other), CALM), "the sender returns its record");
+    assert!(claim.on_standing(&mut world, dead(other), HEALTHY), "the sender returns its record");
     assert_eq!(own(&world).number, 42);
     let left = Standing { incarnation: other, left: true, accused: None };
     world.wait(1_000);
-    assert!(claim.on_standing(&mut world, left, CALM));
+    assert!(claim.on_standing(&mut world, left, HEALTHY));
     assert_eq!(own(&world).epoch, Epoch::new(10).unwrap());
 }
 
@@ -345,14 +348,14 @@ fn metadata_waits_while_no_member_is_heard() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
-    let cut_off = Situation { is_cut_off: true, ..CALM };
+    let cut_off = LocalCondition { is_cut_off: true, ..HEALTHY };
     claim.set_meta(&mut world, b"one", cut_off);
     claim.set_meta(&mut world, b"two", cut_off);
     assert_eq!((own(&world), claim.has_next_meta()), (before, true));
-    claim.claim_meta(&mut world, CALM);
+    claim.claim_meta(&mut world, HEALTHY);
     assert_eq!((own(&world).number, claim.has_next_meta()), (before.number + 1, false));
     assert_eq!(world.table.local().member.meta(), b"two");
-    claim.set_meta(&mut world, b"two", CALM);
+    claim.set_meta(&mut world, b"two", HEALTHY);
     assert_eq!(own(&world).number, before.number + 1, "nothing changed");
 }
 

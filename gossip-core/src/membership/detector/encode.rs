@@ -13,15 +13,15 @@ use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
 impl DetectorDraft {
-    /// Writes the message. `second` is the set of records that an attached protocol replicates.
+    /// Writes the message. `replica` is the set of records that an attached protocol replicates.
     pub(crate) fn write<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
-        second: Option<View<'_>>,
+        replica: Option<View<'_>>,
         writer: &mut Writer<'_>,
     ) {
         let digest = cx.table.records.digest();
-        let keys = second.map_or(0, |view| view.digest());
+        let keys = replica.map_or(0, |view| view.digest());
         match *self {
             Self::Ping { nonce, target_tag, attach, ring } => {
                 // The receiver should know the sender before it answers.
@@ -29,14 +29,23 @@ impl DetectorDraft {
                 let ring = ring.unwrap_or(Ping::NO_RING);
                 writer.put(PING, &Ping { nonce, target_tag, digest, ring, keys });
             }
-            Self::Ack { nonce, acquainted, about, whole, ping_back, differs, appointment } => {
+            Self::Ack {
+                nonce,
+                acquainted,
+                standing_of,
+                with_record,
+                ping_back,
+                differs,
+                appointment,
+            } => {
                 let appointment = appointment.unwrap_or(Ack::NO_APPOINTMENT);
                 writer.put(ACK, &Ack { nonce, digest, acquainted, appointment, keys });
-                if let Some(slot) = about.and_then(|id| cx.table.get(&id)) {
+                if let Some(slot) = standing_of.and_then(|id| cx.table.get(&id)) {
                     // Before all else that may not fit.
                     writer.put(STANDING, &Standing::of(&slot.member));
                 }
-                for (view, differs) in [Some(cx.table as View<'_>), second].into_iter().zip(differs)
+                for (view, differs) in
+                    [Some(cx.table as View<'_>), replica].into_iter().zip(differs)
                 {
                     if let Some(view) = view.filter(|_| differs) {
                         writer.put(view.set().kind(ROOTS), &Roots::of(view));
@@ -45,7 +54,7 @@ impl DetectorDraft {
                 if let Some((nonce, target_tag)) = ping_back {
                     writer.put(PING, &Ping { nonce, target_tag, digest, ring: Ping::BACK, keys });
                 }
-                write_attached(cx, writer, about.filter(|_| whole));
+                write_attached(cx, writer, standing_of.filter(|_| with_record));
             }
             Self::PingRequest { target, nonce } => {
                 writer.put(PING_REQUEST, &PingRequest { nonce, target });
@@ -68,8 +77,8 @@ fn write_attached<A: Address>(
 ) {
     if let Some(slot) = id.and_then(|id| cx.table.get(&id)) {
         let is_own = slot.member.id == cx.table.local().member.id;
-        let is_news = is_own && slot.member.claim.phase != Phase::Up;
-        let round = if is_news { 0 } else { NOT_A_RUMOR };
+        let is_rumor = is_own && slot.member.claim.phase != Phase::Up;
+        let round = if is_rumor { 0 } else { NOT_A_RUMOR };
         let written = write_record_or_bare(writer, cx.table, slot, round, cx.now);
         cx.stats.traffic.replies_limited += u64::from(!written && writer.is_limited());
     }

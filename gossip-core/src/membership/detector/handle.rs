@@ -4,9 +4,9 @@ use core::time::Duration;
 
 use super::RINGS;
 use super::message::{Ack, Message as DetectorMessage, Ping, PingRequest};
-use super::relay::relayed;
+use super::relay::relay_nonce;
 use crate::membership::Membership;
-use crate::membership::claim::Situation;
+use crate::membership::claim::LocalCondition;
 use crate::membership::protocol::{Notice, Protocols};
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
@@ -26,7 +26,7 @@ impl<A: Address> Membership<A> {
             DetectorMessage::PingRequest(request) => self.on_ping_request(request, source),
             DetectorMessage::IndirectAck(ack) => {
                 if let Some(relay) = source.member {
-                    let nonce = relayed(&self.state.table, &relay, ack.nonce);
+                    let nonce = relay_nonce(&self.state.table, &relay, ack.nonce);
                     self.detector.on_indirect_ack(&mut self.state.cx(), relay, nonce);
                 }
             }
@@ -70,14 +70,14 @@ impl<A: Address> Membership<A> {
         let mut ack = DetectorDraft::Ack {
             nonce,
             acquainted: false,
-            about: None,
-            whole: false,
+            standing_of: None,
+            with_record: false,
             ping_back: None,
             differs: [false; 2],
             appointment: None,
         };
         if let Some(id) = source.member {
-            let appointment = self.appoint(ping.ring);
+            let appointment = self.appointment_millis(ping.ring);
             let slot = self.state.table.get(&id);
             let live = slot.is_some_and(|slot| slot.member.status().is_live());
             let here = slot.filter(|slot| slot.member.claim.address == *source.address);
@@ -92,8 +92,8 @@ impl<A: Address> Membership<A> {
                 nonce,
                 acquainted: true,
                 // A live sender that this node believes to be dead should hear of it, to refute.
-                about: (!live || here.is_none()).then_some(id),
-                whole: !live,
+                standing_of: (!live || here.is_none()).then_some(id),
+                with_record: !live,
                 ping_back,
                 // An unverified sender gets too few bytes for both.
                 differs: [differs, keys_differ && verified],
@@ -107,9 +107,9 @@ impl<A: Address> Membership<A> {
     }
 
     /// Returns how this node fares, by its own evidence.
-    pub(crate) fn situation(&self) -> Situation {
-        Situation {
-            is_troubled: self.detector.is_troubled(&self.state),
+    pub(crate) fn condition(&self) -> LocalCondition {
+        LocalCondition {
+            is_degraded: self.detector.is_degraded(&self.state),
             is_cut_off: self.detector.is_cut_off(&self.state),
         }
     }
@@ -117,7 +117,7 @@ impl<A: Address> Membership<A> {
     /// Returns the milliseconds until a watcher in this ring should come again. Where these are more than
     /// an ack can tell, a watcher that is on time comes a round later without being told, and another one
     /// comes soon, until it is on time.
-    fn appoint(&mut self, ring: u8) -> Option<u16> {
+    fn appointment_millis(&mut self, ring: u8) -> Option<u16> {
         let wait = self.detector.appointment(&self.state.cx(), ring)?;
         let interval = self.state.config.detector.probe_interval;
         let is_on_time = wait + interval / 8 >= interval * u32::from(RINGS);
@@ -140,7 +140,7 @@ impl<A: Address> Membership<A> {
         let cx = &mut self.state.cx();
         let probed = self.detector.on_ack(cx, ack.nonce, by_request, appointment);
         if let Some(id) = probed {
-            self.detector.ping_substitutes(&mut self.state.cx(), &id);
+            self.detector.ping_other_groups(&mut self.state.cx(), &id);
             protocols.notify(self, Notice::Probed { id });
         }
         let probed = probed.or_else(|| {
@@ -151,10 +151,10 @@ impl<A: Address> Membership<A> {
         let Some(id) = probed.or_else(pinged) else {
             if ack.nonce == table.source_cookie(source.address) {
                 self.state.transport.outbox.unverified.validate(table.address_hash(source.address));
-            } else if !self.claim.on_rival_ack(&mut self.state, ack.nonce)
+            } else if !self.claim.on_duplicate_ack(&mut self.state, ack.nonce)
                 && let Some(from) = source.member
             {
-                self.claim.on_farewell_ack(&mut self.state, from, ack.nonce);
+                self.claim.on_leave_ack(&mut self.state, from, ack.nonce);
             }
             return;
         };

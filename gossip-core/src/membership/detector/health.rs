@@ -32,7 +32,7 @@ impl LocalHealth {
         u32::from(self.score) + 1
     }
 
-    pub(crate) fn stretch(&self, time: Duration) -> Duration {
+    pub(crate) fn scale(&self, time: Duration) -> Duration {
         time * self.factor()
     }
 }

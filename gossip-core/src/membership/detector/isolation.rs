@@ -21,13 +21,13 @@ use crate::util::rtt::Rtt;
 use crate::{Address, DetectorEvent, Instant, NodeId};
 
 /// Number of members in a row that must be silent before a node doubts itself.
-const SILENT: usize = 3;
+const SILENT_THRESHOLD: usize = 3;
 
 /// Number of failed probes that wait while a node doubts itself.
-const MAX_WAITING: usize = 32;
+const MAX_DEFERRED_PROBES: usize = 32;
 
 /// Number of members that a searching node pings per round.
-const SEARCHED: usize = 8;
+const PINGS_PER_ROUND: usize = 8;
 
 /// Number of unanswered search rounds after which a node is isolated. A node whose recent contacts have crashed, or
 /// whose pings were lost, finds another member in these.
@@ -37,20 +37,20 @@ const CONFIRMING_ROUNDS: u8 = 3;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Isolation {
     /// The members that answered no probe since the last ack.
-    silent: SmallVec<[NodeId; SILENT]>,
-    doubt: Option<Doubt>,
-    reach: Reach,
+    silent: SmallVec<[NodeId; SILENT_THRESHOLD]>,
+    self_check: Option<SelfCheck>,
+    state: Connectivity,
     /// The connectivity epoch: the number of searches that ended.
-    connectivity: u32,
+    connectivity_epoch: u32,
     /// The place of the search in the list of live members.
-    place: usize,
+    cursor: usize,
     /// When this node last pinged a member back.
     pinged_back: Option<Instant>,
 }
 
 /// Whether members answer a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Reach {
+enum Connectivity {
     #[default]
     Connected,
     /// The node has begun `rounds` search rounds, and waits for an answer to the last one.
@@ -63,7 +63,7 @@ enum Reach {
 
 /// The time in which a node doubts itself.
 #[derive(Clone, Debug)]
-struct Doubt {
+struct SelfCheck {
     until: Instant,
     /// The failed probes, which count if a member answers.
     probes: Vec<Probe>,
@@ -71,32 +71,32 @@ struct Doubt {
 
 impl Isolation {
     pub(super) fn is_isolated(&self) -> bool {
-        self.reach == Reach::Isolated
+        self.state == Connectivity::Isolated
     }
 
     /// Returns whether this node is isolated, or about to confirm that.
     pub(super) fn is_searching(&self) -> bool {
-        self.reach != Reach::Connected
+        self.state != Connectivity::Connected
     }
 
     /// Returns the connectivity epoch. A probe that began in an earlier one may have failed because
     /// this node was cut off.
-    pub(super) fn connectivity(&self) -> u32 {
-        self.connectivity
+    pub(super) fn connectivity_epoch(&self) -> u32 {
+        self.connectivity_epoch
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        match self.reach {
-            Reach::Unconfirmed { until, .. } => Some(until),
-            _ => self.doubt.as_ref().map(|doubt| doubt.until),
+        match self.state {
+            Connectivity::Unconfirmed { until, .. } => Some(until),
+            _ => self.self_check.as_ref().map(|self_check| self_check.until),
         }
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
-        if let Some(doubt) = &mut self.doubt {
-            doubt.until = doubt.until + pause;
+        if let Some(self_check) = &mut self.self_check {
+            self_check.until = self_check.until + pause;
         }
-        if let Reach::Unconfirmed { until, .. } = &mut self.reach {
+        if let Connectivity::Unconfirmed { until, .. } = &mut self.state {
             *until = *until + pause;
         }
     }
@@ -104,7 +104,7 @@ impl Isolation {
     /// Notes the failed probe of `target`, one of `peers` live members.
     /// Returns whether the node begins to doubt itself.
     fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
-        if self.silent.contains(&target) || self.silent.len() == SILENT {
+        if self.silent.contains(&target) || self.silent.len() == SILENT_THRESHOLD {
             return false;
         }
         self.silent.push(target);
@@ -114,33 +114,37 @@ impl Isolation {
     /// Returns whether three of `peers` live members are silent, or both of two. The silence of a single peer is
     /// taken for its crash, or the survivor of two nodes could never take over.
     fn are_enough_silent(&self, peers: usize) -> bool {
-        peers > 1 && self.silent.len() >= peers.min(SILENT)
+        peers > 1 && self.silent.len() >= peers.min(SILENT_THRESHOLD)
     }
 }
 
 impl FailureDetector {
     /// Sets the failure of a full probe aside if this node searches or doubts itself. Returns
     /// whether it did.
-    pub(super) fn set_aside<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) -> bool {
+    pub(super) fn defer_failure<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        probe: &Probe,
+    ) -> bool {
         // A member that has never answered may not exist. Its silence counts only if too few others have answered,
         // as right after a join.
         let verified = || cx.table.live().filter(|slot| slot.is_verified());
-        if !cx.table.is_verified(&probe.target.id) && verified().nth(SILENT).is_some() {
+        if !cx.table.is_verified(&probe.target.id) && verified().nth(SILENT_THRESHOLD).is_some() {
             return false;
         }
         if self.isolation.is_searching() {
             cx.stats.detector.accusations_withheld += 1;
             return true;
         }
-        let is_current = probe.connectivity == self.isolation.connectivity;
+        let is_current = probe.connectivity_epoch == self.isolation.connectivity_epoch;
         let peers = cx.table.live().len();
         let is_enough = is_current && self.isolation.on_silence(probe.target.id, peers);
-        if is_enough || probe.doubt > 0 && self.isolation.doubt.is_none() {
-            self.doubt(cx);
+        if is_enough || probe.health_penalty > 0 && self.isolation.self_check.is_none() {
+            self.start_self_check(cx);
         }
-        match &mut self.isolation.doubt {
-            Some(doubt) if doubt.probes.len() < MAX_WAITING => {
-                doubt.probes.push(probe.clone());
+        match &mut self.isolation.self_check {
+            Some(self_check) if self_check.probes.len() < MAX_DEFERRED_PROBES => {
+                self_check.probes.push(probe.clone());
                 true
             }
             Some(_) => {
@@ -152,23 +156,26 @@ impl FailureDetector {
     }
 
     /// Pings the members that this node heard last, even silent ones: a small cluster has no others.
-    fn doubt<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    fn start_self_check<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let live =
             |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.member.status().is_live());
-        let contacts: SmallVec<[NodeId; 8]> = self.quorum.contacts().filter(live).collect();
-        for to in contacts {
+        let recent_peers: SmallVec<[NodeId; 8]> = self.quorum.recent_peers().filter(live).collect();
+        for to in recent_peers {
             cx.ping_once(to, None);
         }
-        let until = cx.now + self.health.stretch(ack_timeout(cx, Rtt::UNKNOWN));
-        let probes = self.isolation.doubt.take().map_or(Vec::new(), |doubt| doubt.probes);
-        self.isolation.doubt = Some(Doubt { until, probes });
+        let until = cx.now + self.health.scale(ack_timeout(cx, Rtt::UNKNOWN));
+        let probes =
+            self.isolation.self_check.take().map_or(Vec::new(), |self_check| self_check.probes);
+        self.isolation.self_check = Some(SelfCheck { until, probes });
     }
 
     /// Ends a doubt or a search round that no member has answered.
     pub(super) fn on_isolation_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        if let Some(doubt) = self.isolation.doubt.take_if(|doubt| doubt.until <= cx.now) {
-            self.on_unanswered_doubt(cx, doubt);
-        } else if let Reach::Unconfirmed { rounds, until } = self.isolation.reach
+        if let Some(self_check) =
+            self.isolation.self_check.take_if(|self_check| self_check.until <= cx.now)
+        {
+            self.on_self_check_failed(cx, self_check);
+        } else if let Connectivity::Unconfirmed { rounds, until } = self.isolation.state
             && until <= cx.now
         {
             self.confirm_isolation(cx, rounds);
@@ -176,17 +183,17 @@ impl FailureDetector {
     }
 
     /// Concludes that this node is slow, and begins the search if enough members are silent.
-    fn on_unanswered_doubt<A: Address>(&mut self, cx: &mut Context<'_, A>, doubt: Doubt) {
+    fn on_self_check_failed<A: Address>(&mut self, cx: &mut Context<'_, A>, self_check: SelfCheck) {
         if self.isolation.are_enough_silent(cx.table.live().len()) {
             self.confirm_isolation(cx, 0);
         }
-        for probe in doubt.probes {
-            self.health.worsen(probe.doubt);
+        for probe in self_check.probes {
+            self.health.worsen(probe.health_penalty);
             if self.isolation.is_searching() {
                 cx.stats.detector.accusations_withheld += 1;
-                self.keep_probing(cx, &probe.target.id, probe.connectivity);
+                self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
             } else {
-                self.on_proven_failure(cx, &probe);
+                self.on_confirmed_failure(cx, &probe);
             }
         }
     }
@@ -195,10 +202,10 @@ impl FailureDetector {
     fn confirm_isolation<A: Address>(&mut self, cx: &mut Context<'_, A>, rounds: u8) {
         if rounds < CONFIRMING_ROUNDS {
             let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
-            self.isolation.reach = Reach::Unconfirmed { rounds: rounds + 1, until };
-            self.search(cx);
+            self.isolation.state = Connectivity::Unconfirmed { rounds: rounds + 1, until };
+            self.ping_search_round(cx);
         } else {
-            self.isolation.reach = Reach::Isolated;
+            self.isolation.state = Connectivity::Isolated;
             cx.push(Effect::Report(DetectorEvent::Isolated));
         }
     }
@@ -210,12 +217,12 @@ impl FailureDetector {
             if self.isolation.is_isolated() {
                 cx.push(Effect::Report(DetectorEvent::Reconnected));
             }
-            self.isolation.reach = Reach::Connected;
-            self.isolation.connectivity = self.isolation.connectivity.wrapping_add(1);
+            self.isolation.state = Connectivity::Connected;
+            self.isolation.connectivity_epoch = self.isolation.connectivity_epoch.wrapping_add(1);
         }
-        if let Some(doubt) = self.isolation.doubt.take() {
-            for probe in doubt.probes {
-                self.on_proven_failure(cx, &probe);
+        if let Some(self_check) = self.isolation.self_check.take() {
+            for probe in self_check.probes {
+                self.on_confirmed_failure(cx, &probe);
             }
         }
     }
@@ -231,14 +238,14 @@ impl FailureDetector {
     }
 
     /// Pings the next members of the list while this node searches.
-    pub(super) fn search<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+    pub(super) fn ping_search_round<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if !self.isolation.is_searching() {
             return;
         }
         let slots = cx.table.live_slots();
-        for _ in 0..SEARCHED.min(slots.len()) {
-            self.isolation.place = (self.isolation.place + 1) % slots.len();
-            if let Some(slot) = cx.table.records.get(slots[self.isolation.place]) {
+        for _ in 0..PINGS_PER_ROUND.min(slots.len()) {
+            self.isolation.cursor = (self.isolation.cursor + 1) % slots.len();
+            if let Some(slot) = cx.table.records.get(slots[self.isolation.cursor]) {
                 cx.ping_once(slot.member.id, None);
             }
         }
@@ -251,14 +258,14 @@ mod tests {
     use crate::membership::testing::id;
 
     #[test]
-    fn three_silent_members_raise_doubt_once() {
+    fn three_silent_members_start_one_self_check() {
         let mut isolation = Isolation::default();
-        let told = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
-        assert_eq!(told, [false, false, false, false, true, false]);
+        let published = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
+        assert_eq!(published, [false, false, false, false, true, false]);
     }
 
     #[test]
-    fn all_peers_of_small_cluster_raise_doubt_unless_there_is_one() {
+    fn all_peers_of_small_cluster_start_self_check_unless_there_is_one() {
         for (peers, expected) in [(1, None), (2, Some(2)), (3, Some(3))] {
             let mut isolation = Isolation::default();
             let raised = (1..=peers).find(|&index| isolation.on_silence(id(index), peers as usize));

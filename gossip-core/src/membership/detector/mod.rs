@@ -4,7 +4,8 @@
 //! does not answer is suspected. All members hear of it, and the suspect is dead unless it refutes
 //! in time.
 
-mod belief;
+mod corroborate;
+mod degradation;
 pub(crate) mod encode;
 pub(crate) mod handle;
 mod health;
@@ -21,11 +22,11 @@ mod suspicion;
 mod target;
 mod timeout;
 pub(crate) mod timing;
-mod trouble;
 mod verdict;
 
 use core::time::Duration;
 
+use degradation::Degradation;
 use health::LocalHealth;
 use isolation::Isolation;
 use probe::Probe;
@@ -38,7 +39,6 @@ use schedule::Schedule;
 pub(crate) use suspicion::ACCUSERS_NEEDED;
 use suspicion::Suspicion;
 use target::ProbeTarget;
-use trouble::Trouble;
 use verdict::Verdicts;
 
 use super::context::{Context, State};
@@ -68,7 +68,7 @@ pub(crate) struct FailureDetector {
     quorum: Quorum,
     isolation: Isolation,
     health: LocalHealth,
-    trouble: Trouble,
+    degradation: Degradation,
 }
 
 impl FailureDetector {
@@ -85,7 +85,7 @@ impl FailureDetector {
             quorum: Quorum::default(),
             isolation: Isolation::default(),
             health: LocalHealth::new(config.detector.max_local_health),
-            trouble: Trouble::default(),
+            degradation: Degradation::default(),
         }
     }
 
@@ -111,20 +111,21 @@ impl FailureDetector {
         cx: &Context<'_, A>,
         due: ProbeTarget,
     ) -> Option<ProbeTarget> {
-        let is_random = self.isolation.is_searching() || self.schedule.skips(&mut self.rng, due);
+        let is_random =
+            self.isolation.is_searching() || self.schedule.should_skip(&mut self.rng, due);
         let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
         target.map(ProbeTarget::unwatched)
     }
 
     /// Resumes the probes after a `pause` in which this node could not send.
     pub(crate) fn resume<A: Address>(&mut self, cx: &Context<'_, A>, pause: Duration) {
-        self.trouble.note(cx.now);
+        self.degradation.note(cx.now);
         if cx.rules.waits_for_outbox {
-            self.extend(pause);
+            self.extend_deadlines(pause);
         }
     }
 
-    fn extend(&mut self, pause: Duration) {
+    fn extend_deadlines(&mut self, pause: Duration) {
         self.probes.postpone(pause, |probe| probe.postpone(pause));
         self.relays.postpone(pause, |_| ());
         self.suspicions.postpone(pause, |suspicion| suspicion.postpone(pause));
@@ -179,23 +180,24 @@ impl FailureDetector {
 
     /// Lowers the local health: this node was accused. Accusations count once per interval.
     pub(crate) fn on_accused(&mut self, cx: &Context<'_, impl Address>) {
-        if self.trouble.counts_accusation(cx.now, cx.config.detector.probe_interval) {
+        if self.degradation.counts_accusation(cx.now, cx.config.detector.probe_interval) {
             self.health.worsen(1);
         }
     }
 
     /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence.
-    pub(crate) fn is_troubled<A>(&self, state: &State<A>) -> bool {
-        let unvisited = self.schedule.silence(state.now) > state.config.detector.probe_interval * 8;
-        unvisited || self.isolation.is_searching() || self.trouble.is_recent(state.now)
+    pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
+        let is_unpinged =
+            self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;
+        is_unpinged || self.isolation.is_searching() || self.degradation.is_recent(state.now)
     }
 
     /// Returns whether this node hears from no member.
     pub(crate) fn is_cut_off<A: Address>(&self, state: &State<A>) -> bool {
         let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
-        let patience = state.config.detector.probe_interval * SILENT_INTERVALS;
+        let max_silence = state.config.detector.probe_interval * SILENT_INTERVALS;
         self.isolation.is_searching()
-            || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > patience)
+            || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > max_silence)
     }
 
     /// Notes the visit of a watcher in this ring. Returns the time until it should come again.
@@ -225,7 +227,7 @@ impl FailureDetector {
 
     /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all protocols,
     /// so each protocol compares as often as in a cluster of its own, and also where no ring joins its members.
-    fn ping_substitutes<A: Address>(&mut self, cx: &mut Context<'_, A>, probed: &NodeId) {
+    fn ping_other_groups<A: Address>(&mut self, cx: &mut Context<'_, A>, probed: &NodeId) {
         let mut pinged = *probed;
         for group in Group::OPTIONAL {
             if cx.table.is_outside(probed, group)
@@ -239,15 +241,15 @@ impl FailureDetector {
     }
 
     pub(crate) fn next_timeout<A: Address>(&self, state: &State<A>) -> Option<Instant> {
-        let doubt = self.isolation.next_timeout();
+        let self_check = self.isolation.next_timeout();
         let probing =
-            time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), doubt]);
-        let suspicions = self.suspicions.next().filter(|_| !judges_later(state));
+            time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), self_check]);
+        let suspicions = self.suspicions.next().filter(|_| !defers_verdicts(state));
         time::earliest([probing.filter(|_| !state.is_blocked), self.relays.next(), suspicions])
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
-        let judges_later = judges_later(state);
+        let defers_verdicts = defers_verdicts(state);
         let cx = &mut state.cx();
         while !cx.is_blocked
             && let Some((nonce, probe)) = self.probes.pop(cx.now)
@@ -257,25 +259,25 @@ impl FailureDetector {
         while let Some((nonce, relay)) = self.relays.pop(cx.now) {
             self.on_relay_timeout(cx, nonce, relay);
         }
-        while !judges_later && let Some((id, suspicion)) = self.suspicions.pop(cx.now) {
+        while !defers_verdicts && let Some((id, suspicion)) = self.suspicions.pop(cx.now) {
             self.on_suspicion_timeout(cx, id, suspicion);
         }
         if !cx.is_blocked {
             self.on_isolation_timeout(cx);
         }
-        let interval = self.health.stretch(cx.config.detector.probe_interval);
+        let interval = self.health.scale(cx.config.detector.probe_interval);
         while !cx.is_blocked
             && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
         {
-            self.search(cx);
+            self.ping_search_round(cx);
             let target = self.random_target(cx, target).unwrap_or(target);
             self.probe(cx, target);
         }
     }
 
     pub(crate) fn postpone<A: Address>(&mut self, state: &State<A>, pause: Duration) {
-        self.trouble.note(state.now);
-        self.extend(pause);
+        self.degradation.note(state.now);
+        self.extend_deadlines(pause);
     }
 }
 
@@ -283,6 +285,6 @@ impl FailureDetector {
 mod tests;
 
 /// Returns whether suspicions wait while this node cannot send, since their last probe cannot leave.
-fn judges_later<A>(state: &State<A>) -> bool {
+fn defers_verdicts<A>(state: &State<A>) -> bool {
     state.is_blocked && state.rules.waits_for_outbox
 }

@@ -6,9 +6,9 @@ use smallvec::SmallVec;
 
 use super::FailureDetector;
 use super::quorum::is_reachable;
-use super::relay::relayed;
+use super::relay::relay_nonce;
 use super::target::ProbeTarget;
-use super::timing::{Timing, answer_time};
+use super::timing::{Timing, expected_ack_time};
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::round_trips;
@@ -22,7 +22,7 @@ use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, S
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
 /// round trip, however late it comes.
-pub(super) const LATER: u32 = 1;
+pub(super) const RETRY_BIT: u32 = 1;
 
 /// A probe in progress. The nonce of its first ping identifies it.
 #[derive(Clone, Debug)]
@@ -32,13 +32,13 @@ pub(crate) struct Probe {
     pub(super) incarnation: Incarnation,
     begun: Instant,
     /// The connectivity epoch in which the probe began.
-    pub(super) connectivity: u32,
+    pub(super) connectivity_epoch: u32,
     timing: Timing,
     /// When the probe has failed.
     end: Instant,
     /// Whether this is a full probe, and not just another ping to a suspect.
     pub(super) is_full_probe: bool,
-    remaining: Effort,
+    remaining: Steps,
     pings: u8,
     /// Number of relays asked.
     pub(super) relays: u8,
@@ -47,16 +47,16 @@ pub(crate) struct Probe {
     /// Number of relays that had time for a nack.
     pub(super) nacks_expected: u8,
     /// The points of local health that its failure costs, unless a member answers this node.
-    pub(super) doubt: u8,
+    pub(super) health_penalty: u8,
     /// Whether a relay in the zone of the target has sent a nack, if one was asked.
     zone_answered: Option<bool>,
     /// The last relay that reported an answer of the target.
-    voucher: Option<ShortId>,
+    last_acking_relay: Option<ShortId>,
 }
 
 /// The steps of a probe that are still to be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Effort {
+struct Steps {
     /// Direct pings.
     pings: u8,
     /// Rounds of indirect pings.
@@ -93,9 +93,9 @@ impl FailureDetector {
         let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
         let timing = self.timing(cx, target);
         // Nobody expects a suspect to answer the first ping.
-        let timing = if is_suspect { timing } else { timing.patient(cx, target.rtt) };
+        let timing = if is_suspect { timing } else { timing.extend_for_rtt(cx, target.rtt) };
         cx.stats.detector.probes += 1;
-        self.begin(cx, target, timing, cx.rules.rounds)
+        self.start_probe(cx, target, timing, cx.rules.rounds)
     }
 
     /// Begins one more ping to a suspect, which fails after `length`. Returns its nonce.
@@ -105,7 +105,7 @@ impl FailureDetector {
         target: ProbeTarget,
         length: Duration,
     ) -> Option<u32> {
-        self.begin(cx, target, Timing::one_ping(length), 0)
+        self.start_probe(cx, target, Timing::one_ping(length), 0)
     }
 
     /// Returns the course of a full probe of a suspect.
@@ -113,7 +113,7 @@ impl FailureDetector {
         Timing::of(cx, target.rtt, self.health.factor())
     }
 
-    fn begin<A: Address>(
+    fn start_probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
@@ -127,18 +127,18 @@ impl FailureDetector {
             target,
             incarnation: member.incarnation(),
             begun: cx.now,
-            connectivity: self.isolation.connectivity(),
+            connectivity_epoch: self.isolation.connectivity_epoch(),
             timing,
             end: cx.now + timing.length,
             is_full_probe: rounds > 0,
-            remaining: Effort { pings: timing.pings, rounds },
+            remaining: Steps { pings: timing.pings, rounds },
             pings: 0,
             relays: 0,
             nacks: 0,
             nacks_expected: 0,
-            doubt: 0,
+            health_penalty: 0,
             zone_answered: None,
-            voucher: None,
+            last_acking_relay: None,
         };
         if cx.is_blocked {
             // The probe begins once the node can send again.
@@ -151,9 +151,10 @@ impl FailureDetector {
 
     fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
         let ProbeTarget { id: to, ring, .. } = probe.target;
-        let attach = (is_suspect && cx.rules.tells_suspects).then_some(to);
+        let attach = (is_suspect && cx.rules.notifies_suspects).then_some(to);
         let Timing { first_gap, gap, .. } = probe.timing;
-        let (sent, gap) = if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ LATER, gap) };
+        let (sent, gap) =
+            if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ RETRY_BIT, gap) };
         cx.push(Effect::Ping { to, nonce: sent, attach, ring });
         probe.remaining.pings -= 1;
         probe.pings += 1;
@@ -168,13 +169,13 @@ impl FailureDetector {
     ) {
         match probe.remaining {
             // A probe takes all its steps, however late they are.
-            Effort { pings: 1.., .. } => {
+            Steps { pings: 1.., .. } => {
                 let slot = cx.table.get(&probe.target.id);
                 let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
                 self.ping(cx, nonce, probe, is_suspect);
             }
-            Effort { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
-            _ if probe.end <= cx.now => self.fail(cx, &mut probe),
+            Steps { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
+            _ if probe.end <= cx.now => self.fail_probe(cx, &mut probe),
             _ => self.probes.set(nonce, probe.end, probe),
         }
     }
@@ -187,12 +188,12 @@ impl FailureDetector {
         // The last round is left to all members: the way to the whole zone may be broken.
         if probe.remaining.rounds > 1
             && self.add_relay_in_zone(cx, target, &mut relays)
-            && left >= cx.rules.nack_after + zone_time(cx, probe.target)
+            && left >= cx.rules.nack_after + zone_ack_time(cx, probe.target)
         {
             probe.zone_answered.get_or_insert(false);
         }
         for &relay in &relays {
-            let nonce = relayed(cx.table, &relay, nonce);
+            let nonce = relay_nonce(cx.table, &relay, nonce);
             cx.send(relay, DetectorDraft::PingRequest { target, nonce });
         }
         if probe.remaining.rounds == cx.rules.rounds {
@@ -200,7 +201,7 @@ impl FailureDetector {
         }
         probe.relays += relays.len() as u8;
         // A nack would come too late in the last of several rounds, or from far away.
-        let is_in_time = left >= cx.rules.nack_after + answer_time(cx, Rtt::UNKNOWN);
+        let is_in_time = left >= cx.rules.nack_after + expected_ack_time(cx, Rtt::UNKNOWN);
         if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
@@ -218,7 +219,7 @@ impl FailureDetector {
         count: usize,
     ) -> SmallVec<[NodeId; 8]> {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.member.status() == Status::Up;
-        if cx.rules.isolates {
+        if cx.rules.detects_isolation {
             let mut known: SmallVec<[NodeId; 32]> = cx
                 .table
                 .live()
@@ -262,9 +263,9 @@ impl FailureDetector {
         by_request: bool,
         appointment: Option<Duration>,
     ) -> Option<NodeId> {
-        let is_later =
-            self.probes.get(&nonce).is_none() && self.probes.get(&(nonce ^ LATER)).is_some();
-        let nonce = if is_later { nonce ^ LATER } else { nonce };
+        let is_retry =
+            self.probes.get(&nonce).is_none() && self.probes.get(&(nonce ^ RETRY_BIT)).is_some();
+        let nonce = if is_retry { nonce ^ RETRY_BIT } else { nonce };
         let is_late = |probe: &Probe| probe.end < cx.now;
         if !cx.rules.accepts_late_acks && self.probes.get(&nonce).is_some_and(is_late) {
             return None;
@@ -280,7 +281,7 @@ impl FailureDetector {
         self.health.improve(1);
         cx.stats.detector.probes_rescued_by_request += u64::from(by_request);
         let id = probe.target.id;
-        let is_first = !is_later && !by_request;
+        let is_first = !is_retry && !by_request;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
         if let Some(rtt) = rtt {
             cx.paths.on_answer(rtt);
@@ -302,18 +303,18 @@ impl FailureDetector {
     ) {
         let Some(probe) = self.probes.get_mut(&nonce) else { return };
         let relay = cx.table.short(&relay);
-        let is_second = probe.voucher.replace(relay).is_some_and(|other| other != relay);
+        let is_second = probe.last_acking_relay.replace(relay).is_some_and(|other| other != relay);
         let slot = cx.table.get(&probe.target.id);
         let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
-        let are_many = cx.rules.isolates && probe.relays > 2;
+        let are_many = cx.rules.detects_isolation && probe.relays > 2;
         if is_second || !is_suspect || !are_many {
-            self.on_ack(cx, nonce ^ LATER, false, None);
+            self.on_ack(cx, nonce ^ RETRY_BIT, false, None);
         }
     }
 
     /// Handles the report of a relay that the target has not answered. The nonce is the one that the relay got.
     pub(crate) fn on_nack<A: Address>(&mut self, table: &Table<A>, relay: NodeId, nonce: u32) {
-        if let Some(probe) = self.probes.get_mut(&relayed(table, &relay, nonce)) {
+        if let Some(probe) = self.probes.get_mut(&relay_nonce(table, &relay, nonce)) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.relays);
             let zone = table.zone(&probe.target.id);
             if zone != Zone::NONE && zone == table.zone(&relay) {
@@ -322,7 +323,7 @@ impl FailureDetector {
         }
     }
 
-    fn fail<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &mut Probe) {
+    fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &mut Probe) {
         let slot = cx.table.get(&probe.target.id);
         let live = slot.filter(|slot| slot.member.status().is_live());
         let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
@@ -339,10 +340,10 @@ impl FailureDetector {
                 cx.paths.on_unverified(false);
             }
             if missing > 0 {
-                self.trouble.note(cx.now);
+                self.degradation.note(cx.now);
             }
-            if cx.rules.isolates {
-                probe.doubt = missing;
+            if cx.rules.detects_isolation {
+                probe.health_penalty = missing;
             } else {
                 self.health.worsen(missing);
             }
@@ -350,14 +351,14 @@ impl FailureDetector {
         if is_same && probe.is_full_probe {
             self.on_failure(cx, probe);
         } else if is_same {
-            self.keep_probing(cx, &probe.target.id, probe.connectivity);
+            self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
         }
     }
 }
 
 /// Returns the time in which a member in the zone of a target usually answers.
-fn zone_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
+fn zone_ack_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
     let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
-    let told = round_trips::between(cx.table, zones);
-    told.map_or(answer_time(cx, target.rtt), |rtt| rtt * 5 / 4)
+    let published = round_trips::between(cx.table, zones);
+    published.map_or(expected_ack_time(cx, target.rtt), |rtt| rtt * 5 / 4)
 }

@@ -8,18 +8,18 @@ use crate::{Instant, NodeId};
 
 /// Number of other members that a node must have heard from since a suspicion began, before it may
 /// declare the suspect dead.
-pub(super) const WITNESSES: usize = 3;
+pub(super) const QUORUM_SIZE: usize = 3;
 
 /// Number of probe intervals for which a member that answered counts as reachable: two rounds of the
 /// rings.
-const REACHABLE: u32 = 16;
+const REACHABLE_INTERVALS: u32 = 16;
 
 /// Recent contacts of this node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
     /// The members heard from last, latest first. One more than needed, since one may be the
     /// suspect.
-    heard: SmallVec<[(NodeId, Instant); WITNESSES + 1]>,
+    heard: SmallVec<[(NodeId, Instant); QUORUM_SIZE + 1]>,
 }
 
 impl Quorum {
@@ -28,7 +28,7 @@ impl Quorum {
         match self.heard.iter().position(|(other, _)| *other == id) {
             Some(index) => self.heard[..=index].rotate_right(1),
             None => {
-                self.heard.truncate(WITNESSES);
+                self.heard.truncate(QUORUM_SIZE);
                 self.heard.insert(0, (id, now));
             }
         }
@@ -36,7 +36,7 @@ impl Quorum {
     }
 
     /// Returns the members heard from last, latest first.
-    pub(super) fn contacts(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn recent_peers(&self) -> impl Iterator<Item = NodeId> {
         self.heard.iter().map(|(id, _)| *id)
     }
 
@@ -62,7 +62,7 @@ impl Quorum {
         reachable: usize,
         peers: usize,
     ) -> bool {
-        let needed = if peers > 1 { reachable.clamp(1, WITNESSES) } else { 0 };
+        let needed = if peers > 1 { reachable.clamp(1, QUORUM_SIZE) } else { 0 };
         let heard = |&&(id, at): &&(NodeId, Instant)| id != suspect && at >= since;
         self.heard.iter().filter(heard).count() >= needed
     }
@@ -70,8 +70,8 @@ impl Quorum {
 
 /// Returns whether a member has answered this node lately.
 pub(super) fn is_reachable<A>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
-    let lately = cx.config.detector.probe_interval * REACHABLE;
-    slot.answered(cx.now).is_some_and(|ago| ago < lately)
+    let lately = cx.config.detector.probe_interval * REACHABLE_INTERVALS;
+    slot.since_last_ack(cx.now).is_some_and(|ago| ago < lately)
 }
 
 #[cfg(test)]
@@ -86,10 +86,10 @@ mod tests {
     }
 
     #[test]
-    fn quorum_needs_three_recent_contacts() {
+    fn quorum_needs_three_recent_peers() {
         let mut quorum = Quorum::default();
-        for (index, second) in [(1, 1), (2, 2), (9, 3), (9, 4), (3, 5)] {
-            quorum.on_heard(at(second), id(index));
+        for (index, replica) in [(1, 1), (2, 2), (9, 3), (9, 4), (3, 5)] {
+            quorum.on_heard(at(replica), id(index));
         }
         assert!(quorum.is_met(at(1), id(9), 3, 50));
         assert!(!quorum.is_met(at(2), id(9), 3, 50));

@@ -10,12 +10,12 @@ use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
 /// Salt of the cookies that hide the nonces of probes from relays.
-const RELAY: u8 = 3;
+const RELAY_SALT: u8 = 3;
 
 /// Turns the nonce of a probe into the one that a relay gets, and back. Only this relay can report with it, and it
 /// does not learn the nonce of the direct pings.
-pub(super) fn relayed<A: Address>(table: &Table<A>, relay: &NodeId, nonce: u32) -> u32 {
-    nonce ^ table.cookie(relay, RELAY)
+pub(super) fn relay_nonce<A: Address>(table: &Table<A>, relay: &NodeId, nonce: u32) -> u32 {
+    nonce ^ table.cookie(relay, RELAY_SALT)
 }
 
 /// A ping that this node sent on behalf of another member.

@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use super::FailureDetector;
-use super::suspicion::{Suspicion, raise};
-use super::timeout::time_for;
+use super::suspicion::{Suspicion, announce_suspicion};
+use super::timeout::suspicion_timeout_for;
 use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::{Address, FailedProbe, Incarnation, NodeId};
@@ -36,21 +36,21 @@ impl FailureDetector {
         id: NodeId,
         incarnation: Incarnation,
     ) {
-        let connectivity = self.isolation.connectivity();
+        let connectivity_epoch = self.isolation.connectivity_epoch();
         let known = self.suspicions.remove(&id);
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {
             let target = self.schedule.target(id);
-            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity);
-            suspicion.expires_at = cx.now + time_for(cx, &id, 1);
+            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
+            suspicion.expires_at = cx.now + suspicion_timeout_for(cx, &id, 1);
             suspicion
         });
         let was_private = suspicion.private_until.take().is_some();
         let is_first = suspicion.evidence.replace(FailedProbe::misdirected(cx.now)).is_none();
         self.reschedule(cx, suspicion);
         if is_first || was_private {
-            raise(cx, id, incarnation);
+            announce_suspicion(cx, id, incarnation);
         }
-        self.keep_probing(cx, &id, connectivity);
+        self.keep_probing(cx, &id, connectivity_epoch);
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct Rings {
     /// The start of the calendar. Slot `r` is `r` intervals later, and recurs each round.
     origin: Instant,
     /// When a watcher last came in each ring.
-    last_visit: [Instant; RINGS as usize],
+    last_pinged: [Instant; RINGS as usize],
 }
 
 /// A member that has yet to answer.
@@ -81,7 +81,7 @@ impl Rings {
             candidates: [None; RINGS as usize],
             idle_until: now + config.detector.probe_interval,
             origin: now + rng.within(config.detector.probe_interval),
-            last_visit: [now; RINGS as usize],
+            last_pinged: [now; RINGS as usize],
         }
     }
 
@@ -107,9 +107,9 @@ impl Rings {
         *deadline = cx.now + round;
         let WatchedMember { id, rtt, .. } = self.watched[usize::from(ring)];
         let id = id?;
-        let silent = cx.now.saturating_duration_since(self.last_visit[usize::from(ring)]);
+        let silent = cx.now.saturating_duration_since(self.last_pinged[usize::from(ring)]);
         if silent > round * SILENT_ROUNDS {
-            self.last_visit[usize::from(ring)] = cx.now;
+            self.last_pinged[usize::from(ring)] = cx.now;
             let watcher = watcher(cx, ring, cx.table.local().short);
             if let Some((watcher, _)) = watcher.verified.or(watcher.any) {
                 cx.stats.detector.watchers_called += 1;
@@ -121,7 +121,7 @@ impl Rings {
 
     /// Draws whether the visit in a ring gives way to a random probe: one in four of those in even rings, and never two
     /// of one watcher in a row. So a member waits two intervals for a ping at most, and has to call no watcher.
-    pub(super) fn skips(&mut self, rng: &mut Rng, ring: u8) -> bool {
+    pub(super) fn should_skip(&mut self, rng: &mut Rng, ring: u8) -> bool {
         let was_skipped = &mut self.watched[usize::from(ring)].was_skipped;
         *was_skipped = ring.is_multiple_of(2) && !*was_skipped && rng.below(3) == 0;
         *was_skipped
@@ -129,7 +129,7 @@ impl Rings {
 
     /// Considers a healthy member, and watches it in each ring in which it is the nearest. A member
     /// that has never answered does not displace one that has.
-    pub(super) fn consider<A: Address>(
+    pub(super) fn consider_watching<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         rng: &mut Rng,
@@ -152,10 +152,10 @@ impl Rings {
                 .is_none_or(|watched| slot.is_verified() || !cx.table.is_verified(&watched))
             {
                 *watched = WatchedMember::new(id, distance);
-                self.deadlines[index] = soon(cx, rng);
+                self.deadlines[index] = first_probe_time(cx, rng);
                 candidate.take_if(|candidate| candidate.distance >= distance);
             } else if candidate.is_none_or(|candidate| distance < candidate.distance) {
-                *candidate = Some(Candidate { id, distance, deadline: soon(cx, rng) });
+                *candidate = Some(Candidate { id, distance, deadline: first_probe_time(cx, rng) });
             }
         }
     }
@@ -173,14 +173,17 @@ impl Rings {
             let Nearest { verified, any } = nearest(cx, |short| distance(ring, own, short));
             if was_watched {
                 (*watched, self.deadlines[index]) = (WatchedMember::NONE, NEVER);
-                if let Some((next, far)) = verified.or(any) {
-                    *watched = WatchedMember::new(next, far);
-                    self.deadlines[index] = soon(cx, rng);
+                if let Some((next, dist)) = verified.or(any) {
+                    *watched = WatchedMember::new(next, dist);
+                    self.deadlines[index] = first_probe_time(cx, rng);
                 }
             }
-            let nearer = any.filter(|(_, far)| *far < watched.distance);
-            self.candidates[index] =
-                nearer.map(|(id, distance)| Candidate { id, distance, deadline: soon(cx, rng) });
+            let nearer = any.filter(|(_, dist)| *dist < watched.distance);
+            self.candidates[index] = nearer.map(|(id, distance)| Candidate {
+                id,
+                distance,
+                deadline: first_probe_time(cx, rng),
+            });
         }
     }
 
@@ -224,7 +227,7 @@ impl Rings {
 
     /// Notes the visit of a watcher. Returns the time until its next slot.
     pub(super) fn appointment(&mut self, now: Instant, interval: Duration, ring: u8) -> Duration {
-        self.last_visit[usize::from(ring)] = now;
+        self.last_pinged[usize::from(ring)] = now;
         let round = (interval * u32::from(RINGS)).as_micros() as u64;
         let first = self.origin + interval * u32::from(ring);
         let since = (now.as_micros() + round - first.as_micros() % round) % round;
@@ -234,16 +237,16 @@ impl Rings {
     }
 
     /// Returns the time since a watcher last came.
-    pub(super) fn silence(&self, now: Instant) -> Duration {
-        let last = self.last_visit.iter().max().copied().unwrap_or(now);
+    pub(super) fn time_since_pinged(&self, now: Instant) -> Duration {
+        let last = self.last_pinged.iter().max().copied().unwrap_or(now);
         now.saturating_duration_since(last)
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
         let candidates = self.candidates.iter_mut().flatten();
         let candidates = candidates.map(|candidate| &mut candidate.deadline);
-        let visits = self.last_visit.iter_mut().chain([&mut self.idle_until]);
-        for at in self.deadlines.iter_mut().chain(visits).chain(candidates) {
+        let pinged = self.last_pinged.iter_mut().chain([&mut self.idle_until]);
+        for at in self.deadlines.iter_mut().chain(pinged).chain(candidates) {
             *at = *at + pause;
         }
     }
@@ -257,16 +260,16 @@ impl WatchedMember {
 
 /// Returns the time of the first probe of a new target. It is random within an interval: when many
 /// members come at once, most do not stay the nearest.
-fn soon<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
+fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
     cx.now + rng.within(cx.config.detector.probe_interval)
 }
 
 /// Tells the other watchers of a suspect about it.
-pub(super) fn tell_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
+pub(super) fn notify_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
     let (own, short) = (cx.table.local().short, cx.table.short(&suspect));
     for ring in 0..RINGS {
-        if let Some((to, far)) = watcher(cx, ring, short).any
-            && far < distance(ring, own, short)
+        if let Some((to, dist)) = watcher(cx, ring, short).any
+            && dist < distance(ring, own, short)
         {
             cx.ping_once(to, Some(suspect));
         }
@@ -294,7 +297,7 @@ fn nearest<A: Address>(cx: &Context<'_, A>, distance: impl Fn(ShortId) -> u64) -
     for slot in healthy.filter(|slot| slot.short != own) {
         let entry = (slot.member.id, distance(slot.short));
         let is_nearer = |known: Option<(NodeId, u64)>| {
-            known.is_none_or(|(id, far)| (entry.1, entry.0) < (far, id))
+            known.is_none_or(|(id, dist)| (entry.1, entry.0) < (dist, id))
         };
         if is_nearer(nearest.any) {
             nearest.any = Some(entry);
@@ -348,14 +351,14 @@ mod tests {
             let mut rings = Rings { watched: [WatchedMember::NONE; 8], ..rings_of(&rings) };
             for index in order {
                 let cx = world.cx();
-                rings.consider(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
+                rings.consider_watching(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
             }
             let seen = targets(&rings);
             assert_eq!(expected.get_or_insert(seen.clone()), &seen);
         }
         for index in 1..=50 {
             let cx = world.cx();
-            rings.consider(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
+            rings.consider_watching(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
         }
         let before = targets(&rings);
         let lost = before[0].unwrap();
@@ -365,7 +368,7 @@ mod tests {
         assert_eq!(rings.target(lost).ring, None);
         world.learn(index, 1);
         let cx = world.cx();
-        rings.consider(&cx, &mut rng, cx.table.get(&lost).unwrap());
+        rings.consider_watching(&cx, &mut rng, cx.table.get(&lost).unwrap());
         assert_eq!(targets(&rings), before);
     }
 
@@ -376,7 +379,7 @@ mod tests {
             candidates: rings.candidates,
             idle_until: rings.idle_until,
             origin: rings.origin,
-            last_visit: rings.last_visit,
+            last_pinged: rings.last_pinged,
         }
     }
 
@@ -400,7 +403,7 @@ mod tests {
         let mut world = World::new(Config::lan(), 1);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
-        rings.consider(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
+        rings.consider_watching(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
         world.now = world.now + SECOND;
         for ring in 0..RINGS {
             let target = rings.take(&mut world.cx()).unwrap();
@@ -414,17 +417,17 @@ mod tests {
     }
 
     #[test]
-    fn missing_watchers_are_called() {
+    fn missing_watchers_are_pinged() {
         let mut world = World::new(Config::lan(), 30);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
         for slot in cx.table.live() {
-            rings.consider(&cx, &mut rng, slot);
+            rings.consider_watching(&cx, &mut rng, slot);
         }
         let own = world.table.local().short;
         let before = |ring| {
-            let far = |slot: &&Slot<u32>| distance(ring, slot.short, own);
-            world.table.live().min_by_key(far).unwrap().member.id
+            let dist = |slot: &&Slot<u32>| distance(ring, slot.short, own);
+            world.table.live().min_by_key(dist).unwrap().member.id
         };
         let called = |to| {
             let nonce = world.table.cookie(&to, 0);
@@ -449,7 +452,7 @@ mod tests {
         let mut world = World::new(Config::lan(), 1);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
-        rings.consider(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
+        rings.consider_watching(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
         let target = ProbeTarget { id: id(1), ring: Some(3), rtt: Rtt::UNKNOWN };
         let mut answer = |by_request| rings.on_ack(&cx, target, None, None, by_request);
         assert_eq!(

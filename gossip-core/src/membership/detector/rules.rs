@@ -18,7 +18,7 @@ pub(crate) struct Rules {
     /// Whether an ack counts that comes after the end of its probe, but before the verdict.
     pub(super) accepts_late_acks: bool,
     /// Whether a ping tells a suspect about the suspicion.
-    pub(super) tells_suspects: bool,
+    pub(super) notifies_suspects: bool,
     /// Time after which a relay reports that the target has not answered.
     pub(super) nack_after: Duration,
     /// Whether only an accuser, a node whose own probe failed, may declare a suspect dead. If not,
@@ -29,13 +29,13 @@ pub(crate) struct Rules {
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
     pub(super) announces_late: bool,
     /// Whether a node that reaches no member withholds its accusations.
-    pub(super) isolates: bool,
+    pub(super) detects_isolation: bool,
     /// Whether suspicions wait while this node cannot send.
     pub(super) waits_for_outbox: bool,
     /// Whether a node answers an accusation that it has refuted already.
     pub(crate) repeats_refutations: bool,
     /// Whether a node that keeps dying waits before it returns.
-    pub(crate) delays_returns: bool,
+    pub(crate) damps_flapping: bool,
 }
 
 impl Rules {
@@ -55,15 +55,15 @@ impl Rules {
             rounds: 1,
             adapts_to_rtt: false,
             accepts_late_acks: false,
-            tells_suspects: config.buddy_system,
+            notifies_suspects: config.buddy_system,
             nack_after: config.probe_timeout * 4 / 5,
             needs_evidence: false,
             recheck_after: Duration::from_micros(1),
             announces_late: false,
-            isolates: false,
+            detects_isolation: false,
             waits_for_outbox: false,
             repeats_refutations: false,
-            delays_returns: false,
+            damps_flapping: false,
         }
     }
 
@@ -78,15 +78,15 @@ impl Rules {
             rounds: 3,
             adapts_to_rtt: true,
             accepts_late_acks: true,
-            tells_suspects: true,
+            notifies_suspects: true,
             nack_after: config.probe_timeout / 5,
             needs_evidence: true,
             recheck_after: config.probe_interval * 4,
             announces_late: true,
-            isolates: true,
+            detects_isolation: true,
             waits_for_outbox: true,
             repeats_refutations: true,
-            delays_returns: true,
+            damps_flapping: true,
         }
     }
 }

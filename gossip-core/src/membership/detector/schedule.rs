@@ -33,24 +33,24 @@ impl Schedule {
         }
     }
 
-    /// Takes the next target that is due. `stretched` is the probe interval, stretched by local
+    /// Takes the next target that is due. `scaled_interval` is the probe interval, stretched by local
     /// health.
     pub(super) fn take<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         rng: &mut Rng,
-        stretched: Duration,
+        scaled_interval: Duration,
     ) -> Option<ProbeTarget> {
         match self {
-            Self::Shuffled(shuffled) => shuffled.take(cx, rng, stretched),
+            Self::Shuffled(shuffled) => shuffled.take(cx, rng, scaled_interval),
             Self::Rings(rings) => rings.take(cx),
         }
     }
 
     /// Draws whether a target that is due gives way to a random one.
-    pub(super) fn skips(&mut self, rng: &mut Rng, due: ProbeTarget) -> bool {
+    pub(super) fn should_skip(&mut self, rng: &mut Rng, due: ProbeTarget) -> bool {
         match (self, due.ring) {
-            (Self::Rings(rings), Some(ring)) => rings.skips(rng, ring),
+            (Self::Rings(rings), Some(ring)) => rings.should_skip(rng, ring),
             _ => false,
         }
     }
@@ -68,7 +68,7 @@ impl Schedule {
             Self::Shuffled(_) => {}
             Self::Rings(rings) => match cx.table.get(&id) {
                 Some(slot) if slot.member.status().is_healthy() => {
-                    rings.consider(cx, rng, slot);
+                    rings.consider_watching(cx, rng, slot);
                 }
                 _ => rings.replace(cx, rng, id),
             },
@@ -85,7 +85,7 @@ impl Schedule {
         if let Self::Rings(rings) = self
             && slot.member.status().is_healthy()
         {
-            rings.consider(cx, rng, slot);
+            rings.consider_watching(cx, rng, slot);
         }
     }
 
@@ -113,10 +113,10 @@ impl Schedule {
     }
 
     /// Returns the time since a watcher last pinged this node; zero without rings.
-    pub(super) fn silence(&self, now: Instant) -> Duration {
+    pub(super) fn time_since_pinged(&self, now: Instant) -> Duration {
         match self {
             Self::Shuffled(_) => Duration::ZERO,
-            Self::Rings(rings) => rings.silence(now),
+            Self::Rings(rings) => rings.time_since_pinged(now),
         }
     }
 
@@ -154,12 +154,12 @@ impl Shuffled {
         &mut self,
         cx: &Context<'_, A>,
         rng: &mut Rng,
-        stretched: Duration,
+        scaled_interval: Duration,
     ) -> Option<ProbeTarget> {
         if self.next > cx.now {
             return None;
         }
-        self.next = cx.now + stretched;
+        self.next = cx.now + scaled_interval;
         for _ in 0..2 {
             while !self.rest.is_empty() {
                 let slot = self.rest.swap_remove(rng.below(self.rest.len()));

@@ -19,11 +19,11 @@ use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::quorum::{WITNESSES, is_reachable};
-use super::rings::tell_watchers;
+use super::quorum::{QUORUM_SIZE, is_reachable};
+use super::rings::notify_watchers;
 use super::target::ProbeTarget;
-use super::timeout::{announce_delay, flap_delay, time_for};
-use super::timing::{ack_timeout, answer_time, patience};
+use super::timeout::{announce_delay, flap_delay, suspicion_timeout_for};
+use super::timing::{ack_timeout, direct_timeout, expected_ack_time};
 use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
@@ -37,7 +37,7 @@ pub(crate) const ACCUSERS_NEEDED: usize = 2;
 
 /// Number of probe intervals after its timeout from which on a suspicion needs no second accuser in a signed cluster.
 /// Peers that have long known the member as dead sign no accusation, and a live member would have refuted by then.
-const UNCONFIRMED: u32 = 20;
+const SINGLE_ACCUSER_INTERVALS: u32 = 20;
 
 /// A suspicion in progress.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ pub(crate) struct Suspicion {
     /// When this node announces the suspicion, if no other member knows of it.
     pub(super) private_until: Option<Instant>,
     /// The connectivity epoch of the last failed probe or ping.
-    pub(super) connectivity: u32,
+    pub(super) connectivity_epoch: u32,
 }
 
 impl Suspicion {
@@ -65,7 +65,7 @@ impl Suspicion {
         now: Instant,
         target: ProbeTarget,
         incarnation: Incarnation,
-        connectivity: u32,
+        connectivity_epoch: u32,
     ) -> Self {
         Self {
             target,
@@ -76,7 +76,7 @@ impl Suspicion {
             probe: None,
             evidence: None,
             private_until: None,
-            connectivity,
+            connectivity_epoch,
         }
     }
 
@@ -100,25 +100,25 @@ impl FailureDetector {
         // This node drops a doubtful suspicion of its own: it heard of this one as others did.
         let known = self.suspicions.remove(&id);
         let known =
-            known.filter(|known| known.incarnation == incarnation && !self.is_doubtful(known));
+            known.filter(|known| known.incarnation == incarnation && !self.is_unreliable(known));
         let is_new = known.is_none();
         let target = self.schedule.target(id);
         let mut suspicion = known.unwrap_or_else(|| {
-            let connectivity = self.isolation.connectivity();
-            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity);
+            let connectivity_epoch = self.isolation.connectivity_epoch();
+            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
             suspicion.counted_from = cx.now.saturating_sub(announce_delay(cx));
             suspicion
         });
         // Others know of it, so its timeout begins now at the latest.
         suspicion.counted_from = suspicion.counted_from.min(cx.now);
         // A bystander gives the accusers the longest timeout.
-        let may_judge = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
-        let accusers = if may_judge { accusation.accusers.as_slice().len() } else { 1 };
-        let expires_at = suspicion.counted_from + time_for(cx, &id, accusers);
+        let may_declare = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
+        let accusers = if may_declare { accusation.accusers.as_slice().len() } else { 1 };
+        let expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, accusers);
         let is_shortened = expires_at < replace(&mut suspicion.expires_at, expires_at);
         if suspicion.private_until.take().is_some() {
             // This node has suspected the member for a while, and confirms.
-            raise(cx, id, incarnation);
+            announce_suspicion(cx, id, incarnation);
         }
         let is_accuser = cx.rules.needs_evidence && suspicion.evidence.is_some();
         let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
@@ -139,25 +139,29 @@ impl FailureDetector {
 
     /// Handles the failure of a full probe.
     pub(super) fn on_failure<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
-        if !cx.rules.isolates || !self.set_aside(cx, probe) {
-            self.on_proven_failure(cx, probe);
+        if !cx.rules.detects_isolation || !self.defer_failure(cx, probe) {
+            self.on_confirmed_failure(cx, probe);
         } else if self.isolation.is_searching() {
-            self.keep_probing(cx, &probe.target.id, probe.connectivity);
+            self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
         }
     }
 
     /// Handles the failure of a full probe that is not this node's own fault.
-    pub(super) fn on_proven_failure<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
-        let Probe { target, incarnation, connectivity, .. } = *probe;
+    pub(super) fn on_confirmed_failure<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        probe: &Probe,
+    ) {
+        let Probe { target, incarnation, connectivity_epoch, .. } = *probe;
         let id = target.id;
         // A probe that began before the last isolation ended does not decide.
-        let is_current = connectivity == self.isolation.connectivity();
+        let is_current = connectivity_epoch == self.isolation.connectivity_epoch();
         let known = self.suspicions.remove(&id);
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {
-            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity);
+            let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
             suspicion.counted_from = cx.now + flap_delay(cx, &id);
-            suspicion.expires_at = suspicion.counted_from + time_for(cx, &id, 1);
+            suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, 1);
             let announced = suspicion.counted_from + announce_delay(cx);
             suspicion.private_until = (announced > cx.now).then_some(announced);
             suspicion
@@ -169,43 +173,44 @@ impl FailureDetector {
             evidence.zone_answered.or_else(|| suspicion.evidence?.zone_answered);
         let is_first = suspicion.evidence.replace(evidence).is_none();
         let is_private = suspicion.private_until.is_some();
-        let judgement = self.judge(cx, &suspicion, is_current);
+        let evaluation = self.evaluate_suspicion(cx, &suspicion, is_current);
         self.reschedule(cx, suspicion);
         if !cx.rules.needs_evidence {
-            return raise(cx, id, incarnation);
+            return announce_suspicion(cx, id, incarnation);
         }
         if is_first && !is_private {
             // A bystander does not judge at its first failure; it confirms.
-            raise(cx, id, incarnation);
-        } else if is_over && judgement == Judgement::Dead {
-            return declare(cx, id, incarnation);
-        } else if is_over && judgement == Judgement::Unconfirmed {
+            announce_suspicion(cx, id, incarnation);
+        } else if is_over && evaluation == Evaluation::Dead {
+            return declare_dead(cx, id, incarnation);
+        } else if is_over && evaluation == Evaluation::Unconfirmed {
             // The members that could confirm may not have heard of the suspicion.
             cx.push(Effect::Spread { id });
         }
-        self.keep_probing(cx, &id, connectivity);
+        self.keep_probing(cx, &id, connectivity_epoch);
     }
 
     /// Weighs the evidence against a suspect when its timeout may have expired.
-    pub(super) fn judge<A: Address>(
+    pub(super) fn evaluate_suspicion<A: Address>(
         &self,
         cx: &Context<'_, A>,
         suspicion: &Suspicion,
         is_current: bool,
-    ) -> Judgement {
+    ) -> Evaluation {
         let (id, incarnation) = (suspicion.target.id, suspicion.incarnation);
         let members = cx.table.live().map(|slot| &slot.member);
         let healthy = members.filter(|member| member.status().is_healthy() && member.id != id);
-        let (healthy, peers) = (healthy.take(WITNESSES).count(), cx.table.live().len());
-        let alone_from = suspicion.expires_at + cx.config.detector.probe_interval * UNCONFIRMED;
+        let (healthy, peers) = (healthy.take(QUORUM_SIZE).count(), cx.table.live().len());
+        let alone_from =
+            suspicion.expires_at + cx.config.detector.probe_interval * SINGLE_ACCUSER_INTERVALS;
         let is_alone = cx.table.proofs.is_some() && alone_from <= cx.now;
         let needed = if is_alone { 1 } else { ACCUSERS_NEEDED.min(healthy + 1) };
         if !is_current || !self.quorum.is_met(suspicion.heard_at, id, reachable(cx, id), peers) {
-            Judgement::CutOff
+            Evaluation::CutOff
         } else if accusers(cx, &id, incarnation) >= needed {
-            Judgement::Dead
+            Evaluation::Dead
         } else {
-            Judgement::Unconfirmed
+            Evaluation::Unconfirmed
         }
     }
 
@@ -215,18 +220,18 @@ impl FailureDetector {
         &mut self,
         cx: &mut Context<'_, A>,
         id: &NodeId,
-        connectivity: u32,
+        connectivity_epoch: u32,
     ) {
         let Some(mut suspicion) = self.suspicions.remove(id) else { return };
-        suspicion.connectivity = connectivity;
-        let is_doubtful = self.is_doubtful(&suspicion);
-        if !is_doubtful && suspicion.private_until.take_if(|until| *until <= cx.now).is_some() {
+        suspicion.connectivity_epoch = connectivity_epoch;
+        let is_unreliable = self.is_unreliable(&suspicion);
+        if !is_unreliable && suspicion.private_until.take_if(|until| *until <= cx.now).is_some() {
             // A late announcement leaves the suspect as much time to refute.
             let counted_from = cx.now.saturating_sub(announce_delay(cx));
             suspicion.counted_from = suspicion.counted_from.max(counted_from);
-            let expires_at = suspicion.counted_from + time_for(cx, id, 1);
+            let expires_at = suspicion.counted_from + suspicion_timeout_for(cx, id, 1);
             suspicion.expires_at = suspicion.expires_at.max(expires_at);
-            raise(cx, *id, suspicion.incarnation);
+            announce_suspicion(cx, *id, suspicion.incarnation);
         }
         if suspicion.evidence.is_some() && !self.is_probing(&suspicion) {
             suspicion.probe = self.next_ping(cx, &suspicion);
@@ -253,7 +258,7 @@ impl FailureDetector {
         }
         let private = suspicion.private_until.map(|until| until.saturating_duration_since(cx.now));
         // The private time is short, and each ping in it may save a rumour.
-        let prompt = patience(cx, target.rtt).max(answer_time(cx, target.rtt));
+        let prompt = direct_timeout(cx, target.rtt).max(expected_ack_time(cx, target.rtt));
         let private = private.filter(|left| !left.is_zero()).map(|left| left.min(prompt));
         self.ping_again(cx, target, private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare))
     }
@@ -268,7 +273,7 @@ impl FailureDetector {
         if !cx.rules.needs_evidence {
             let incarnation = suspicion.incarnation;
             self.reschedule(cx, suspicion);
-            return declare(cx, id, incarnation);
+            return declare_dead(cx, id, incarnation);
         }
         if !self.is_probing(&suspicion) {
             let target = ProbeTarget { ring: None, ..suspicion.target };
@@ -288,15 +293,15 @@ impl FailureDetector {
             return;
         };
         if suspicion.evidence.take().is_some() {
-            suspicion.expires_at = suspicion.counted_from + time_for(cx, id, 1);
+            suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, id, 1);
         }
         self.reschedule(cx, suspicion);
     }
 
     /// Returns whether a private suspicion rests on probes that may have failed because this node
     /// was cut off.
-    fn is_doubtful(&self, suspicion: &Suspicion) -> bool {
-        let is_current = suspicion.connectivity == self.isolation.connectivity();
+    fn is_unreliable(&self, suspicion: &Suspicion) -> bool {
+        let is_current = suspicion.connectivity_epoch == self.isolation.connectivity_epoch();
         let cut_off = self.isolation.is_searching() || !is_current;
         cut_off && suspicion.private_until.is_some()
     }
@@ -326,7 +331,7 @@ impl FailureDetector {
 
 /// The outcome of weighing the evidence against a suspect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Judgement {
+pub(super) enum Evaluation {
     /// This node has not heard from enough other members: it may be cut off itself.
     CutOff,
     /// Too few members accuse the suspect.
@@ -335,11 +340,11 @@ pub(super) enum Judgement {
 }
 
 /// Returns the number of healthy members other than `suspect` that have answered this node lately, at
-/// most [`WITNESSES`]. After a mass crash these are the survivors.
+/// most [`QUORUM_SIZE`]. After a mass crash these are the survivors.
 fn reachable<A: Address>(cx: &Context<'_, A>, suspect: NodeId) -> usize {
     let others = cx.table.live().filter(|slot| slot.member.id != suspect);
     let healthy = others.filter(|slot| slot.member.status().is_healthy());
-    healthy.filter(|slot| is_reachable(cx, slot)).take(WITNESSES).count()
+    healthy.filter(|slot| is_reachable(cx, slot)).take(QUORUM_SIZE).count()
 }
 
 /// Returns the number of accusers of this incarnation of a member.
@@ -349,16 +354,20 @@ fn accusers<A: Address>(cx: &Context<'_, A>, id: &NodeId, incarnation: Incarnati
     accusation.map_or(0, |accusation| accusation.accusers.as_slice().len())
 }
 
-pub(super) fn raise<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {
+pub(super) fn announce_suspicion<A: Address>(
+    cx: &mut Context<'_, A>,
+    id: NodeId,
+    incarnation: Incarnation,
+) {
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
     // Where a hop is slow, the rumour takes longer to the other watchers than their probes do.
-    if answer_time(cx, Rtt::UNKNOWN) > cx.config.detector.probe_timeout / 2 {
-        tell_watchers(cx, id);
+    if expected_ack_time(cx, Rtt::UNKNOWN) > cx.config.detector.probe_timeout / 2 {
+        notify_watchers(cx, id);
     }
 }
 
-fn declare<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {
+fn declare_dead<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {
     cx.stats.detector.deaths_declared += 1;
     accuse(cx, id, incarnation, Level::Dead);
 }

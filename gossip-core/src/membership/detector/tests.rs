@@ -9,7 +9,7 @@ mod timing;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::relay::relayed;
+use super::relay::relay_nonce;
 use super::target::ProbeTarget;
 use super::*;
 use crate::member::{Accusation, Level};
@@ -79,14 +79,14 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
     assert_eq!(world.now, began + world.config.detector.probe_timeout);
     requests[..2].sort_by_key(|effect| matches!(effect, Effect::Send { to, .. } if *to == id(3)));
     let asked = |relay| {
-        let nonce = relayed(&world.table, &relay, nonce);
+        let nonce = relay_nonce(&world.table, &relay, nonce);
         Effect::Send { to: relay, draft: DetectorDraft::PingRequest { target, nonce }.into() }
     };
     let kind = RequestKind::Ping { nonce };
     assert_eq!(requests, [asked(id(2)), asked(id(3)), Effect::Request { to: target, kind }]);
 
     // One relay sends a nack and the other does not, which worsens this node's health.
-    detector.on_nack(&world.table, id(2), relayed(&world.table, &id(2), nonce));
+    detector.on_nack(&world.table, id(2), relay_nonce(&world.table, &id(2), nonce));
     let mut verdict = next(&mut world, &mut detector);
     assert_eq!(world.now, began + world.config.detector.probe_interval);
     // The next probe begins at the same time.
@@ -136,7 +136,7 @@ fn round_probes_every_member_once() {
 }
 
 #[test]
-fn accusers_shorten_timeout_and_suspect_is_told() {
+fn accusers_shorten_timeout_and_suspect_is_notified() {
     let mut world = World::new(lifeguard(), 99);
     let mut detector = detector(&world);
     let times: Vec<_> = (1..=3)
@@ -162,15 +162,15 @@ fn accusers_shorten_timeout_and_suspect_is_told() {
     }
     world.now = detector.schedule.next_timeout();
     detector.on_timeout(&mut world);
-    let told = world.effects();
+    let notified = world.effects();
     assert!(
-        matches!(told.last(), Some(Effect::Ping { to, attach: Some(attach), .. }) if to == attach),
-        "{told:?}"
+        matches!(notified.last(), Some(Effect::Ping { to, attach: Some(attach), .. }) if to == attach),
+        "{notified:?}"
     );
 }
 
 #[test]
-fn last_live_member_takes_doubts_of_health_along() {
+fn losing_the_last_live_member_resets_local_health() {
     let mut world = World::new(lifeguard(), 2);
     let mut detector = detector(&world);
     detector.on_accused(&world.cx());
@@ -232,8 +232,8 @@ fn relay_of_watchers_sends_nack_in_time() {
     detector.on_timeout(&mut world);
     assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     // The nack arrives within the second round of the shortest probe.
-    let shortest = world.config.detector.probe_timeout / 2;
-    assert!(world.now < requested + shortest * 2 / 3);
+    let min_suspicion_timeout = world.config.detector.probe_timeout / 2;
+    assert!(world.now < requested + min_suspicion_timeout * 2 / 3);
 }
 
 #[test]
@@ -328,18 +328,18 @@ fn watcher_probes_with_three_pings_and_nine_relays() {
 }
 
 #[test]
-fn short_round_trip_allows_more_pings_per_probe() {
+fn short_rtt_allows_more_pings_per_probe() {
     for (millis, pings) in [(2, 5), (60, 4), (200, 3)] {
         let mut world = World::new(Config::lan(), 200);
         let (mut detector, target, _) = watcher(&mut world);
         let mut rtt = Rtt::UNKNOWN;
         (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
         let target = ProbeTarget { id: target, ring: Some(0), rtt };
-        let patience = detector.timing(&world.cx(), target).length / 2;
+        let direct_timeout = detector.timing(&world.cx(), target).length / 2;
         let nonce = detector.probe(&mut world.cx(), target).unwrap();
         let begun = world.now;
         let mut sent = world.effects().len();
-        while world.now + Duration::from_micros(1) < begun + patience {
+        while world.now + Duration::from_micros(1) < begun + direct_timeout {
             sent += next(&mut world, &mut detector).iter().filter(|a| is_ping(a, nonce)).count();
         }
         assert_eq!(sent, pings, "with a round-trip time of {millis} ms");
@@ -347,7 +347,7 @@ fn short_round_trip_allows_more_pings_per_probe() {
 }
 
 fn is_ping(effect: &Effect<u32>, of: u32) -> bool {
-    matches!(effect, Effect::Ping { nonce, .. } if *nonce == of ^ probe::LATER)
+    matches!(effect, Effect::Ping { nonce, .. } if *nonce == of ^ probe::RETRY_BIT)
 }
 
 #[test]
@@ -364,7 +364,7 @@ fn missing_nacks_of_late_relays_do_not_count() {
             seen = (probe.relays, probe.nacks_expected);
             // All relays that had time sent a nack, so this node's health does not change.
             (0..seen.1).for_each(|_| {
-                detector.on_nack(&world.table, id(2), relayed(&world.table, &id(2), nonce));
+                detector.on_nack(&world.table, id(2), relay_nonce(&world.table, &id(2), nonce));
             });
             let before = detector.health.score();
             world.now = detector.probes.next().unwrap();
@@ -378,15 +378,15 @@ fn missing_nacks_of_late_relays_do_not_count() {
 }
 
 #[test]
-fn watchers_tell_suspect_without_buddy_system() {
+fn watchers_notify_suspect_without_buddy_system() {
     let mut world =
         World::new(Config::lan().with(|config| config.detector.buddy_system = false), 100);
     let (mut detector, target, _) = watcher(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let told: Vec<_> = (0..20).flat_map(|_| next(&mut world, &mut detector)).collect();
+    let notified: Vec<_> = (0..20).flat_map(|_| next(&mut world, &mut detector)).collect();
     assert!(
-        told.iter().any(|sent| matches!(sent, Effect::Ping { attach: Some(_), .. })),
-        "{told:?}"
+        notified.iter().any(|sent| matches!(sent, Effect::Ping { attach: Some(_), .. })),
+        "{notified:?}"
     );
 }
 
@@ -429,10 +429,10 @@ fn accuser_pings_suspect_and_declares_after_last_probe() {
     // probes of 0.5 s. The maximum is six times that.
     let lasted = world.now.saturating_duration_since(suspected).as_millis();
     assert!((5_000..6_000).contains(&lasted), "{lasted}");
-    let told = |effect: &&Effect<u32>| matches!(effect, Effect::Ping { attach: Some(_), .. });
-    let told = sent.iter().filter(told).count() as u128;
+    let notified = |effect: &&Effect<u32>| matches!(effect, Effect::Ping { attach: Some(_), .. });
+    let notified = sent.iter().filter(notified).count() as u128;
     let public = world.now.saturating_duration_since(public).as_millis();
-    assert!(told + 2 >= public / 500, "two pings per second");
+    assert!(notified + 2 >= public / 500, "two pings per second");
     assert_eq!(detector.why(&world.table, &target).unwrap().declared, Some(world.now));
 }
 

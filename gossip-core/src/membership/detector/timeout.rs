@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::timing::patience;
+use super::timing::direct_timeout;
 use crate::member::{Accusers, Phase};
 use crate::membership::context::Context;
 use crate::{Address, Config, NodeId};
@@ -13,7 +13,7 @@ pub(super) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
     if !cx.rules.announces_late {
         return Duration::ZERO;
     }
-    let minimum = time(cx, Accusers::MAX);
+    let minimum = suspicion_timeout(cx, Accusers::MAX);
     // The rumour, the other watchers' probes, and this node's last one must fit.
     minimum.saturating_sub(cx.config.rumors.interval + probe_time(cx) * 2).min(minimum / 3)
 }
@@ -31,39 +31,53 @@ pub(super) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Durati
 
 /// Returns the suspicion timeout of a member. A member that is known to leave gets the minimum: it
 /// may have stopped, and its end is no failure.
-pub(super) fn time_for<A: Address>(cx: &Context<'_, A>, id: &NodeId, accusers: usize) -> Duration {
+pub(super) fn suspicion_timeout_for<A: Address>(
+    cx: &Context<'_, A>,
+    id: &NodeId,
+    accusers: usize,
+) -> Duration {
     let slot = cx.table.get(id).filter(|_| cx.rules.needs_evidence);
     let leaves = slot.is_some_and(|slot| slot.member.claim.phase == Phase::Leaving);
-    time(cx, if leaves { Accusers::MAX } else { accusers })
+    suspicion_timeout(cx, if leaves { Accusers::MAX } else { accusers })
 }
 
-fn time<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
-    timeout(cx.config, least(cx, probe_time(cx)), cx.table.live().len() + 1, accusers)
+fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
+    lifeguard_timeout(
+        cx.config,
+        timeout_floor(cx, probe_time(cx)),
+        cx.table.live().len() + 1,
+        accusers,
+    )
 }
 
 /// Returns the shortest suspicion timeout that any member may have, whatever its round trips.
-pub(super) fn shortest<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let least = least(cx, cx.config.detector.probe_timeout);
-    timeout(cx.config, least, cx.table.live().len() + 1, Accusers::MAX)
+pub(super) fn min_suspicion_timeout<A: Address>(cx: &Context<'_, A>) -> Duration {
+    let floor = timeout_floor(cx, cx.config.detector.probe_timeout);
+    lifeguard_timeout(cx.config, floor, cx.table.live().len() + 1, Accusers::MAX)
 }
 
 /// Returns the time that a suspicion needs where a probe takes so long: for private pings, the probes of the other
 /// watchers, and the last probe. SWIM has none of these, and takes the shortest probe.
-fn least<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
+fn timeout_floor<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
     3 * if cx.rules.adapts_to_rtt { probe } else { cx.config.detector.probe_timeout }
 }
 
 /// Returns how long a probe of a suspect takes, by the round trips to all members.
 fn probe_time<A>(cx: &Context<'_, A>) -> Duration {
-    patience(cx, cx.paths.rtt()) * 2
+    direct_timeout(cx, cx.paths.rtt()) * 2
 }
 
 /// Returns Lifeguard's LHA-Suspicion: the timeout falls from its maximum to its minimum with the
 /// logarithm of the number of independent accusers.
-fn timeout(config: &Config, least: Duration, cluster: usize, accusers: usize) -> Duration {
+fn lifeguard_timeout(
+    config: &Config,
+    floor: Duration,
+    cluster: usize,
+    accusers: usize,
+) -> Duration {
     // log10(n) = log2(n) * 0.301; at least one, as in memberlist.
     let log10 = (log2(cluster) * 77 / 256).max(256);
-    let min = least.max(config.detector.suspicion_timeout * log10 / 256);
+    let min = floor.max(config.detector.suspicion_timeout * log10 / 256);
     let max = min * u32::from(config.detector.suspicion_max_mult);
     // Confirmations that give the minimum: Lifeguard's K of three, which a record can name, or as
     // many as the cluster can give.
@@ -93,7 +107,7 @@ mod tests {
     fn confirmations_shorten_timeout() {
         let config = Config::lan().lifeguard();
         let seconds: Vec<_> = (1..=4)
-            .map(|accusers| timeout(&config, Duration::ZERO, 100, accusers).as_millis())
+            .map(|accusers| lifeguard_timeout(&config, Duration::ZERO, 100, accusers).as_millis())
             .collect();
         // log10(100) is 505/256 here, 1.4 % too low. The minimum is five times that.
         assert_eq!(seconds, [59_179, 34_521, 22_192, 9_863]);
@@ -101,7 +115,10 @@ mod tests {
 
     #[test]
     fn two_nodes_cannot_confirm_each_other() {
-        assert_eq!(timeout(&Config::lan(), Duration::ZERO, 2, 1), Duration::from_millis(750));
+        assert_eq!(
+            lifeguard_timeout(&Config::lan(), Duration::ZERO, 2, 1),
+            Duration::from_millis(750)
+        );
     }
 
     #[test]

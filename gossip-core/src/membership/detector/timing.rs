@@ -24,36 +24,36 @@ impl Timing {
         Self { pings: 1, first_gap: length, gap: length, length }
     }
 
-    /// Returns the course of a full probe, with all times multiplied by `stretch`. Its steps come at even times,
+    /// Returns the course of a full probe, with all times multiplied by `scale`. Its steps come at even times,
     /// whether an answer can have come or not.
-    pub(super) fn of<A>(cx: &Context<'_, A>, rtt: Rtt, stretch: u32) -> Self {
-        let patience = patience(cx, rtt) * stretch;
+    pub(super) fn of<A>(cx: &Context<'_, A>, rtt: Rtt, scale: u32) -> Self {
+        let timeout = direct_timeout(cx, rtt) * scale;
         let length = if cx.rules.adapts_to_rtt {
-            patience * 2
+            timeout * 2
         } else {
-            cx.config.detector.probe_interval * stretch
+            cx.config.detector.probe_interval * scale
         };
         let mut pings = cx.rules.pings;
-        if let Some(timeout) = rtt.timeout() {
+        if let Some(rto) = rtt.timeout() {
             // Where acks come soon, there is time for more pings.
-            while pings < cx.rules.max_pings && timeout * u32::from(pings + 1) <= patience {
+            while pings < cx.rules.max_pings && rto * u32::from(pings + 1) <= timeout {
                 pings += 1;
             }
         }
-        let gap = patience / u32::from(pings);
+        let gap = timeout / u32::from(pings);
         Self { pings, first_gap: gap, gap, length }
     }
 
     /// Leaves a far member the time to answer the first ping, and relays the time for their two round trips. Otherwise
     /// each probe of such a member would take several steps.
-    pub(super) fn patient<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
-        let wait = answer_time(cx, rtt);
+    pub(super) fn extend_for_rtt<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
+        let wait = expected_ack_time(cx, rtt);
         if wait <= self.gap {
             return self;
         }
-        let (patience, further) = (self.length / 2, u32::from(self.pings - 1));
-        let direct = patience.max(wait + patience / 5);
-        let relayed = (2 * wait).clamp(patience, patience * 3 / 2);
+        let (timeout, further) = (self.length / 2, u32::from(self.pings - 1));
+        let direct = timeout.max(wait + timeout / 5);
+        let relayed = (2 * wait).clamp(timeout, timeout * 3 / 2);
         let gap = (direct - wait) / further.max(1);
         Self { first_gap: wait, gap, length: direct + relayed, ..self }
     }
@@ -61,7 +61,7 @@ impl Timing {
 
 /// Returns how long a healthy node sends direct pings: three timeouts of the round trip, within a half and the whole of
 /// the probe timeout.
-pub(super) fn patience<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
+pub(super) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     let longest = cx.config.detector.probe_timeout;
     let measured = rtt.timeout().filter(|_| cx.rules.adapts_to_rtt);
     measured.map_or(longest, |timeout| (timeout * 3).clamp(longest / 2, longest))
@@ -69,12 +69,12 @@ pub(super) fn patience<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
 
 /// Returns the time in which an ack usually comes: a quarter more than the round trip, which is that of all members
 /// together if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
-pub(super) fn answer_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
+pub(super) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     let smooth = rtt.smooth().or(cx.paths.rtt().smooth()).filter(|_| cx.rules.adapts_to_rtt);
     (smooth.unwrap_or_default() * 5 / 4).min(cx.config.detector.probe_timeout * 2)
 }
 
-/// Returns the probe timeout, or the [`answer_time`] where that is longer.
+/// Returns the probe timeout, or the [`expected_ack_time`] where that is longer.
 pub(crate) fn ack_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    cx.config.detector.probe_timeout.max(answer_time(cx, rtt))
+    cx.config.detector.probe_timeout.max(expected_ack_time(cx, rtt))
 }

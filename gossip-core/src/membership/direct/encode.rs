@@ -13,7 +13,7 @@ impl DirectDraft {
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        second: Option<View<'_>>,
+        replica: Option<View<'_>>,
         writer: &mut Writer<'_>,
     ) {
         match self {
@@ -21,10 +21,10 @@ impl DirectDraft {
                 let (from, target_tag, number) = (cx.table.local().member.id, *target_tag, *number);
                 writer.put(PAYLOAD, &Payload { from, target_tag, bytes, number });
             }
-            &Self::Taken { nonce } => {
+            &Self::Ack { nonce } => {
                 let digest = cx.table.records.digest();
                 let (appointment, keys) =
-                    (Ack::NO_APPOINTMENT, second.map_or(0, |view| view.digest()));
+                    (Ack::NO_APPOINTMENT, replica.map_or(0, |view| view.digest()));
                 writer.put(ACK, &Ack { nonce, digest, acquainted: true, appointment, keys });
             }
         }

@@ -41,8 +41,8 @@ impl<A: Address> Membership<A> {
         let kept =
             self.emit(Event::Message(MessageEvent::Received { from, payload: bytes.into() }));
         if kept && source.via == Via::Request {
-            let taken = DirectDraft::Taken { nonce: target_tag };
-            self.cx().respond(source, reply, Draft::Direct(taken));
+            let ack = DirectDraft::Ack { nonce: target_tag };
+            self.cx().respond(source, reply, Draft::Direct(ack));
         }
     }
 

@@ -18,13 +18,13 @@ const BURST: u32 = 64;
 /// Token buckets for the payloads of unverified sources. A secret hash of its address gives each
 /// source a bucket, so the memory is bounded, and no sender chooses the sources that share one.
 #[derive(Clone, Debug)]
-pub(crate) struct Limits {
+pub(crate) struct RateLimiter {
     secret: HashKey,
     /// When each bucket will be full again.
     full_at: Box<[Instant; BUCKETS]>,
 }
 
-impl Limits {
+impl RateLimiter {
     pub(crate) fn new(secret: HashKey) -> Self {
         Self { secret, full_at: Box::new([Instant::ORIGIN; BUCKETS]) }
     }
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn source_sends_burst_then_even_flow() {
-        let mut limits = Limits::new(HashKey::new(1, 2));
+        let mut limits = RateLimiter::new(HashKey::new(1, 2));
         let mut taken = |source: u32, from: u64, to: u64| {
             let times = (from..to).map(|millis| Instant::from_micros(1_000 * millis));
             times.flat_map(|now| [now; 100]).filter(|&now| limits.take(now, &source)).count()

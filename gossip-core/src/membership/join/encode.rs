@@ -13,14 +13,14 @@ use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
 /// Number of members that a joiner is told about.
-const INTRODUCED: usize = 24;
+const INITIAL_MEMBERS: usize = 24;
 
 impl JoinDraft {
     /// Writes the message. `receiver` is the joiner, if this node knows it.
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        second: Option<View<'_>>,
+        replica: Option<View<'_>>,
         rng: &mut Rng,
         receiver: Option<NodeId>,
         writer: &mut Writer<'_>,
@@ -35,11 +35,11 @@ impl JoinDraft {
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
                 let stamp = ClockReading(
-                    second.filter(|_| admitted).and_then(|view| view.clock_reading(cx.now)),
+                    replica.filter(|_| admitted).and_then(|view| view.clock_reading(cx.now)),
                 );
                 writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
                 if admitted {
-                    introduce(cx, rng, receiver, writer);
+                    write_initial_members(cx, rng, receiver, writer);
                 }
             }
         }
@@ -47,14 +47,14 @@ impl JoinDraft {
 }
 
 /// Writes this node's record, and those of some members to begin with.
-fn introduce<A: Address>(
+fn write_initial_members<A: Address>(
     cx: &Context<'_, A>,
     rng: &mut Rng,
     receiver: Option<NodeId>,
     writer: &mut Writer<'_>,
 ) {
     write_record(writer, cx.table, cx.table.local(), NOT_A_RUMOR, cx.now);
-    for _ in 0..INTRODUCED.div_ceil(8) {
+    for _ in 0..INITIAL_MEMBERS.div_ceil(8) {
         let is_other = |slot: &Slot<A>| Some(slot.member.id) != receiver;
         for id in cx.table.sample(rng, 8, is_other) {
             if let Some(slot) = cx.table.get(&id) {

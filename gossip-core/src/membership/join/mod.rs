@@ -3,7 +3,7 @@
 pub(crate) mod encode;
 mod handle;
 pub(crate) mod message;
-mod round;
+mod reconnect;
 #[cfg(test)]
 mod tests;
 
@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use message::Welcome;
-use round::Round;
+use reconnect::ReconnectQueue;
 
 use super::context::{Context, State};
 use super::effect::Effect;
@@ -35,15 +35,15 @@ pub(crate) struct Seeds<A> {
     joins: Vec<Join<A>>,
     join_count: u64,
     /// Addresses that the node contacts as long as no live member is there.
-    fixed: Vec<A>,
+    configured: Vec<A>,
     /// Seeds of joins that did not answer, latest last. The node contacts them in the same way.
     silent: VecDeque<A>,
     /// Nonce of the joins sent to both.
     nonce: u32,
     /// The dead members that the node keeps contacting.
-    dead: Round,
+    dead: ReconnectQueue,
     /// Where the search for the next address begins.
-    place: usize,
+    cursor: usize,
     /// Whether the next contact is an address, if there is a choice.
     prefers_seed: bool,
     next: Instant,
@@ -87,11 +87,11 @@ impl<A: Address> Seeds<A> {
             rng,
             joins: Vec::new(),
             join_count: 0,
-            fixed: Vec::new(),
+            configured: Vec::new(),
             silent: VecDeque::new(),
             nonce,
-            dead: Round::default(),
-            place: 0,
+            dead: ReconnectQueue::default(),
+            cursor: 0,
             prefers_seed: false,
             next,
         }
@@ -100,14 +100,14 @@ impl<A: Address> Seeds<A> {
     /// Replaces the addresses that the node contacts as long as no live member is there. A node without a live peer
     /// contacts the new ones at once, unless a join does.
     pub(crate) fn set(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) {
-        let known = core::mem::replace(&mut self.fixed, addresses);
+        let known = core::mem::replace(&mut self.configured, addresses);
         if cx.table.live().len() > 0 {
             return;
         }
         let (own, joining) = (cx.table.local().member.claim.address.clone(), self.unanswered());
         let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
-        for seed in self.fixed.iter().filter(is_new) {
-            cx.push(ask(seed, self.nonce));
+        for seed in self.configured.iter().filter(is_new) {
+            cx.push(join_effect(seed, self.nonce));
             self.next = self.next.min(cx.now + retry_interval(cx));
         }
     }
@@ -186,7 +186,7 @@ impl<A: Address> Seeds<A> {
             let at_once = if join.asked == 0 { count } else { count.min(MAX_RETRIED) };
             let next = join.asked % count.max(1);
             for seed in silent.cycle().skip(next).take(at_once) {
-                cx.push(ask(&seed.address, seed.nonce));
+                cx.push(join_effect(&seed.address, seed.nonce));
             }
             join.asked += at_once;
             join.next = cx.now + cx.config.detector.probe_timeout;
@@ -202,7 +202,7 @@ impl<A: Address> Seeds<A> {
             // A node of another cluster may give way to one of this cluster.
             let absent =
                 |seed: &&Seed<A>| seed.outcome().is_err_and(|error| error != JoinError::Refused);
-            seeds.iter().filter(absent).for_each(|seed| keep(silent, &seed.address));
+            seeds.iter().filter(absent).for_each(|seed| remember_seed(silent, &seed.address));
             let outcome = |seed: &Seed<A>| (seed.address.clone(), seed.outcome());
             let outcomes = seeds.iter().map(outcome).collect();
             cx.emit(Event::Join(JoinEvent::Finished { id, outcomes }));
@@ -212,34 +212,34 @@ impl<A: Address> Seeds<A> {
     /// Contacts a dead member, or a seed where no live member is: in turn, if there are both. After a
     /// partition both sides do so, and the first answer joins the halves.
     fn reconnect(&mut self, cx: &mut Context<'_, A>) {
-        let seed = self.next_absent(cx.table);
+        let seed = self.next_missing_seed(cx.table);
         self.prefers_seed = !self.prefers_seed && seed.is_some();
         let dead = (!self.prefers_seed).then(|| self.dead.take(cx.table, &mut self.rng)).flatten();
         if let Some(to) = dead {
             cx.ping_once(to, Some(to));
-        } else if let Some((place, to)) = seed {
-            self.place = place + 1;
-            cx.push(ask(&to, self.nonce));
+        } else if let Some((index, to)) = seed {
+            self.cursor = index + 1;
+            cx.push(join_effect(&to, self.nonce));
         }
     }
 
     /// Asks a member for a welcome, as if it were a seed.
-    pub(super) fn ask_member(&self, cx: &mut Context<'_, A>, to: NodeId) {
+    pub(super) fn send_join(&self, cx: &mut Context<'_, A>, to: NodeId) {
         cx.send(to, JoinDraft::Join { nonce: self.nonce });
     }
 
     /// Returns the next address in turn without a live member, and its place.
-    fn next_absent(&self, table: &Table<A>) -> Option<(usize, A)> {
-        let seeds = self.fixed.iter().chain(&self.silent).enumerate();
-        let later = seeds.clone().skip(self.place);
-        let mut seeds = later.chain(seeds.take(self.place));
+    fn next_missing_seed(&self, table: &Table<A>) -> Option<(usize, A)> {
+        let seeds = self.configured.iter().chain(&self.silent).enumerate();
+        let later = seeds.clone().skip(self.cursor);
+        let mut seeds = later.chain(seeds.take(self.cursor));
         let absent = |seed: &A| !table.records.iter().any(|slot| slot.is_live_at(seed));
-        seeds.find(|(_, seed)| absent(seed)).map(|(place, seed)| (place, seed.clone()))
+        seeds.find(|(_, seed)| absent(seed)).map(|(index, seed)| (index, seed.clone()))
     }
 
     pub(crate) fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
         let joins = self.joins.iter().map(|join| join.next.min(join.end));
-        let has_seeds = !self.fixed.is_empty() || !self.silent.is_empty();
+        let has_seeds = !self.configured.is_empty() || !self.silent.is_empty();
         let missing = has_seeds || state.table.has_departed();
         joins.chain(missing.then_some(self.next)).min()
     }
@@ -261,12 +261,12 @@ fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
 }
 
 /// Asks the node at an address to admit this one.
-fn ask<A: Address>(address: &A, nonce: u32) -> Effect<A> {
+fn join_effect<A: Address>(address: &A, nonce: u32) -> Effect<A> {
     Effect::SendTo { address: address.clone(), draft: JoinDraft::Join { nonce }.into() }
 }
 
 /// Keeps the seed of a join. The oldest one gives way to it.
-fn keep<A: Address>(silent: &mut VecDeque<A>, seed: &A) {
+fn remember_seed<A: Address>(silent: &mut VecDeque<A>, seed: &A) {
     silent.retain(|other| other != seed);
     if silent.len() == MAX_SILENT {
         silent.pop_front();

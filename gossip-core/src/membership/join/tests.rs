@@ -218,7 +218,7 @@ fn node_with_peers_contacts_new_seeds_in_turn() {
 fn newest_silent_seeds_are_kept() {
     let mut silent = VecDeque::new();
     for seed in (0..100).chain([40]) {
-        keep(&mut silent, &seed);
+        remember_seed(&mut silent, &seed);
     }
     assert_eq!(silent, (36..40).chain(41..100).chain([40]).collect::<Vec<u32>>());
 }

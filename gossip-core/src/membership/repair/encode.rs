@@ -15,10 +15,10 @@ use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 pub(crate) const LISTED: usize = 16;
 
 /// Length of a request whose answer may have sixteen full lists.
-const PADDED: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
+const PADDED_LEN: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
 
 /// Number of items in a page. The reply to a page can be several times as long.
-const PAGE: usize = 4_096;
+const PAGE_ITEMS: usize = 4_096;
 
 impl RepairDraft {
     /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or
@@ -39,7 +39,7 @@ impl RepairDraft {
             &mut Content::Describe { parent, digits, is_padded } => {
                 // A peer describes the children whose digests differ from its own.
                 write_digests(set, view, writer, parent, digits);
-                writer.pad(if is_padded { PADDED } else { 0 });
+                writer.pad(if is_padded { PADDED_LEN } else { 0 });
                 false
             }
             Content::Answer { .. } => false,
@@ -62,7 +62,7 @@ fn write_page(
     let mut versions = view.versions(*first).take_while(|(short, _)| *short <= end).peekable();
     scratch.clear();
     let mut last = *first;
-    for version in versions.by_ref().take(room.min(PAGE)) {
+    for version in versions.by_ref().take(room.min(PAGE_ITEMS)) {
         push_version(scratch, version);
         last = version.0;
     }

@@ -25,11 +25,11 @@ use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
 /// Number of members in a row that must agree for this node to be settled.
-const AGREEING: usize = 3;
+const AGREEMENTS_NEEDED: usize = 3;
 
 /// Number of contacts with members that have agreed already, after which an unsettled node asks another one. In a
 /// small cluster, its probes may never involve that member.
-const REPEATED: u8 = 8;
+const MAX_REPEATED_AGREEMENTS: u8 = 8;
 
 /// Number of the sixteen parts of the table from which on a node that catches up exchanges
 /// everything at once.
@@ -37,18 +37,18 @@ const MIN_SYNC_PARTS: u32 = 12;
 
 /// Number of repairs without effect after which a node repairs by request: the path may lose long
 /// datagrams, or the other node may see this one at another address.
-const BY_DATAGRAM: u8 = 5;
+const MAX_DATAGRAM_REPAIRS: u8 = 5;
 
 /// Number of repairs without effect after which the rest between two of them doubles, up to 128 times.
 /// The other node may refuse what it lacks.
-const PATIENT_AFTER: u8 = 10;
+const BACKOFF_AFTER: u8 = 10;
 const MAX_DOUBLINGS: u8 = 7;
 
 /// Number of members with which a node exchanges records whole while its table does not change.
 const MAX_EXCHANGES: usize = 16;
 
 /// Time after which it may exchange them once more, since any datagram may be lost.
-const EXCHANGES_LAST: Duration = Duration::from_secs(60);
+const EXCHANGE_WINDOW: Duration = Duration::from_secs(60);
 
 /// The reconciler of one node, for one set of records.
 #[derive(Clone, Debug)]
@@ -62,20 +62,20 @@ pub(crate) struct Reconciler {
     /// The next comparison while this node differs from the members that it meets.
     next_recheck: Option<Instant>,
     /// The earliest time of the next repair.
-    rest_until: Instant,
+    next_repair: Instant,
     /// The last members that agreed, in a row.
-    agreed: SmallVec<[NodeId; AGREEING]>,
+    agreed: SmallVec<[NodeId; AGREEMENTS_NEEDED]>,
     /// Number of further contacts with them since the last new one.
     repeated: u8,
     /// The first digits below which the last contact differed.
     differed: u16,
     /// Number of repairs at the present fingerprint since members last agreed.
     repairs: u8,
-    repaired_at: u64,
+    repair_fingerprint: u64,
     /// The members with which this node exchanged records whole, its fingerprint at that time, and the
     /// time at which they no longer count.
     exchanged: Vec<NodeId>,
-    exchanged_at: u64,
+    exchange_fingerprint: u64,
     exchanged_until: Instant,
 }
 
@@ -91,21 +91,21 @@ impl Reconciler {
             rng: Rng::new(entropy, stream),
             next_catch_up: None,
             next_recheck: None,
-            rest_until: Instant::ORIGIN,
+            next_repair: Instant::ORIGIN,
             agreed: SmallVec::new(),
             repeated: 0,
             differed: 0,
             repairs: 0,
-            repaired_at: 0,
+            repair_fingerprint: 0,
             exchanged: Vec::new(),
-            exchanged_at: 0,
+            exchange_fingerprint: 0,
             exchanged_until: Instant::ORIGIN,
         }
     }
 
     /// Returns whether the last members that this node met agreed with it.
     pub(crate) fn is_settled(&self, peers: usize) -> bool {
-        self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEING)
+        self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEMENTS_NEEDED)
     }
 
     /// Begins to catch up. The first comparison is at a random time within a repair interval, so that
@@ -138,7 +138,7 @@ impl Reconciler {
     /// Handles the digest of a member's table. If it differs, this node compares again a little
     /// later, unless rumours are `hot` here: they may end the difference. If it came with an ack,
     /// the roots of the member follow.
-    pub(crate) fn on_contact<A: Address>(
+    pub(crate) fn on_digest<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         view: View<'_>,
@@ -147,7 +147,7 @@ impl Reconciler {
         hot: bool,
     ) {
         if digest == view.digest() {
-            if self.agreed.len() < AGREEING {
+            if self.agreed.len() < AGREEMENTS_NEEDED {
                 self.on_agreement(cx, with);
             }
             if self.is_settled(cx.table.peer_count(Group::of(self.set))) {
@@ -176,7 +176,7 @@ impl Reconciler {
             self.repeated = 0;
             return;
         }
-        self.repeated = (self.repeated + 1) % REPEATED;
+        self.repeated = (self.repeated + 1) % MAX_REPEATED_AGREEMENTS;
         if self.repeated == 0 && self.agreed.len() < cx.table.peer_count(Group::of(self.set)) {
             let is_missing = |slot: &Slot<A>| !self.agreed.contains(&slot.member.id);
             if let Some(&other) =
@@ -210,19 +210,19 @@ impl Reconciler {
         if differing & !hot != 0 && !lacks_room {
             self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
         }
-        if again == 0 || cx.now < self.rest_until {
+        if again == 0 || cx.now < self.next_repair {
             return;
         }
         let fingerprint = view.fingerprint();
-        if self.repaired_at != fingerprint {
-            (self.repaired_at, self.repairs) = (fingerprint, 0);
+        if self.repair_fingerprint != fingerprint {
+            (self.repair_fingerprint, self.repairs) = (fingerprint, 0);
         }
         // A set that lacks room stays different. What it misses of its own records still has to come.
-        let in_vain = if lacks_room { u8::MAX } else { self.repairs };
-        let doublings = in_vain.saturating_sub(PATIENT_AFTER).min(MAX_DOUBLINGS);
-        self.rest_until = cx.now + cx.config.repair.interval * (1 << doublings) * 3 / 4;
+        let failed_repairs = if lacks_room { u8::MAX } else { self.repairs };
+        let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
+        self.next_repair = cx.now + cx.config.repair.interval * (1 << doublings) * 3 / 4;
         self.repairs = self.repairs.saturating_add(1);
-        if self.repairs > BY_DATAGRAM {
+        if self.repairs > MAX_DATAGRAM_REPAIRS {
             cx.push(Effect::Exchange { set: self.set, with, prefer_request: true });
         } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
             cx.push(Effect::Exchange { set: self.set, with, prefer_request: false });
@@ -242,7 +242,7 @@ impl Reconciler {
             return;
         }
         let peers = cx.table.peer_count(Group::of(self.set));
-        if self.agreed.len() >= peers.min(AGREEING) {
+        if self.agreed.len() >= peers.min(AGREEMENTS_NEEDED) {
             self.next_catch_up = None;
         }
         if view.is_overflowing() || peers == 0 {
@@ -273,11 +273,11 @@ impl Reconciler {
         with: NodeId,
     ) -> bool {
         let fingerprint = view.fingerprint();
-        let is_first = fingerprint != self.exchanged_at || cx.now >= self.exchanged_until;
+        let is_first = fingerprint != self.exchange_fingerprint || cx.now >= self.exchanged_until;
         if is_first {
             self.exchanged.clear();
-            self.exchanged_at = fingerprint;
-            self.exchanged_until = cx.now + EXCHANGES_LAST;
+            self.exchange_fingerprint = fingerprint;
+            self.exchanged_until = cx.now + EXCHANGE_WINDOW;
         }
         let may_be_old = is_first && self.next_catch_up.is_some();
         let begins = !may_be_old
@@ -339,7 +339,7 @@ mod tests {
             }
         }
         let digest = world.table.records.digest();
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(4), digest, false));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(4), digest, false));
         assert_eq!(reconciler.next_timeout(), None);
     }
 
@@ -347,9 +347,9 @@ mod tests {
     fn differing_ping_starts_comparison_unless_rumours_are_hot() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(3), 1, true));
         assert_eq!(reconciler.next_timeout(), None);
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, false));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(3), 1, false));
         world.now = reconciler.next_timeout().unwrap();
         assert_eq!(world.now, Instant::ORIGIN + world.config.repair.interval);
         world.with_members(|cx, view| reconciler.on_timeout(cx, view));
@@ -360,7 +360,7 @@ mod tests {
     fn lone_node_stops_comparing() {
         let mut world = World::new(Config::lan(), 0);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, false));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(3), 1, false));
         world.now = reconciler.next_timeout().unwrap();
         world.with_members(|cx, view| reconciler.on_timeout(cx, view));
         assert_eq!((world.effects(), reconciler.next_timeout()), ([].into(), None));
@@ -387,16 +387,16 @@ mod tests {
     }
 
     #[test]
-    fn differing_ping_counts_as_first_contact() {
+    fn differing_ping_counts_as_first_comparison() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.wait(10_000);
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(3), 1, true));
         world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0b0100, 0));
         assert_eq!(world.effects(), [descend(id(3), 0b0100)]);
         // Roots that are equal by chance hide the difference, which may then be anywhere.
         world.wait(1_000);
-        world.with_members(|cx, view| reconciler.on_contact(cx, view, id(3), 1, true));
+        world.with_members(|cx, view| reconciler.on_digest(cx, view, id(3), 1, true));
         world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 0, 0));
         assert_eq!(world.effects(), [descend(id(3), u16::MAX)]);
     }
@@ -409,8 +409,7 @@ mod tests {
         assert!(!reconciler.is_settled(9));
         for index in [1, 1, 2, 2, 3] {
             assert!(!reconciler.is_settled(9));
-            world
-                .with_members(|cx, view| reconciler.on_contact(cx, view, id(index), digest, false));
+            world.with_members(|cx, view| reconciler.on_digest(cx, view, id(index), digest, false));
         }
         assert!(reconciler.is_settled(9));
         reconciler.on_change();
@@ -429,8 +428,7 @@ mod tests {
             world.now = reconciler.next_timeout().unwrap();
             world.with_members(|cx, view| reconciler.on_timeout(cx, view));
             assert!(compared(&mut world).is_some());
-            world
-                .with_members(|cx, view| reconciler.on_contact(cx, view, id(index), digest, false));
+            world.with_members(|cx, view| reconciler.on_digest(cx, view, id(index), digest, false));
         }
         world.now = reconciler.next_timeout().unwrap();
         world.with_members(|cx, view| reconciler.on_timeout(cx, view));

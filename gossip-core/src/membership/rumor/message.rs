@@ -22,9 +22,9 @@ impl<'a> Message<'a> {
 }
 
 /// Appends as many adverts, given as bytes, as fit.
-pub(crate) fn write_names(writer: &mut Writer<'_>, set: Set, names: &[u8]) {
+pub(crate) fn write_names(writer: &mut Writer<'_>, set: Set, adverts: &[u8]) {
     let room = writer.room().saturating_sub(HEADER + 2) / Advert::SIZE * Advert::SIZE;
-    let fitting = &names[..names.len().min(room)];
+    let fitting = &adverts[..adverts.len().min(room)];
     if !fitting.is_empty() {
         writer.put(set.kind(ADVERTS), &fitting);
     }

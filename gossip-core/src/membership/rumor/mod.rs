@@ -56,12 +56,12 @@ const MAX_REQUESTS: usize = 64;
 const MAX_KEY_REQUESTS: usize = MAX_HOT_KEYS;
 
 /// Maximum number of further members that a node remembers for each request.
-const MAX_OTHERS: usize = 3;
+const MAX_FALLBACKS: usize = 3;
 
 /// Number of members that a node keeps as receivers while it doubts unverified members, and number of rounds after
 /// which it draws others.
 const MAX_VERIFIED: usize = 32;
-const LOOK_ROUNDS: u32 = 10;
+const RESAMPLE_ROUNDS: u32 = 10;
 
 /// A rumour: one hot record.
 #[derive(Clone, Debug)]
@@ -94,7 +94,7 @@ struct Request {
     /// When this node asks another member.
     retry_at: Instant,
     /// Other members that advertised the record, and that this node has not asked.
-    others: SmallVec<[NodeId; MAX_OTHERS]>,
+    fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +120,7 @@ pub(crate) struct Rumors {
     /// Members that have answered this node, and when it draws others. It needs them only while it
     /// doubts unverified members.
     verified: Vec<NodeId>,
-    look_again: Option<Instant>,
+    resample_at: Option<Instant>,
 }
 
 impl Rumors {
@@ -137,7 +137,7 @@ impl Rumors {
             next_round: None,
             requests: VecDeque::new(),
             verified: Vec::new(),
-            look_again: None,
+            resample_at: None,
         }
     }
 
@@ -157,37 +157,37 @@ impl Rumors {
     ) {
         let Some(short) = view.short(slot) else { return };
         let (stage, pushed_at, unrequested_rounds) = (Stage::Old, None, 0);
-        let mut news = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
+        let mut update = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
         if let Some(index) = self.hot.iter().position(is_same) {
             let known = self.hot.remove(index);
-            news.pushed_at = known.pushed_at;
+            update.pushed_at = known.pushed_at;
             if known.stage == Stage::Fresh {
                 // The pushes that were due stay due, now with the new record, and to all members.
-                news.age = age.min(known.age);
-                news.from = from.filter(|_| known.from == from);
+                update.age = age.min(known.age);
+                update.from = from.filter(|_| known.from == from);
             }
         } else if self.hot.len() >= self.max_hot() {
             let oldest = (0..self.hot.len()).max_by_key(|&index| self.hot[index].age);
             self.hot.remove(oldest.unwrap_or(0));
             cx.stats.rumors.dropped += 1;
         }
-        if news.age < push_ages(cx.table.peer_count(Group::of(self.set)))
-            && !self.is_too_frequent(cx, &news)
+        if update.age < push_age_limit(cx.table.peer_count(Group::of(self.set)))
+            && !self.is_too_frequent(cx, &update)
         {
-            news.stage = Stage::Fresh;
+            update.stage = Stage::Fresh;
             let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
-        self.hot.push(news);
+        self.hot.push(update);
         self.next_round.get_or_insert(cx.now + cx.config.rumors.interval);
     }
 
     /// Returns whether a key changes again within a round of its last push. This node then only
     /// advertises it: a key that changes all the time costs no more than one push per round.
-    fn is_too_frequent<A>(&self, cx: &Context<'_, A>, news: &Rumor) -> bool {
+    fn is_too_frequent<A>(&self, cx: &Context<'_, A>, update: &Rumor) -> bool {
         let interval = cx.config.rumors.interval;
-        self.set == Set::Keys && news.pushed_at.is_some_and(|at| cx.now < at + interval)
+        self.set == Set::Keys && update.pushed_at.is_some_and(|at| cx.now < at + interval)
     }
 
     fn max_requests(&self) -> usize {
@@ -224,8 +224,8 @@ impl Rumors {
 
     /// Pushes the fresh rumours: at each remaining age to a few members.
     fn push<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
-        self.retire(push_ages);
+        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
+        self.retire(push_age_limit);
         let fresh = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Fresh);
         let Some(youngest) = fresh().map(|rumor| rumor.age).min() else { return };
         // A member that sent all of them does not need them back.
@@ -239,8 +239,8 @@ impl Rumors {
             }
         }
         let count = usize::from(cx.config.rumors.fanout);
-        for hops in 0..push_ages.saturating_sub(youngest) {
-            for to in self.draw(cx, count, source) {
+        for hops in 0..push_age_limit.saturating_sub(youngest) {
+            for to in self.sample_receivers(cx, count, source) {
                 cx.send(to, RumorDraft::Push { set: self.set, hops, first: 0 });
             }
         }
@@ -248,7 +248,7 @@ impl Rumors {
 
     /// Draws live members other than `source`. If many members may not exist, all but one of these have
     /// answered this node, as far as it knows as many.
-    fn draw<A: Address>(
+    fn sample_receivers<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         count: usize,
@@ -256,7 +256,7 @@ impl Rumors {
     ) -> SmallVec<[NodeId; 8]> {
         let mut drawn = SmallVec::<[NodeId; 8]>::new();
         if cx.paths.unverified_are_silent() {
-            self.look_for_verified(cx);
+            self.resample_verified(cx);
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();
                 drawn.extend(known.filter(|id| Some(*id) != source && !drawn.contains(id)));
@@ -264,36 +264,36 @@ impl Rumors {
         }
         let fits =
             |slot: &Slot<A>| Some(slot.member.id) != source && !drawn.contains(&slot.member.id);
-        let others =
+        let rest =
             cx.table.sample_of(Group::of(self.set), &mut self.rng, count - drawn.len(), &fits);
-        drawn.extend(others);
+        drawn.extend(rest);
         drawn
     }
 
     /// Draws members that have answered this node, once in a while: that reads the whole table.
-    fn look_for_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
-        if self.look_again.is_none_or(|at| at <= cx.now) {
-            self.look_again = Some(cx.now + cx.config.rumors.interval * LOOK_ROUNDS);
+    fn resample_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
+        if self.resample_at.is_none_or(|at| at <= cx.now) {
+            self.resample_at = Some(cx.now + cx.config.rumors.interval * RESAMPLE_ROUNDS);
             self.verified =
                 cx.table.sample_verified(Group::of(self.set), &mut self.rng, MAX_VERIFIED);
         }
     }
 
     /// Makes the pushed rumours old.
-    fn retire(&mut self, push_ages: u8) {
+    fn retire(&mut self, push_age_limit: u8) {
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
             rumor.stage = Stage::Old;
-            rumor.age = rumor.age.max(push_ages);
+            rumor.age = rumor.age.max(push_age_limit);
         }
     }
 
     /// Advertises the old rumours to a few members, and drops those that have been advertised enough.
     fn advertise<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
-        self.retire(push_ages);
+        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
+        self.retire(push_age_limit);
         self.hot.retain(|rumor| {
             let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
-            rumor.stage == Stage::Fresh || is_wanted && rumor.age < push_ages + MAX_ROUNDS
+            rumor.stage == Stage::Fresh || is_wanted && rumor.age < push_age_limit + MAX_ROUNDS
         });
         if self.hot.is_empty() {
             return;
@@ -303,7 +303,7 @@ impl Rumors {
         if let Some(min) = old().map(|rumor| rumor.unrequested_rounds).min() {
             let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
             let count = times * usize::from(cx.config.rumors.fanout);
-            for to in self.draw(cx, count, None) {
+            for to in self.sample_receivers(cx, count, None) {
                 cx.send(to, RumorDraft::Adverts(self.set));
             }
         }
@@ -319,7 +319,7 @@ impl Rumors {
     pub(crate) fn age_for_reply(&mut self, peers: usize, slot: u32) -> Option<u8> {
         let rumor = self.hot.iter_mut().find(|rumor| rumor.slot == slot)?;
         rumor.unrequested_rounds = 0;
-        Some(rumor.age.saturating_sub(1).max(push_ages(peers)))
+        Some(rumor.age.saturating_sub(1).max(push_age_limit(peers)))
     }
 
     /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours
@@ -340,13 +340,17 @@ impl Rumors {
         first: u8,
         writer: &mut Writer<'_>,
     ) -> Option<u8> {
-        let push_ages = push_ages(cx.table.peer_count(Group::of(self.set)));
+        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
         let subject = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
             let age = rumor.age.saturating_add(hops);
             // The subject of a record knows it.
             let wanted = rumor.from != Some(to) && rumor.short != subject;
-            if rumor.stage != Stage::Pushed || age >= push_ages || !wanted || !rumor.is_in(view) {
+            if rumor.stage != Stage::Pushed
+                || age >= push_age_limit
+                || !wanted
+                || !rumor.is_in(view)
+            {
                 continue;
             }
             if view.write(writer, rumor.slot, age, cx.now) {
@@ -390,12 +394,13 @@ impl Rumors {
     ) -> ShortIds {
         let mut wanted = SmallVec::new();
         // Of the requests in progress, the first one with the fewest members to retry.
-        let mut neediest = None;
+        let mut fewest_fallbacks = None;
         for advert in adverts.filter(|advert| lacks(view, *advert)) {
             let known = |request: &Request| request.advert.short == advert.short;
             if let Some(index) = self.requests.iter().position(known) {
-                let others = |index: &usize| self.requests[*index].others.len();
-                neediest = neediest.into_iter().chain([index]).min_by_key(others);
+                let fallbacks = |index: &usize| self.requests[*index].fallbacks.len();
+                fewest_fallbacks =
+                    fewest_fallbacks.into_iter().chain([index]).min_by_key(fallbacks);
             } else if self.requests.len() < self.max_requests() {
                 wanted.push(advert.short);
                 self.note_request(cx, advert, SmallVec::new());
@@ -403,10 +408,10 @@ impl Rumors {
                 cx.stats.rumors.wants_dropped += 1;
             }
         }
-        if let Some((from, index)) = from.zip(neediest).filter(|_| wanted.is_empty()) {
-            let others = &mut self.requests[index].others;
-            if others.len() < MAX_OTHERS && !others.contains(&from) {
-                others.push(from);
+        if let Some((from, index)) = from.zip(fewest_fallbacks).filter(|_| wanted.is_empty()) {
+            let fallbacks = &mut self.requests[index].fallbacks;
+            if fallbacks.len() < MAX_FALLBACKS && !fallbacks.contains(&from) {
+                fallbacks.push(from);
             }
         }
         wanted
@@ -417,25 +422,25 @@ impl Rumors {
         &mut self,
         cx: &Context<'_, A>,
         advert: Advert,
-        others: SmallVec<[NodeId; MAX_OTHERS]>,
+        fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
     ) {
         let retry_at = cx.now + cx.config.rumors.interval / 4;
-        self.requests.push_back(Request { advert, retry_at, others });
+        self.requests.push_back(Request { advert, retry_at, fallbacks });
     }
 
     /// Requests missing records from other members.
     fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
         while self.requests.front().is_some_and(|request| request.retry_at <= cx.now) {
-            let Some(Request { advert, mut others, .. }) = self.requests.pop_front() else {
+            let Some(Request { advert, mut fallbacks, .. }) = self.requests.pop_front() else {
                 return;
             };
             if !lacks(view, advert) {
                 continue;
             }
             // Without others, this node requests the record from the next member that advertises it.
-            if let Some(from) = others.pop() {
+            if let Some(from) = fallbacks.pop() {
                 cx.send(from, RumorDraft::want(self.set, advert.short));
-                self.note_request(cx, advert, others);
+                self.note_request(cx, advert, fallbacks);
             }
         }
     }
@@ -450,7 +455,7 @@ fn lacks(view: View<'_>, advert: Advert) -> bool {
 }
 
 /// Returns the age from which on a rumour is not pushed: floor(log4 n) + 1.
-fn push_ages(peers: usize) -> u8 {
+fn push_age_limit(peers: usize) -> u8 {
     ((peers + 1).ilog2() / 2 + 1) as u8
 }
 

@@ -20,9 +20,9 @@ pub(crate) enum DetectorDraft {
         nonce: u32,
         acquainted: bool,
         /// The receiver, if it should hear its standing: it is not live here, or not where it is.
-        about: Option<NodeId>,
+        standing_of: Option<NodeId>,
         /// Whether to add its record.
-        whole: bool,
+        with_record: bool,
         /// Nonce and target tag of a ping to the receiver, until its address is verified.
         ping_back: Option<(u32, u32)>,
         /// Whether to add the roots of this node's members, and of its keys.
@@ -69,7 +69,7 @@ pub(crate) enum DirectDraft {
         number: u16,
     },
     /// The ack to a payload.
-    Taken {
+    Ack {
         nonce: u32,
     },
 }

@@ -51,15 +51,15 @@ impl Draft {
     }
 
     /// Returns whether the application of this node ordered this message.
-    pub(crate) fn is_ordered(&self) -> bool {
+    pub(crate) fn is_user_initiated(&self) -> bool {
         matches!(self, Self::Join(_) | Self::Direct(_) | Self::Query(_))
     }
 
     /// Returns whether the receiver answers this at once, so that its address is soon verified.
-    pub(crate) fn is_answered(&self) -> bool {
+    pub(crate) fn is_ack_eliciting(&self) -> bool {
         match self {
             Self::Detector(draft) => matches!(draft, DetectorDraft::Ping { .. }),
-            Self::Broadcast(draft) => draft.is_answered(),
+            Self::Broadcast(draft) => draft.is_ack_eliciting(),
             _ => false,
         }
     }

@@ -50,7 +50,7 @@ impl BroadcastDraft {
     }
 
     /// Returns whether the receiver answers this at once.
-    pub(crate) fn is_answered(&self) -> bool {
+    pub(crate) fn is_ack_eliciting(&self) -> bool {
         match self {
             Self::Journal(draft) => !draft.is_answer(),
             _ => self.is_pushed_copy(),

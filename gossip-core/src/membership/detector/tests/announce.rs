@@ -49,7 +49,7 @@ fn recent_refutations_delay_the_announcement() {
 fn recent_refutations_leave_time_to_refute_unchanged() {
     let mut world = World::new(Config::lan(), 200);
     let (mut detector, target, _) = watcher(&mut world);
-    let mut judged = |world: &mut World| {
+    let mut decided = |world: &mut World| {
         until_accused(world, &mut detector, target, Level::Suspect);
         let announced = world.now;
         confirm(world, &mut detector, target);
@@ -57,8 +57,8 @@ fn recent_refutations_leave_time_to_refute_unchanged() {
         refute(world, &mut detector, target);
         world.now.saturating_duration_since(announced)
     };
-    let first = judged(&mut world);
-    assert_eq!([judged(&mut world), judged(&mut world)], [first, first]);
+    let first = decided(&mut world);
+    assert_eq!([decided(&mut world), decided(&mut world)], [first, first]);
 }
 
 #[test]

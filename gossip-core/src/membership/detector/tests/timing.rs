@@ -14,7 +14,7 @@ fn probe_waits_for_the_answer_of_a_far_member() {
         let mut world = World::new(Config::lan(), 1);
         let cx = world.cx();
         let timing =
-            super::super::timing::Timing::of(&cx, rtt(millis), 1).patient(&cx, rtt(millis));
+            super::super::timing::Timing::of(&cx, rtt(millis), 1).extend_for_rtt(&cx, rtt(millis));
         [timing.first_gap, timing.gap, timing.length].map(|time| time.as_millis())
     };
     assert_eq!(course(2), [50, 50, 500]);
@@ -24,7 +24,7 @@ fn probe_waits_for_the_answer_of_a_far_member() {
 }
 
 #[test]
-fn only_the_ack_of_the_first_ping_tells_the_round_trip() {
+fn only_the_ack_of_the_first_ping_is_an_rtt_sample() {
     for (answered, measured) in [(0, Some(400)), (1, None)] {
         let mut world = World::new(Config::lan(), 1);
         let mut detector = detector(&world);
@@ -38,14 +38,14 @@ fn only_the_ack_of_the_first_ping_tells_the_round_trip() {
 }
 
 #[test]
-fn member_never_misses_two_visits_in_a_row() {
+fn member_never_misses_two_probes_in_a_row() {
     let mut world = World::new(Config::lan(), 200);
     let (mut detector, target, _) = watcher(&mut world);
-    let mut skips = |ring| {
+    let mut should_skip = |ring| {
         let due = ProbeTarget { ring: Some(ring), ..ProbeTarget::unwatched(target) };
-        detector.schedule.skips(&mut detector.rng, due)
+        detector.schedule.should_skip(&mut detector.rng, due)
     };
-    let skipped: Vec<bool> = (0..1_000).flat_map(|_| 0..RINGS).map(&mut skips).collect();
+    let skipped: Vec<bool> = (0..1_000).flat_map(|_| 0..RINGS).map(&mut should_skip).collect();
     for apart in [1, usize::from(RINGS)] {
         assert!(!skipped.iter().zip(&skipped[apart..]).any(|(one, next)| *one && *next));
     }
@@ -53,23 +53,23 @@ fn member_never_misses_two_visits_in_a_row() {
 }
 
 #[test]
-fn far_accuser_tells_the_other_watchers() {
-    let told = |millis| {
+fn far_accuser_notifies_the_other_watchers() {
+    let notified = |millis| {
         let mut world = World::new(Config::lan(), 200);
         world.paths.on_answer(Duration::from_millis(millis));
         let incarnation = world.table.get(&id(7)).unwrap().member.incarnation();
-        suspicion::raise(&mut world.cx(), id(7), incarnation);
-        let told = world.effects().into_iter().filter_map(|effect| match effect {
+        suspicion::announce_suspicion(&mut world.cx(), id(7), incarnation);
+        let notified = world.effects().into_iter().filter_map(|effect| match effect {
             Effect::Ping { to, attach, .. } => attach.filter(|of| *of == id(7)).and(Some(to)),
             _ => None,
         });
-        (told.collect::<Vec<_>>(), world)
+        (notified.collect::<Vec<_>>(), world)
     };
-    assert_eq!(told(2).0, []);
-    let (told, world) = told(600);
+    assert_eq!(notified(2).0, []);
+    let (notified, world) = notified(600);
     let short = |index| world.table.short(&id(index));
     let others = || (0..=200).filter(|index| *index != 7);
     let watcher = |ring| others().min_by_key(|it| rings::distance(ring, short(*it), short(7)));
     let watchers = (0..RINGS).filter_map(watcher).filter(|index| *index != 0);
-    assert_eq!(told, watchers.map(id).collect::<Vec<_>>());
+    assert_eq!(notified, watchers.map(id).collect::<Vec<_>>());
 }

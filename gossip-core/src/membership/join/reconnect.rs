@@ -9,13 +9,13 @@ use crate::{Address, NodeId, Status};
 /// A shuffled round of the dead: each of them once. Members that die meanwhile enter the present
 /// round at a random position.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Round {
+pub(super) struct ReconnectQueue {
     /// The slots still to be tried. Members that returned are skipped, and flapping members may come
     /// twice.
     rest: Vec<u32>,
 }
 
-impl Round {
+impl ReconnectQueue {
     /// Adds a member that has just died.
     pub(super) fn add<A: Address>(&mut self, table: &Table<A>, id: &NodeId) {
         let has_room = self.rest.len() < 2 * table.departed_slots().len();

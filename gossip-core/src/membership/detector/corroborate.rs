@@ -1,9 +1,9 @@
 //! The belief in deaths that others report.
 
 use super::FailureDetector;
-use super::suspicion::{ACCUSERS_NEEDED, Judgement};
+use super::suspicion::{ACCUSERS_NEEDED, Evaluation};
 use super::target::ProbeTarget;
-use super::timeout::shortest;
+use super::timeout::min_suspicion_timeout;
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;
@@ -13,7 +13,7 @@ use crate::{Address, NodeId};
 impl FailureDetector {
     /// Weighs the accusation of a member. A death without evidence, or an order to forget a live member,
     /// counts as a suspicion. This returns the suspicion, and the accused member hears of it.
-    pub(crate) fn weigh<A: Address>(
+    pub(crate) fn downgrade_unfounded<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
         id: &NodeId,
@@ -67,10 +67,11 @@ impl FailureDetector {
         let known = known.filter(|known| known.incarnation == accusation.incarnation);
         (is_signed || cx.table.proofs.is_none())
             && known.is_some_and(|suspicion| {
-                let is_current = suspicion.connectivity == self.isolation.connectivity();
+                let is_current =
+                    suspicion.connectivity_epoch == self.isolation.connectivity_epoch();
                 suspicion.evidence.is_some()
                     && suspicion.expires_at <= cx.now
-                    && self.judge(cx, suspicion, is_current) != Judgement::CutOff
+                    && self.evaluate_suspicion(cx, suspicion, is_current) != Evaluation::CutOff
             })
     }
 }
@@ -79,7 +80,7 @@ impl FailureDetector {
 /// must be live, and known for as long as a suspicion lasts: one holder of many keys is one accuser.
 fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> bool {
     if let Some(proofs) = &cx.table.proofs {
-        let lasts = shortest(cx);
+        let lasts = min_suspicion_timeout(cx);
         let counts = |short: &&ShortId| {
             let slot = cx.table.by_short(**short).filter(|slot| slot.member.status().is_live());
             slot.is_some_and(|slot| proofs.has_known(&slot.member.id, cx.now, lasts))
@@ -99,6 +100,6 @@ fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> boo
 /// Returns whether the member answered this node within the shortest suspicion timeout: nobody can
 /// know yet that it is dead.
 fn has_just_answered<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
-    let window = shortest(cx);
-    slot.answered(cx.now).is_some_and(|ago| ago < window)
+    let window = min_suspicion_timeout(cx);
+    slot.since_last_ack(cx.now).is_some_and(|ago| ago < window)
 }

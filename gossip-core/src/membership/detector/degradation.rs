@@ -5,23 +5,23 @@ use core::time::Duration;
 use crate::Instant;
 
 /// Time for which trouble counts.
-const MEMORY: Duration = Duration::from_secs(60);
+const WINDOW: Duration = Duration::from_secs(60);
 
 /// The last trouble of a node. Accusations by others are no evidence, since anybody can make them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Trouble {
+pub(super) struct Degradation {
     last: Option<Instant>,
     accused: Option<Instant>,
 }
 
-impl Trouble {
+impl Degradation {
     /// Notes a pause, or a probe whose relays did not report.
     pub(super) fn note(&mut self, now: Instant) {
         self.last = Some(now);
     }
 
     pub(super) fn is_recent(&self, now: Instant) -> bool {
-        self.last.is_some_and(|at| now.saturating_duration_since(at) < MEMORY)
+        self.last.is_some_and(|at| now.saturating_duration_since(at) < WINDOW)
     }
 
     /// Returns whether an accusation counts: the last one that did is an interval ago.
