@@ -1,4 +1,4 @@
-//! Identity: a node's id, its address, and its lives.
+//! Identity: a node's id, its address, and its generations.
 
 use core::fmt::{self, Debug, Display};
 use core::net::{IpAddr, SocketAddr, SocketAddrV4};
@@ -12,8 +12,8 @@ use crate::MAX_ADDRESS;
 
 /// A node's id: sixteen bytes that are unique in the cluster.
 ///
-/// A UUID, or half of a hash of a name or public key. It survives restarts and changes of address;
-/// the [`Epoch`] distinguishes the lives of one node.
+/// A UUID, or half of a hash of a name or public key. It survives restarts and changes of address; the [`Epoch`]
+/// distinguishes the generations of one node.
 ///
 /// Displayed and parsed as 32 hexadecimal digits. `{:.8}` displays the first eight, or the last eight
 /// if the first are all zero, as in small numbers. Hyphens are ignored, so a UUID in its usual form
@@ -141,7 +141,7 @@ pub trait Address: Clone + Ord + Debug + Serialize + DeserializeOwned {
     }
 
     /// Returns a number that addresses have in common if one party probably controls them all. A
-    /// [`Swarm`](crate::Swarm) spreads its contacts over subnets. With `None` each address stands for itself.
+    /// [`Swarm`](crate::Swarm) spreads its peers over subnets. With `None` each address stands for itself.
     #[must_use]
     fn subnet(&self) -> Option<u64> {
         None
@@ -180,7 +180,7 @@ impl Address for u64 {}
 impl Address for [u8; 6] {}
 impl Address for [u8; 8] {}
 
-/// The number of a node's life: larger after each restart.
+/// The number of a node's generation: larger after each restart.
 ///
 /// Wall-clock milliseconds at the start of the process, or a stored counter.
 ///
@@ -197,8 +197,8 @@ impl Epoch {
     /// The largest epoch on the wire.
     const LAST: Self = Self((1 << 48) - 1);
 
-    /// The longest step beyond [`Epoch::MAX`] that a node believes. To surpass a claim takes one epoch,
-    /// so honest nodes follow each other for long. A liar needs almost 2^38 steps to the end of the range.
+    /// The largest step beyond [`Epoch::MAX`] that a node accepts. Superseding a claim takes one epoch, so honest nodes
+    /// stay within it. An attacker needs almost 2^38 steps to the end of the range.
     const MAX_STEP: u64 = 1 << 10;
 
     /// Number of steps that a node sends before a record.
@@ -226,9 +226,9 @@ impl Epoch {
         if value <= Self::LAST.0 { Some(Self(value)) } else { None }
     }
 
-    /// Returns whether a node believes a claim of this epoch, of a member that it knows at `known`.
-    /// Beyond [`Epoch::MAX`] a known member advances by short steps, so there is always room for
-    /// the member itself to surpass a lie.
+    /// Returns whether a node accepts a claim of this epoch, of a member that it knows at `known`. Beyond
+    /// [`Epoch::MAX`] a known member advances by short steps, so there is always room for the member itself to
+    /// supersede a forged claim.
     pub(crate) fn is_plausible(self, known: Option<Self>) -> bool {
         match known {
             Some(known) if known >= Self::MAX => self.0 <= known.0 + Self::MAX_STEP,
@@ -241,9 +241,8 @@ impl Epoch {
         self.is_plausible(Some(own.max(Self::MAX)))
     }
 
-    /// Returns the last steps from [`Epoch::MAX`] to this epoch, in their order and without the epoch
-    /// itself. Another node that hears them believes this epoch. An epoch up to [`Epoch::MAX`] has no
-    /// steps.
+    /// Returns the last steps from [`Epoch::MAX`] to this epoch, in their order and without the epoch itself. A node
+    /// that receives them accepts this epoch. An epoch up to [`Epoch::MAX`] has no steps.
     pub(crate) fn steps(self) -> impl Iterator<Item = Self> {
         let beyond = self.0.saturating_sub(Self::MAX.0);
         let steps = beyond.div_ceil(Self::MAX_STEP).min(Self::MAX_STEPS);
@@ -263,27 +262,27 @@ impl<'de> Deserialize<'de> for Epoch {
     }
 }
 
-/// A point in the lives of a node: SWIM's incarnation number, made safe across restarts.
+/// A point in the history of a node: SWIM's incarnation number, made safe across restarts.
 ///
-/// Incarnations are ordered by their fields in turn. A restart has a larger `epoch`. The `nonce` is
-/// random for each life and distinguishes two processes that claim one id in one epoch. The `number`
-/// grows as the node refutes suspicions and changes its claim.
+/// Incarnations are ordered by their fields in turn. A restart has a larger `epoch`. The `nonce` is random for each
+/// generation and distinguishes two processes that claim one id in one epoch. The `number` grows as the node refutes
+/// suspicions and changes its claim.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Incarnation {
-    /// The life: larger after each restart.
+    /// The generation: larger after each restart.
     pub epoch: Epoch,
-    /// A random number of this life.
+    /// A random number of this generation.
     #[serde(with = "postcard::fixint::le")]
     pub nonce: u32,
-    /// The version of the claim within this life.
+    /// The version of the claim within this generation.
     pub number: u32,
 }
 
 impl Incarnation {
-    /// Returns the next incarnation: of this life or, where the number would overflow, of the next
-    /// epoch. Returns `None` after the last.
+    /// Returns the next incarnation: of this generation or, where the number would overflow, of the next epoch. Returns
+    /// `None` after the last.
     pub(crate) fn next(self) -> Option<Self> {
         match self.number.checked_add(1) {
             Some(number) => Some(Self { number, ..self }),
@@ -291,7 +290,7 @@ impl Incarnation {
         }
     }
 
-    /// Returns what all incarnations of one life have in common.
+    /// Returns what all incarnations of one generation have in common.
     pub(crate) fn generation(self) -> (Epoch, u32) {
         (self.epoch, self.nonce)
     }
@@ -331,8 +330,8 @@ impl<'de> Deserialize<'de> for ShortId {
     }
 }
 
-/// The id of a [`SealKey`]: a hash of four bytes, displayed and parsed as eight hexadecimal digits. It is
-/// no secret, and stands in every sealed datagram.
+/// The id of a [`SealKey`]: a hash of four bytes, displayed and parsed as eight hexadecimal digits. It is no secret,
+/// and appears in every encrypted datagram.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SealKeyId(pub(crate) [u8; 4]);
 

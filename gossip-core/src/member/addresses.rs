@@ -3,8 +3,8 @@
 use crate::id::ShortId;
 use crate::replica::{Trie, no_share};
 
-/// The lower bits of a place in the index. They come from the slot, so that many members at one address spread over the
-/// leaves of the trie.
+/// The lower bits of a trie key. They come from the slot, so that many members at one address spread over the leaves of
+/// the trie.
 const SLOT_MASK: u32 = 0xfff;
 
 /// The slots of members by the hashes of the addresses that they claim.

@@ -137,8 +137,8 @@ impl<A: Address> Table<A> {
         self.find(&record.id).is_some() || is_present && !self.records.is_full()
     }
 
-    /// Takes the next member after the end of its retention. It becomes invisible now, and the table
-    /// forgets it much later. Returns whether the application saw it until now as well.
+    /// Takes the next member after the end of its retention. It becomes a hidden tombstone, which the table removes
+    /// much later. Returns whether the application saw it until now as well.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<(NodeId, bool)> {
         while let Some((id, ())) = self.expiry.pop(now) {
             let Some(slot) = self.find(&id) else { continue };
@@ -207,8 +207,8 @@ impl<A: Address> Table<A> {
         })
     }
 
-    /// Completes a merge: moves the member to the list of its new status and updates its age. The
-    /// oldest account of a departure counts, and a later claim does not prolong the retention.
+    /// Completes a merge: moves the member to the list of its new status and updates its age. The earliest reported
+    /// departure counts, and a later claim does not prolong the retention.
     fn finish_merge(
         &mut self,
         now: Instant,
@@ -240,8 +240,8 @@ impl<A: Address> Table<A> {
         }
     }
 
-    /// Returns the age that this node believes of a known member. No word of another node ends the
-    /// retention: the member itself must have time to hear of it.
+    /// Limits the reported age of a known member's departure. No report of another node ends the retention: the member
+    /// itself must have time to hear of it.
     fn clamp_age(&self, age: Duration) -> Duration {
         age.min(self.retention.saturating_sub(self.min_retention))
     }
@@ -287,8 +287,8 @@ fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
     cluster.hash(bytes).max(1)
 }
 
-/// Returns whether this node should spread the accusation of a member. `before` is the settled
-/// accusation before the change.
+/// Returns whether this node should spread the accusation of a member. `before` is the saturated accusation before the
+/// change.
 fn should_spread<A: Address>(before: Option<(Incarnation, Level)>, member: &Member<A>) -> bool {
     before.is_none() || before != member.saturated_accusation()
 }

@@ -39,7 +39,7 @@ pub(crate) struct Record<A, M> {
     pub(crate) id: NodeId,
     pub(crate) claim: Claim<A, M>,
     pub(crate) accusation: Option<Accusation>,
-    /// The bytes behind it: the proof of a signed member.
+    /// The trailing bytes: the proof of a signed member.
     pub(crate) behind: M,
 }
 
@@ -64,7 +64,7 @@ impl<'a, A: Address> Record<A, &'a [u8]> {
         Self::read_with(body, read_address)
     }
 
-    /// Reads a record whose address says its length. Further addresses may follow the first one, and are ignored.
+    /// Reads a record whose address has a length prefix. Further addresses may follow the first one, and are ignored.
     fn read_wide(body: &'a [u8]) -> Option<Self> {
         Self::read_with(body, |reader| {
             let len = usize::try_from(reader.varint()?).ok()?;
@@ -118,9 +118,8 @@ fn read_claim<'a, A: Address>(
     Some(Claim { incarnation, phase, versions, address, meta: reader.slice(len)? })
 }
 
-/// Appends a member's record. Returns whether it fits. An epoch that others believe only after the
-/// ones before it takes several records, and all but the last have no metadata. A signed record needs no
-/// steps, and its proof follows it.
+/// Appends a member's record. Returns whether it fits. An epoch that others accept only after the ones before it takes
+/// several records, and all but the last have no metadata. A signed record needs no steps, and its proof follows it.
 pub(crate) fn write_record<A: Address>(
     writer: &mut Writer<'_>,
     table: &Table<A>,

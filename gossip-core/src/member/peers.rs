@@ -53,7 +53,7 @@ impl<A: Address> Table<A> {
         self.sample_of(Group::All, rng, count, &fits)
     }
 
-    /// Does so within a group. It shuffles a short list, and so misses no member that fits. From a long list it makes a
+    /// Samples within a group. It shuffles a short list, and so misses no member that fits. From a long list it makes a
     /// bounded number of draws.
     pub(crate) fn sample_of(
         &self,
@@ -99,7 +99,7 @@ impl<A: Address> Table<A> {
         drawn
     }
 
-    /// Lists a member in its groups, after a change. The first one outside a group of this node gets all members listed.
+    /// Updates the group indexes for a changed member. The first member outside a group of this node builds its index.
     pub(super) fn update_groups(&mut self, slot: u32) {
         for group in Group::OPTIONAL {
             let is_in = |slot| self.slot(slot).member.claim.is_in(group);
@@ -118,7 +118,7 @@ impl<A: Address> Table<A> {
         }
     }
 
-    /// Takes a member that is removed from its groups.
+    /// Removes a member from the group indexes.
     pub(super) fn remove_from_groups(&mut self, short: ShortId, slot: u32) {
         for group in Group::OPTIONAL {
             if let Some(index) = self.groups.get_mut(group) {

@@ -28,7 +28,7 @@ impl Scores {
     }
 }
 
-/// Members in the order of a key. Only those are sorted that the caller comes to.
+/// Members in the order of a key. Sorting is lazy, batch by batch.
 pub(crate) struct Ranking<'a, A> {
     scores: Scores,
     /// The members that are left, each with its rank. The smallest comes first, from the end.
@@ -60,8 +60,8 @@ impl<'a, A> Ranking<'a, A> {
         Self { scores, rest, later, sorted: 0, batch: BATCH }
     }
 
-    /// Moves the next members to the end, and sorts them. Ranks are random, so of all that are left about a batch are as
-    /// small as the smallest in a sample of one per batch.
+    /// Moves the next members to the end, and sorts them. Ranks are random, so of all that are left about a batch are
+    /// as small as the smallest in a sample of one per batch.
     fn sort_batch(&mut self) {
         if self.rest.is_empty() {
             self.rest = core::mem::take(&mut self.later);
@@ -104,8 +104,8 @@ fn weighted(score: u64, tag: Option<&str>) -> Option<u64> {
     (weight > 0.0).then(|| (minus_log2(score) as f64 / weight).to_bits())
 }
 
-/// Returns −log2(score / 2^64) in units of 2^−32. Each squaring yields a binary place. It is in integers, since the
-/// logarithms of platforms differ.
+/// Returns −log2(score / 2^64) in units of 2^−32. Each squaring yields one bit. It is in integers, since the logarithms
+/// of platforms differ.
 fn minus_log2(score: u64) -> u64 {
     let score = score.max(1);
     let whole = score.leading_zeros();

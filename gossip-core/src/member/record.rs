@@ -25,7 +25,7 @@ pub(crate) type Meta = SmallVec<[u8; 16]>;
 /// pass on that byte, while they would drop a new field.
 pub(crate) const VERSIONS: [u8; 2] = [0, 2];
 
-/// The stage of its life that a node claims.
+/// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) enum Phase {
     Up,
@@ -109,20 +109,20 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 2
     }
 
-    /// Returns whether the member remembers a question until its end, as all do from the minor version 1
-    /// on. Earlier ones forget it after five minutes, and their applications would hear it again.
+    /// Returns whether the member remembers a query until its deadline, as all do from the minor version 1 on. Earlier
+    /// ones forget it after five minutes, and their applications would hear it again.
     pub(crate) fn remembers_questions(&self) -> bool {
         self.versions[1] >= 1
     }
 
-    /// Returns whether the member passes messages on by zones, and hides the key of their round trips, as all do from
-    /// the minor version 1 on.
+    /// Returns whether the member passes messages on by zones, and hides the key of their RTTs, as all do from the
+    /// minor version 1 on.
     pub(crate) fn supports_zones(&self) -> bool {
         self.versions[1] >= 1
     }
 
-    /// Returns whether the member knows which key others hold that announce none, as all do from the minor version 1
-    /// on. Earlier ones would list them as lacking every key.
+    /// Returns whether the member knows which encryption key others hold if they announce none, as all do from the
+    /// minor version 1 on. Earlier ones would list them as lacking every key.
     pub(crate) fn supports_implicit_keyring(&self) -> bool {
         self.versions[1] >= 1
     }
@@ -248,8 +248,8 @@ impl<A> Member<A> {
         self.claim.is_in(Group::Keys)
     }
 
-    /// Returns whether the member has [topics](crate::NodeBuilder::topics). Otherwise it gets no message to all members,
-    /// and counts as declining each query.
+    /// Returns whether the member has [topics](crate::NodeBuilder::topics). Otherwise it gets no message to all
+    /// members, and counts as declining each query.
     #[must_use]
     pub fn has_topics(&self) -> bool {
         self.claim.is_in(Group::Topics)
@@ -259,7 +259,7 @@ impl<A> Member<A> {
         self.status().is_live() && self.claim.is_in(group)
     }
 
-    /// Returns the epoch of the member's present life.
+    /// Returns the epoch of the member's present generation.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.claim.incarnation.epoch
@@ -334,8 +334,8 @@ impl<A: Ord + Clone> Member<A> {
         merged
     }
 
-    /// Returns the accusation once further accusers make no difference. They make none if the level
-    /// is dead, or if the accusation already names as many accusers as it can.
+    /// Returns the accusation if it is saturated: further accusers make no difference. They make none if the level is
+    /// dead, or if the accusation already names as many accusers as it can.
     pub(super) fn saturated_accusation(&self) -> Option<(Incarnation, Level)> {
         let Accusation { incarnation, level, accusers } = self.accusation.as_deref()?;
         let saturated = *level >= Level::Dead || accusers.is_full();

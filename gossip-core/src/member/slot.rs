@@ -101,9 +101,8 @@ impl<A> Slot<A> {
         if is_recent { self.refutations } else { 0 }
     }
 
-    /// Handles a new claim of a member that had status `before` at incarnation `known`. The claim
-    /// is a refutation if the member was accused. A claim of a new life does not refute, because the old
-    /// life may have ended.
+    /// Handles a new claim of a member that had status `before` at incarnation `known`. The claim is a refutation if
+    /// the member was accused. A claim of a new generation does not refute, because the old generation may have ended.
     pub(super) fn on_claim(&mut self, now: Instant, before: Status, known: Incarnation) {
         let claim = &self.member.claim;
         let accused = matches!(before, Status::Suspect | Status::Dead);

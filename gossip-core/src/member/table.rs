@@ -19,7 +19,7 @@ use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 /// The slot of this node.
 pub(super) const LOCAL: u32 = 0;
 
-/// How long a table with room remembers a member after its retention. A node that was cut off or slept may
+/// How long a table with room keeps the tombstone of a member after its retention. A node that was cut off or slept may
 /// bring it back as live until then, and hears of its end instead.
 const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 
@@ -27,7 +27,7 @@ const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone, Debug)]
 pub(crate) struct Table<A> {
     pub(crate) records: Records<Slot<A>>,
-    /// The slot of the member that the present input is about. It is looked up again and again, and so without a hash.
+    /// The slot of the member that the present input is about, cached to save repeated hash look-ups.
     cached_slot: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
@@ -40,14 +40,14 @@ pub(crate) struct Table<A> {
     pub(super) groups: Groups,
     /// The members after the end of their retention, the oldest first. Some may have come back.
     tombstones: VecDeque<NodeId>,
-    /// When each of those expires, and later when the table forgets it.
+    /// When each departed member expires, and later when its tombstone does.
     pub(super) expiry: Deadlines<NodeId>,
     pub(crate) cluster: HashKey,
     pub(crate) secret: HashKey,
     /// Target tag of pings for this node.
     local_tag: u32,
     pub(super) retention: Duration,
-    /// The end of a retention that no word of other nodes takes away.
+    /// The part of the retention that remains whatever age other nodes report.
     pub(super) min_retention: Duration,
     /// The proofs of all records, if this node signs.
     pub(crate) proofs: Option<BoxedProofs>,
@@ -82,12 +82,12 @@ impl<A: Address> Table<A> {
         self.slot(LOCAL)
     }
 
-    /// Returns the target tag of this life of this node.
+    /// Returns the target tag of this generation of this node.
     pub(crate) fn local_tag(&self) -> u32 {
         self.local_tag
     }
 
-    /// Returns whether a ping or payload with this target tag is for this life of this node.
+    /// Returns whether a ping or payload with this target tag is for this generation of this node.
     pub(crate) fn is_for_this_node(&self, target_tag: u32) -> bool {
         target_tag == self.local_tag
     }
@@ -102,13 +102,13 @@ impl<A: Address> Table<A> {
         self.get(id).is_some_and(|slot| slot.member.incarnation() == incarnation)
     }
 
-    /// Returns the target tag of a member's life.
+    /// Returns the target tag of a member's generation.
     pub(crate) fn target_tag(&self, id: &NodeId, incarnation: Incarnation) -> u32 {
         self.cluster.target_tag(id, incarnation)
     }
 
-    /// Returns the nonce of a ping that needs no memory. A node that answers with it has been
-    /// reached at the address that it claims.
+    /// Returns the nonce of a stateless ping. A node that answers with it has been reached at the address that it
+    /// claims.
     pub(crate) fn cookie(&self, id: &NodeId, salt: u8) -> u32 {
         let mut bytes = [0; 96];
         let address = self.get(id).map(|slot| &slot.member.claim.address);
@@ -222,7 +222,7 @@ impl<A: Address> Table<A> {
         matches.find(|slot| slot.member.claim.address == *from).or_else(|| self.by_short(short))
     }
 
-    /// Returns the member with this short id that now lives this life, if the application sees it.
+    /// Returns the member with this short id in this generation, if the application sees it.
     pub(crate) fn of_generation(&self, short: ShortId, generation_tag: u32) -> Option<&Member<A>> {
         let shown = self.records.all_by_short(short).filter(|slot| !slot.is_hidden());
         let mut members = shown.map(|slot| &slot.member);
@@ -234,8 +234,8 @@ impl<A: Address> Table<A> {
         only(self.records.all_by_short(short))
     }
 
-    /// Returns whether the table already holds this claim, or a newer one, of another live member.
-    /// A record with such a claim and no accusation is no news.
+    /// Returns whether the table already holds this claim, or a newer one, of another live member. A record with such a
+    /// claim and no accusation changes nothing.
     pub(crate) fn knows<M: AsRef<[u8]>>(&self, id: &NodeId, claim: &Claim<A, M>) -> bool {
         let other = self.find(id).filter(|slot| *slot != LOCAL).map(|slot| self.slot(slot));
         other.filter(|slot| !slot.expired).is_some_and(|slot| {
@@ -284,10 +284,9 @@ impl<A: Address> Table<A> {
         is_reached
     }
 
-    /// Drops the member that is worth least of some, if this node could do without it: one whose
-    /// retention has ended, else one that never answered and has departed, the one that departed longest
-    /// ago, or a suspect that never answered. The newcomer `for_id` decides where to look. Returns the
-    /// member's id, and whether the application saw it until now.
+    /// Evicts the least useful member of a sample, if any is dispensable: one whose retention has ended, else one that
+    /// never answered and has departed, the one that departed longest ago, or a suspect that never answered. The
+    /// newcomer `for_id` decides where to look. Returns the member's id, and whether the application saw it until now.
     pub(crate) fn drop_least(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
         const MAX_SCANNED: usize = 64;
         let slots = self.records.slots();
@@ -317,12 +316,12 @@ impl<A: Address> Table<A> {
         Some((id, was_shown))
     }
 
-    /// Returns how long the table remembers a member after its retention.
+    /// Returns how long the table keeps a tombstone.
     pub(super) fn tombstone_ttl(&self) -> Duration {
         if self.records.is_crowded() { self.min_retention } else { TOMBSTONE_TTL }
     }
 
-    /// Notes a member after the end of its retention. A member can expire repeatedly, so the list needs a bound.
+    /// Queues the tombstone of an expired member. A member can expire repeatedly, so the list needs a bound.
     pub(super) fn add_tombstone(&mut self, id: NodeId) {
         while self.tombstones.len() > 2 * self.records.len()
             || self
@@ -335,8 +334,7 @@ impl<A: Address> Table<A> {
         self.tombstones.push_back(id);
     }
 
-    /// Forgets two of the members that ended longest ago if the table is more than half full. So they never keep
-    /// anybody out.
+    /// Evicts the two oldest tombstones if the table is more than half full, so that they never keep a member out.
     pub(super) fn evict_tombstones(&mut self) {
         for _ in 0..2 {
             if !self.records.is_crowded() {
@@ -366,7 +364,7 @@ impl<A: Address> Table<A> {
         self.records.find(self.cluster.short(id), |slot| slot.member.id == *id)
     }
 
-    /// Makes the next look-ups of a member quick.
+    /// Caches the slot of a member for the next look-ups.
     pub(crate) fn focus_on(&mut self, id: &NodeId) {
         self.cached_slot = self.find(id).unwrap_or(LOCAL);
     }

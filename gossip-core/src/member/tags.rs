@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 /// The byte before each key and each value. It appears in no UTF-8.
 const SEPARATOR: u8 = 0xff;
 
-/// The bytes before the first mark.
+/// The bytes before the first separator.
 const MAGIC: &[u8] = b"\xfftag";
 
 /// Pairs of strings that describe a member, such as `zone` and `a`, in the place of metadata.

@@ -174,7 +174,7 @@ fn departed_member_is_forgotten_after_retention() {
     assert_eq!(teach(&mut table, later, 160), Merge::Refused { full: false });
     assert_eq!(table.next_expiry(), None);
 
-    // The table accepts a new life at any time.
+    // The table accepts a new generation at any time.
     let back = claim(2, 0, Phase::Up, 1);
     let merged = table.merge(later, id, &back, None, Duration::ZERO);
     let change = Change {
@@ -251,8 +251,8 @@ fn memory_of_forgotten_members_gives_way_to_others() {
     assert!(!was_shown && !table.records.is_overflowing(), "no other node notices");
 }
 
-/// Accuses member 7 several times, each by incarnation, level and accuser. Returns for each whether
-/// it is news, or `None` if it changes nothing. Own accusations and merged records must agree.
+/// Accuses member 7 several times, each by incarnation, level and accuser. Returns for each whether it spreads, or
+/// `None` if it changes nothing. Own accusations and merged records must agree.
 fn spread_flags(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let config = Config::lan();
     let [mut accused, mut merged] = [table(&config), table(&config)];
@@ -358,7 +358,7 @@ fn refutation_is_larger_claim_in_same_generation() {
         "it crashed and came back"
     );
 
-    // A new life forgets the refutations of an earlier one.
+    // A new generation forgets the refutations of an earlier one.
     let mut table = table(&Config::lan());
     let counts = [1, 2].map(|epoch| {
         let accusation = Accusation::new(up(epoch, 0).incarnation, Level::Suspect, ShortId(9));

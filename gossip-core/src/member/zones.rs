@@ -7,7 +7,7 @@ use super::{Member, Slot, Table};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId};
 
-/// Number of members that a draw from a zone looks at.
+/// Number of members that a sample from a zone scans.
 const MAX_SCANNED: usize = 16;
 
 impl<A: Address> Table<A> {
@@ -42,7 +42,7 @@ impl<A: Address> Table<A> {
         })
     }
 
-    /// Lists a member in its zone, after a change. The first one that has a zone gets all members listed.
+    /// Updates the zone index for a changed member. The first member with a zone builds the index.
     pub(super) fn update_zone_index(&mut self, slot: u32) {
         let slots = if self.zones.is_used() {
             slot..slot + 1

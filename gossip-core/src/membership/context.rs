@@ -1,4 +1,4 @@
-//! What a machine is, the state that all of them share, and the view of it that each gets.
+//! The state that all components of a node share, and the view of it that each gets.
 
 use alloc::collections::VecDeque;
 
@@ -15,7 +15,7 @@ use crate::{Address, Config, Event, Instant, NodeId, Stats};
 /// Initial capacity of the queue of effects, sufficient for steady state.
 const EFFECTS: usize = 16;
 
-/// The state that all machines of one node share.
+/// The state that all components of one node share.
 #[derive(Clone, Debug)]
 pub(crate) struct State<A> {
     pub(crate) now: Instant,
@@ -35,7 +35,7 @@ pub(crate) struct State<A> {
 
 impl<A: Address> State<A> {
     pub(crate) fn new(now: Instant, config: Config, table: Table<A>) -> Self {
-        // All that a hole may hold back, or two frames.
+        // All that a gap may hold back, or two frames.
         let payload_bytes = config.broadcast.window_bytes.max(2 * config.requests.max_frame);
         Self {
             now,
@@ -72,7 +72,7 @@ impl<A> State<A> {
     }
 }
 
-/// A machine's view of the shared state: the table is read-only, and what a machine does to others is an effect.
+/// A component's view of the shared state: the table is read-only, and what a component does to others is an effect.
 pub(crate) struct Context<'a, A> {
     pub(crate) now: Instant,
     pub(crate) is_blocked: bool,

@@ -1,22 +1,22 @@
-//! Machines that most inputs do not touch.
+//! Components that most inputs do not touch.
 
 use alloc::boxed::Box;
 use core::ops::{Deref, DerefMut};
 
 use crate::Instant;
 
-/// A machine whose deadline depends on nothing else.
+/// A component whose deadline depends on nothing else.
 pub(crate) trait Timer {
     /// Returns when there is something to do.
     fn next_timeout(&self) -> Option<Instant>;
 }
 
-/// A machine on the heap, with its deadline at hand. The node asks for all deadlines after each input, and would else
+/// A component on the heap, with its deadline cached. The node asks for all deadlines after each input, and would else
 /// read some cold cache lines for each.
 #[derive(Clone, Debug)]
 pub(crate) struct Dormant<M> {
     inner: Box<M>,
-    /// `None` if the machine may have changed.
+    /// `None` if the component may have changed.
     deadline: Option<Option<Instant>>,
 }
 
@@ -31,12 +31,12 @@ impl<M: Timer> Dormant<M> {
         self.deadline.unwrap_or_else(compute)
     }
 
-    /// Remembers the deadline until the machine changes.
+    /// Remembers the deadline until the component changes.
     pub(crate) fn cache_timeout(&mut self) {
         self.deadline = Some(self.next_timeout());
     }
 
-    /// Returns whether the machine may have changed since its deadline was cached.
+    /// Returns whether the component may have changed since its deadline was cached.
     pub(crate) fn is_awake(&self) -> bool {
         self.deadline.is_none()
     }

@@ -1,4 +1,4 @@
-//! Effects: all that a machine does to other machines and to the network. The node runs them at the end of each
+//! Effects: all that a component does to other components and to the network. The node runs them at the end of each
 //! input, in their order.
 
 use alloc::vec::Vec;
@@ -10,7 +10,7 @@ use crate::transport::requests::{InFlight, RequestKind};
 use crate::wire::keys::ClockReading;
 use crate::{DetectorEvent, NodeId};
 
-/// Something that a machine wants done.
+/// Something that a component wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect<A> {
     /// Send a message to a member.
@@ -39,7 +39,7 @@ pub(crate) enum Effect<A> {
     Report(DetectorEvent),
     /// Publish an annotation of this node.
     Annotate { annotation: Annotation, value: Vec<u8> },
-    /// Tell the protocols that a member has a new value of an annotation.
+    /// Notify the protocols that a member has a new value of an annotation.
     Annotated { id: NodeId, annotation: Annotation },
     /// Stop, since another process holds this node's id.
     Stop,

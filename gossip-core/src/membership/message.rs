@@ -96,8 +96,8 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Tells a sender that showed up with less than this node knows of it. The record comes before
-    /// all other answers, since little may fit.
+    /// Corrects a sender whose own claim is behind this node's record of it. The record comes before all other answers,
+    /// since little may fit.
     pub(crate) fn correct_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
         let Some((id, incarnation, phase)) = reply.sender_claim.take() else { return };
         let Some(slot) = self.state.table.get(&id) else { return };
@@ -135,8 +135,8 @@ impl<A: Address> Membership<A> {
             self.cx().respond(source, reply, want.into());
         }
         if reply.own_record {
-            // After all else, since an ack to an unverified address comes first. Other members hear by rumour. To tell
-            // all accusers at once changed nothing, even at 50 % loss.
+            // After all else, since an ack to an unverified address comes first. Other members hear by rumour.
+            // Notifying all accusers at once changed nothing, even at 50 % loss.
             let own = Draft::record(self.state.table.local().short);
             self.cx().respond(source, reply, own);
         }
@@ -168,7 +168,8 @@ impl<A: Address> Membership<A> {
         false
     }
 
-    /// Returns the records that a protocol replicates and their rumours, unless a member is known to have no such records.
+    /// Returns the records that a protocol replicates and their rumours, unless a member is known to have no such
+    /// records.
     pub(super) fn shared_replica<'p>(
         &self,
         protocols: &'p Protocols<'_, A>,
@@ -180,8 +181,8 @@ impl<A: Address> Membership<A> {
         protocols.replica().filter(|(view, _)| !is_outside(*view))
     }
 
-    /// Adds to a ping or ack what the protocols have for the receiver and, if its address is verified, the names of old
-    /// rumours.
+    /// Adds to a ping or ack what the protocols have for the receiver and, if its address is verified, the adverts of
+    /// old rumours.
     fn piggyback(
         &mut self,
         protocols: &mut Protocols<'_, A>,

@@ -1,9 +1,9 @@
 //! Membership: the base of a node. It knows the members, detects failures, and spreads and repairs their records.
 //!
-//! Each part that acts by itself is a *machine*, which sees the shared state through a [`Context`] and leaves what it
-//! wants from others as an [`Effect`]. The `handle.rs` of a folder says what its messages do, and `encode.rs` writes them.
+//! Each *component* sees the shared state through a [`Context`] and leaves what it wants from others as an [`Effect`].
+//! The `handle.rs` of a folder says what its messages do, and `encode.rs` writes them.
 //!
-//! Other protocols stand on top. They call [`Membership`], which knows them only as [`Protocols`].
+//! Other protocols are layered on top. They call [`Membership`], which knows them only as [`Protocols`].
 
 pub(crate) mod claim;
 pub(crate) mod command;

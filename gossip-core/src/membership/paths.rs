@@ -1,26 +1,26 @@
-//! The ways to other members, as this node has measured them all together.
+//! Path statistics, aggregated over all members.
 
 use core::time::Duration;
 
 use crate::Instant;
 use crate::util::rtt::Rtt;
 
-/// The round trip, and the share of unverified members that answered.
+/// The RTT, and the share of unverified members that answered.
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
     rtt: Rtt,
-    /// The round trip of copies that stay in their zone. They are so many that they would hide all others.
+    /// The RTT of copies that stay in their zone. They are so many that they would hide all others.
     zone_rtt: Rtt,
     /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
     /// never answered this node.
     unverified_ack_rate: u32,
-    /// The number of silences since the last answer to a first datagram, and the end of the last one. Each but the
-    /// first doubles the patience.
+    /// The number of timeouts since the last answer to a first transmission, and the end of the last one. Each but the
+    /// first doubles the timeout.
     backoffs: u8,
     backoff_until: Instant,
 }
 
-/// Number of silences that count.
+/// Number of consecutive timeouts that count.
 const MAX_BACKOFFS: u8 = 8;
 
 impl Paths {
@@ -32,7 +32,7 @@ impl Paths {
         backoff_until: Instant::ORIGIN,
     };
 
-    /// Notes that a member answered the first datagram after `rtt`.
+    /// Notes that a member answered a first transmission after `rtt`.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
         self.backoffs = 0;
@@ -44,14 +44,14 @@ impl Paths {
         self.backoffs = 0;
     }
 
-    /// Returns the round trip to all members together.
+    /// Returns the RTT to all members together.
     pub(crate) fn rtt(&self) -> Rtt {
         self.rtt
     }
 
-    /// Doubles the patience after first datagrams without an answer, from the second silence in a row on: the first
-    /// may be a loss. If the round trip has risen, an answer then comes in time and teaches it: answers to repeated
-    /// datagrams say nothing about it (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
+    /// Doubles the timeout after unanswered first transmissions, from the second timeout in a row on: the first may be
+    /// a loss. If the RTT has risen, an answer then comes in time and gives a sample: answers to retransmissions give
+    /// none (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
     pub(crate) fn back_off(&mut self, now: Instant, timeout: Duration) {
         if self.backoff_until <= now && self.backoffs < MAX_BACKOFFS {
             self.backoffs += 1;
@@ -70,8 +70,8 @@ impl Paths {
         self.unverified_ack_rate < 1 << 15
     }
 
-    /// Returns how long to wait for an answer, if a round trip was measured: at least for two. The receipts of a burst
-    /// come together, so they show no variation, however much the next burst differs.
+    /// Returns how long to wait for an answer, if an RTT was measured: at least two RTTs. The acks of a burst come
+    /// together, so they show no variation, however much the next burst differs.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.timeout_by(self.rtt)
     }
@@ -86,7 +86,7 @@ impl Paths {
         rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
     }
 
-    /// Returns a time to wait, doubled for each silence that [counts](Self::back_off).
+    /// Returns a time to wait, doubled for each timeout that [counts](Self::back_off).
     pub(crate) fn backed_off(&self, time: Duration) -> Duration {
         time * (1 << self.backoffs.saturating_sub(1))
     }

@@ -75,7 +75,7 @@ pub(crate) trait Protocol<A> {
     );
 
     /// Returns the records that this protocol replicates, and their rumours. Pings and acks have room for the digest of
-    /// one such set, and name its old rumours.
+    /// one such set, and advertise its old rumours.
     fn replica(&self) -> Option<(View<'_>, &Rumors)> {
         None
     }
@@ -109,7 +109,7 @@ pub(crate) enum Notice<'a> {
     Replied { request: &'a InFlight, end: Option<SyncEnd>, delivered: Delivered },
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
-    /// A seed has admitted this node, and told the reading of its hybrid clock.
+    /// A seed has admitted this node, and sent the reading of its hybrid clock.
     Joined { seed: NodeId, stamp: ClockReading },
     /// This node has begun a new generation.
     NewGeneration,
@@ -133,7 +133,7 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter_mut().flatten()
     }
 
-    /// Tells all protocols, the last one first.
+    /// Notifies all protocols, the last one first.
     pub(crate) fn notify(&mut self, base: &mut Membership<A>, notice: Notice<'_>) {
         self.iter_mut().rev().for_each(|protocol| protocol.on_notice(base, &notice));
     }

@@ -1,4 +1,4 @@
-//! The effects of a record on the table, on the machines, on the protocols and on the application.
+//! The effects of a record on the table, on the components, on the protocols and on the application.
 
 use core::time::Duration;
 
@@ -173,8 +173,8 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Tells the machines and the application about a change in the table. Spreads the record if it
-    /// is a rumour of age `round`.
+    /// Notifies the components and the application of a change in the table. Spreads the record if it is a rumour of
+    /// age `round`.
     fn on_change(
         &mut self,
         protocols: &mut Protocols<'_, A>,

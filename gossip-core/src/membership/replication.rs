@@ -21,7 +21,7 @@ use crate::{Address, Instant, NodeId, time};
 /// Bytes of the end of a reply.
 const SYNC_END_LEN: usize = 8;
 
-/// The machines that keep one set of records equal on all nodes.
+/// The components that keep one set of records equal on all nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Replication {
     pub(crate) rumors: Rumors,
@@ -169,8 +169,8 @@ impl Replication {
             );
         }
         if !wants.is_empty() {
-            // A sender that came this far has usually verified this node. If it has not, the next comparison repairs the
-            // difference.
+            // A sender that came this far has usually verified this node. If it has not, the next comparison repairs
+            // the difference.
             cx.respond(source, reply, RumorDraft::Want { set, items: wants, padded: false }.into());
         }
         if !records.is_empty() {

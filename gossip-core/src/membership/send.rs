@@ -26,7 +26,7 @@ impl<A: Address> Context<'_, A> {
         self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)
     }
 
-    /// Sends a message back on the way by which the question came.
+    /// Sends a message back over the channel on which the source's message came.
     pub(crate) fn respond(&mut self, source: &Source<'_, A>, reply: &mut Reply, draft: Draft) {
         match source.via {
             Via::Datagram => {

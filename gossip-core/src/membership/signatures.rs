@@ -1,4 +1,4 @@
-//! Signatures: which messages a signed node believes, and what it signs itself.
+//! Signatures: which messages a signed node accepts, and what it signs itself.
 
 use super::Membership;
 use super::claim::message::Standing;
@@ -9,9 +9,9 @@ use crate::transport::source::{Reply, Source};
 use crate::{Address, NodeId};
 
 impl<A: Address> Membership<A> {
-    /// Returns what a signed node believes of a record. It checks signatures of news alone, and none after a wrong one:
-    /// a datagram or frame of a liar costs one check. Nor does it check a second member for which the table has no room,
-    /// or a second live one for which it makes none.
+    /// Returns what a signed node accepts of a record. It checks only signatures of updates, and none after a wrong
+    /// one: a forged datagram or frame costs one check. Nor does it check a second member for which the table has no
+    /// room, or a second live one for which it makes none.
     pub(super) fn verify_record<'b>(
         &mut self,
         record: Record<A, &'b [u8]>,

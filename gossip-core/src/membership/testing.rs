@@ -1,4 +1,4 @@
-//! A world for one machine: a table of peers, and what the machine wants done.
+//! A world for one component: a table of peers, and what the component wants done.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -79,7 +79,7 @@ impl World {
         Self(state)
     }
 
-    /// Calls a machine that replicates the members.
+    /// Calls a component that replicates the members.
     pub(crate) fn with_members<T>(
         &mut self,
         call: impl FnOnce(&mut Context<'_, u32>, View<'_>) -> T,
@@ -114,12 +114,12 @@ impl World {
         self.table.accuse(now, &id(index), &accusation);
     }
 
-    /// Takes the effects of the machine under test, in order.
+    /// Takes the effects of the component under test, in order.
     pub(crate) fn effects(&mut self) -> Vec<Effect<u32>> {
         self.effects.drain(..).collect()
     }
 
-    /// Takes the events that the machine under test has reported.
+    /// Takes the events that the component under test has reported.
     pub(crate) fn reported(&mut self) -> Vec<Event<u32>> {
         core::iter::from_fn(|| self.events.pop()).map(Event::from).collect()
     }

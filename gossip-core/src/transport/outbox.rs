@@ -15,8 +15,7 @@ use crate::{Address, Config, Instant, NodeId, RepairStats, TrafficStats};
 /// Initial capacity of the queue, sufficient for steady state.
 const CAPACITY: usize = 16;
 
-/// Number of queued datagrams among which a copy or receipt looks for one that it can join: those for a few
-/// messages.
+/// Number of queued datagrams among which a copy or ack looks for one that it can join: those for a few messages.
 const LOOKBACK: usize = 16;
 
 /// A datagram that waits to be sent.
@@ -27,7 +26,7 @@ pub(crate) struct Outgoing<A> {
     pub(crate) member: Option<NodeId>,
     /// Bytes that it may take, all its continuations together.
     pub(crate) max_len: usize,
-    /// The form of the datagram that this answers.
+    /// The protection of the datagram that this answers.
     pub(crate) answered: Option<Protection>,
     pub(crate) draft: Draft,
 }
@@ -54,9 +53,9 @@ impl<A: PartialEq> Outgoing<A> {
 pub(crate) struct Outbox<A> {
     /// All that is in none of the other queues, and overtakes them.
     pub(crate) control: VecDeque<Outgoing<A>>,
-    /// Messages to all members, questions and answers.
+    /// Broadcasts, queries and their answers.
     pub(crate) broadcasts: VecDeque<Outgoing<A>>,
-    /// Bulk that waits for its rate limit.
+    /// Bulk traffic that waits for its rate limit.
     pub(crate) background: Background<A, Outgoing<A>>,
     /// The addresses that have never answered.
     pub(crate) unverified: Unverified,
@@ -102,7 +101,7 @@ impl<A: Address> Outbox<A> {
         stats: &mut TrafficStats,
         mut out: Outgoing<A>,
     ) -> bool {
-        // Answers have a bound of their own, and joins and payloads are orders of this application.
+        // Answers have a bound of their own, and joins and payloads come from this application.
         let is_exempt = out.answered.is_some() || out.draft.is_user_initiated();
         if !is_exempt && !self.take_allowance(now, table, &mut out) {
             stats.withheld += 1;

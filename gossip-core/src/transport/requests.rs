@@ -1,4 +1,4 @@
-//! Requests: bulk, and messages that must not get lost, over the driver's reliable carrier.
+//! Requests: bulk, and messages that must not get lost, over the driver's reliable stream.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -89,7 +89,7 @@ pub(crate) struct InFlight {
     pub(crate) to: NodeId,
     pub(crate) kind: RequestKind,
     deadline: Instant,
-    /// The tag of its seal, to which that of the reply is bound.
+    /// Its authentication tag, to which that of the reply is bound.
     tag: SealTag,
 }
 
@@ -219,12 +219,12 @@ impl Requests {
         self.in_flight.values().map(|request| &request.kind)
     }
 
-    /// Returns the way of the reply to a request, if that is in flight.
+    /// Returns the channel of the reply to a request, if that is in flight.
     pub(crate) fn channel_of_reply(&self, id: RequestId) -> Option<Channel> {
         self.in_flight.get(&id).map(|request| Channel::Reply(request.tag))
     }
 
-    /// Takes a request out of flight.
+    /// Removes a request that is in flight.
     pub(crate) fn close(&mut self, id: RequestId) -> Option<InFlight> {
         self.cancel(id);
         self.in_flight.remove(&id)

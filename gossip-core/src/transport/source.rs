@@ -16,7 +16,7 @@ const MAX_ITEMS: usize = 4_096;
 /// Bytes of messages or heads that count as one record.
 const ITEM_BYTES: usize = ANSWER_BYTES / MAX_ITEMS;
 
-/// Number of questions in one datagram or frame that a node answers. Nodes send two at most.
+/// Number of *questions* (messages that demand a reply) answered per datagram or frame. Nodes send two at most.
 const MAX_QUESTIONS: usize = 4;
 
 /// Number of unknown owners of keys that a node requests after one datagram or frame.
@@ -25,7 +25,7 @@ const MAX_OWNERS: usize = 16;
 /// Number of messages in the reply to a request.
 const MAX_REPLY_DRAFTS: usize = 256;
 
-/// The way by which a message came.
+/// The channel on which a message came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Via {
     Datagram,
@@ -50,13 +50,13 @@ pub(crate) struct Source<'a, A> {
     pub(crate) has_answered: bool,
     /// Whether a signature in this datagram or frame was wrong. The node checks no further one.
     pub(crate) has_forged: bool,
-    /// Whether the table had no room for a member of which this datagram or frame told, and whether one of them was
-    /// live: a full table makes room for those, as long as it holds departed ones.
+    /// Whether the table had no room for a member named in this datagram or frame, and whether one of them was live: a
+    /// full table makes room for those, as long as it holds departed ones.
     pub(crate) was_refused: bool,
     pub(crate) was_live_refused: bool,
-    /// The form of the datagram or frame. The answer has the same, or a better one that both know.
+    /// The protection of the datagram or frame. The answer has the same, or a better one that both know.
     pub(crate) form: Protection,
-    /// Whether it was made for this life of this node, or has no seal.
+    /// Whether it was made for this generation of this node, or is not encrypted.
     pub(crate) is_for_us: bool,
 }
 

@@ -14,14 +14,14 @@ use crate::Instant;
 /// Number of datagrams that an address gets before it has answered.
 const INITIAL_ALLOWANCE: u8 = 3;
 
-/// Number of copies of messages that it gets besides during a pause: their receiver acknowledges each.
+/// Number of copies of messages that it also gets during a backoff: their receiver acknowledges each.
 const EXTRA_COPIES: u8 = 5;
 
-/// The pause after them. Each further pause is four times as long.
+/// The backoff after them. Each further backoff is four times as long.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(4);
 const MAX_BACKOFFS: u8 = 6;
 
-/// Bounds of the number of addresses that a node counts.
+/// Bounds of the number of addresses that a node tracks.
 const MIN_TRACKED: usize = 16;
 const MAX_TRACKED: usize = 512;
 
@@ -34,7 +34,7 @@ pub(crate) struct Unverified(Vec<Entry>);
 struct Entry {
     key: u32,
     sent: u8,
-    /// The copies during this pause.
+    /// The copies during this backoff.
     copies: u8,
     next: Instant,
     is_validated: bool,
@@ -73,7 +73,7 @@ impl Unverified {
             return if is_allowed { Allowance::Ping } else { Allowance::Nothing };
         }
         known.copies = 0;
-        // The last free datagram is a ping, so an address that answers never meets the pause.
+        // The initial allowance ends with a ping, so an address that answers never reaches the backoff.
         let is_free = known.sent < INITIAL_ALLOWANCE - 1;
         let allowance = if is_free { Allowance::Anything } else { Allowance::Ping };
         known.sent = known.sent.saturating_add(1);

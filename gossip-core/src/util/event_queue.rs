@@ -9,7 +9,7 @@ pub(crate) trait Queued {
     /// The fewest bytes that a message to all members takes of a window.
     const MIN_BROADCAST: usize;
 
-    /// Returns the event that tells of lost ones.
+    /// Returns the event that reports lost ones.
     fn lagged(lost: u64) -> Self;
 
     /// Returns the length of the payload that this event brings, if it does.
@@ -22,9 +22,9 @@ pub(crate) trait Queued {
 /// Events that wait for the application. A full queue drops new
 /// events and counts them; the reader is then told with [`Queued::lagged`].
 ///
-/// Others decide how many payloads come. Payloads therefore have a share of their own, half as large
-/// as that of all other events, and no other event is lost because of them. Messages to all members may exceed it up
-/// to a whole window, which the end of one hole can release at once.
+/// Others decide how many payloads come. Payloads therefore have a quota of their own, half as large as that of all
+/// other events, and no other event is lost because of them. Messages to all members may exceed it up to a whole
+/// window, which filling one gap can release at once.
 #[derive(Clone, Debug)]
 pub(crate) struct EventQueue<E> {
     events: VecDeque<E>,
@@ -49,8 +49,8 @@ impl Quota {
         Self { len: 0, capacity, lost: 0 }
     }
 
-    /// Takes a place for an event that `fits` otherwise, and has `least` places even in a smaller share. Returns
-    /// whether there was one.
+    /// Reserves room for an event that `fits` otherwise, with a capacity of at least `least`. Returns whether there was
+    /// room.
     fn take(&mut self, fits: bool, least: usize) -> bool {
         let has_room = fits && self.lost == 0 && self.len < self.capacity.max(least);
         self.len += usize::from(has_room);

@@ -80,7 +80,7 @@ impl HashKey {
         ShortId(self.hash(&id.0) as u32)
     }
 
-    /// Returns the tag by which a ping names its target: one life of one node.
+    /// Returns the tag by which a ping names its target: one generation of one node.
     pub(crate) fn target_tag(self, id: &NodeId, incarnation: Incarnation) -> u32 {
         let (epoch, nonce) = incarnation.generation();
         let mut bytes = [0; 28];
@@ -93,8 +93,8 @@ impl HashKey {
 
 /// The marks of a cluster on its datagrams and frames: a tag, and the key of a check.
 ///
-/// The check protects against damage, and against changes by a sender that does not know the name of
-/// the cluster. It takes the place of a seal's tag.
+/// The check protects against damage, and against changes by a sender that does not know the name of the cluster. It
+/// replaces the authentication tag of encryption.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClusterMark {
     pub(crate) tag: [u8; 4],

@@ -2,7 +2,7 @@
 
 use crate::Instant;
 
-/// Returns the time that would be at a place if all were in order, or the origin without any.
+/// Returns the time with this rank in sorted order, or the origin without any.
 ///
 /// It halves the span of the times until one is left. That reads them some dozen times, but takes far less
 /// code than a selection by comparisons, which counts on a microcontroller.

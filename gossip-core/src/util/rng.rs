@@ -1,5 +1,4 @@
-//! A small random generator per machine, so that a new draw in one machine does not change the draws
-//! of another.
+//! A small random generator per component, so that a new draw in one component does not change the draws of another.
 
 use core::time::Duration;
 
@@ -8,8 +7,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::hash::HashKey;
 
-/// xoshiro256++, seeded from the node's entropy and the name of its machine. It is fast and even, but its state
-/// follows from some of its output. So what other nodes see is a secret hash of that.
+/// xoshiro256++, seeded from the node's entropy and the name of its stream. It is fast and even, but its state follows
+/// from some of its output. So what other nodes see is a secret hash of that.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng {
     inner: Xoshiro256PlusPlus,

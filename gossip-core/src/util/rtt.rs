@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-/// Smoothed round-trip time and its variation, as in TCP (RFC 6298), in nanoseconds.
+/// Smoothed RTT and its variation, as in TCP (RFC 6298), in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rtt {
     smooth: u64,

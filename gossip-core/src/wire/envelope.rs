@@ -8,15 +8,15 @@ use crate::util::hash::ClusterMark;
 /// The framing of the messages is broken.
 const FRAMING: Reject = Reject::Malformed { kind: 0xff };
 
-/// The key id and the nonce of a seal, as they stand behind the envelope.
+/// The encryption header: the key id and the nonce, which follow the envelope.
 pub(crate) type SealMarks = [u8; SEAL_MARKS];
 
-/// The marks of a datagram or frame around its messages.
+/// The header and trailer of a datagram or frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Envelope {
     /// The tag of the cluster, and a keyed check at the end.
     Check(ClusterMark),
-    /// The tag of the cluster, the marks of a seal, and room for its tag at the end.
+    /// The tag of the cluster, the encryption header, and room for the authentication tag at the end.
     Seal { cluster: [u8; 4], marks: SealMarks },
 }
 
@@ -27,7 +27,7 @@ impl From<ClusterMark> for Envelope {
 }
 
 impl Envelope {
-    /// Writes the envelope and the marks behind it. Returns their length.
+    /// Writes the envelope and the encryption header, if any. Returns their length.
     pub(super) fn begin(&self, space: &mut [u8], own: ShortId) -> usize {
         let (head, cluster) = match self {
             Self::Check(mark) => (VERSION << 4, mark.tag),
@@ -95,10 +95,10 @@ pub(crate) fn frames(mut rest: &[u8]) -> impl Iterator<Item = Result<(u8, &[u8])
     })
 }
 
-/// The authentication tag of a sealed datagram or frame, or zeros without a seal.
+/// The authentication tag of an encrypted datagram or frame, or zeros without encryption.
 pub(crate) type SealTag = [u8; SEAL_TAG];
 
-/// The way of sealed bytes. Bytes that take another way are not authentic.
+/// The channel of encrypted bytes. Bytes that arrive on another one are not authentic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Channel {
     Datagram,
@@ -113,7 +113,7 @@ impl Channel {
     }
 }
 
-/// The form in which bytes came.
+/// The protection with which bytes came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protection {
     Plain,
@@ -126,13 +126,13 @@ pub(crate) struct Unsealed<'b> {
     pub(crate) sender: ShortId,
     pub(crate) messages: &'b [u8],
     pub(crate) form: Protection,
-    /// Whether it was made for this life of this node, or has no seal.
+    /// Whether it was made for this generation of this node, or is not encrypted.
     pub(crate) is_for_us: bool,
     pub(crate) tag: SealTag,
 }
 
 impl<'b> Unsealed<'b> {
-    /// Returns the content of bytes without a seal.
+    /// Returns the content of unencrypted bytes.
     pub(crate) fn plain(sender: ShortId, messages: &'b [u8]) -> Self {
         Self { sender, messages, form: Protection::Plain, is_for_us: true, tag: [0; SEAL_TAG] }
     }

@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::reader::Reader;
 use crate::id::ShortId;
 
-/// The versions that one writer numbers: those of the keys that it owns in one life, or those of the shared
-/// keys that it writes under one name. Or all versions of one shared key that was removed.
+/// The versions that one writer numbers: those of the keys that it owns in one generation, or those of the shared keys
+/// that it writes under one name. Or all versions of one shared key that was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Sequence {
     pub(crate) is_shared: bool,
     /// The short id of the owner, or the name.
     pub(crate) writer: ShortId,
-    /// The tag of the life of an owner, or 0 for a name.
+    /// The tag of the generation of an owner, or 0 for a name.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) generation_tag: u32,
 }

@@ -1,4 +1,4 @@
-//! The ground floor of the wire: an envelope around messages. Of the messages it knows only the kinds;
+//! The lowest layer of the wire format: an envelope around messages. Of the messages it knows only the kinds;
 //! `docs/protocol.md` lists every byte.
 
 mod envelope;
@@ -23,19 +23,19 @@ pub(crate) const VERSION: u8 = 1;
 /// Bytes of an envelope: version and flags, the cluster's tag, the sender's short id.
 pub(crate) const ENVELOPE: usize = 9;
 
-/// First byte of a sealed datagram or frame: the version, and the flag of a seal.
+/// First byte of an encrypted datagram or frame: the version, and the encryption flag.
 pub(crate) const SEALED: u8 = VERSION << 4 | 1;
 
-/// Bytes of a seal's key id and nonce, which follow the envelope.
+/// Bytes of the encryption header, key id and nonce, which follow the envelope.
 pub(crate) const SEAL_MARKS: usize = 28;
 
-/// Bytes of a seal's authentication tag, at the end.
+/// Bytes of the authentication tag, at the end.
 pub(crate) const SEAL_TAG: usize = 16;
 
-/// Bytes reserved for a seal in every datagram and frame.
+/// Bytes reserved for encryption in every datagram and frame.
 pub(crate) const SEAL: usize = SEAL_MARKS + SEAL_TAG;
 
-/// Bytes of the check at the end of a datagram or frame. It uses a part of the seal's reserve.
+/// Bytes of the check at the end of a datagram or frame. It uses a part of the reserve for encryption.
 pub(crate) const CHECK: usize = 4;
 
 /// Bytes of a kind and of the longest length of a message in a datagram.

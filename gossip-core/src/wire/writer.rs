@@ -31,7 +31,7 @@ pub(crate) struct Writer<'b> {
 }
 
 impl<'b> Writer<'b> {
-    /// Begins a datagram of at most `budget` bytes, the reserve for a seal included.
+    /// Begins a datagram of at most `budget` bytes, the reserve for encryption included.
     pub(crate) fn datagram(
         buf: &'b mut [u8],
         budget: usize,
@@ -55,7 +55,7 @@ impl<'b> Writer<'b> {
         Self::begin(Buffer::Frame(bytes), limit, envelope, own)
     }
 
-    /// Begins with the marks of the envelope. The messages have the same room with each envelope.
+    /// Begins with the header of the envelope. The messages have the same room with each envelope.
     fn begin(mut buffer: Buffer<'b>, budget: usize, envelope: Envelope, own: ShortId) -> Self {
         let space = match &mut buffer {
             Buffer::Datagram(bytes) => &mut **bytes,
@@ -78,7 +78,7 @@ impl<'b> Writer<'b> {
         self.len + self.envelope.trailer_len()
     }
 
-    /// Returns whether the messages will be sealed.
+    /// Returns whether the messages will be encrypted.
     pub(crate) fn is_sealed(&self) -> bool {
         matches!(self.envelope, Envelope::Seal { .. })
     }
@@ -156,8 +156,8 @@ impl<'b> Writer<'b> {
         self.put(PADDING, &Zeros((missing - header).min(max)));
     }
 
-    /// Writes the check, or leaves room for the tag of the seal. Returns the number of bytes, and the
-    /// number of messages of each kind.
+    /// Writes the check, or leaves room for the authentication tag. Returns the number of bytes, and the number of
+    /// messages of each kind.
     pub(crate) fn finish(mut self) -> (usize, Sent) {
         let (len, end) = (self.len, self.len());
         if let Buffer::Frame(bytes) = &mut self.buffer {

@@ -7,10 +7,10 @@ use super::label::{Region, Zone};
 use crate::id::ShortId;
 use crate::replica::{Trie, grow, no_share};
 
-/// Number of zones that a node tells apart.
+/// Number of zones that a node distinguishes.
 const MAX_ZONES: usize = 1_024;
 
-/// The place of a member in the index.
+/// The placement of a member in the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Placement {
     /// It is not live.
@@ -26,7 +26,7 @@ pub(crate) enum Placement {
 pub(crate) struct Zones {
     /// The zones that have members, in order.
     zones: Vec<(Zone, Trie)>,
-    /// The places by slot.
+    /// The placements by slot.
     places: Vec<Placement>,
     unlisted: u32,
 }
@@ -110,7 +110,7 @@ impl Zones {
         }
     }
 
-    /// Returns the place that the member has got.
+    /// Returns the placement that the member got.
     fn insert(&mut self, slot: u32, short: ShortId, mut place: Placement) -> Placement {
         if let Placement::In(zone) = place {
             if self.number(zone).is_none() && self.zones.len() < MAX_ZONES {

@@ -6,7 +6,7 @@ use crate::util::hash::HashKey;
 /// The key of the tag.
 const TAG: &str = "zone";
 
-/// A hash of the first step of a zone's path. It is never zero.
+/// A hash of the first segment of a zone's path. It is never zero.
 pub(crate) type Region = u16;
 
 /// A zone: the hash of its region, and then one of its whole path. So the zones of a region are neighbours in order.

@@ -1,4 +1,4 @@
-//! The annotation in which one member of each region, its surveyor, tells the round trips from there.
+//! The annotation in which one member of each region, its surveyor, publishes the RTTs from there.
 //!
 //! Its value is a list of destinations, each as two bytes and a varint of microseconds. A destination is a region, of
 //! which the own one stands for its other zones, or [`OWN_ZONE`].
@@ -37,8 +37,8 @@ pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
     }
 }
 
-/// Returns the round trip between members of two zones, which is the same in both directions. While one surveyor has
-/// not told it, the other one's word counts.
+/// Returns the RTT between members of two zones, which is the same in both directions. Until one surveyor has published
+/// it, the other's value counts.
 pub(crate) fn between<A: Address>(table: &Table<A>, zones: [Zone; 2]) -> Option<Duration> {
     let [one, other] = [zones[0].min(zones[1]), zones[0].max(zones[1])];
     let published = |region, destination| {

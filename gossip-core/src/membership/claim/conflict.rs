@@ -1,7 +1,7 @@
-//! Conflicts: earlier lives of this node, and other processes that claim its id.
+//! Conflicts: earlier generations of this node, and other processes that claim its id.
 //!
-//! A claim alone never stops this node. The node surpasses it, and pings a rival at the address that
-//! it claims, to report the conflict if it answers.
+//! A claim alone never stops this node. The node supersedes it with a greater one, and pings the *duplicate*, the other
+//! process, to report the conflict if it answers. Each such exchange is a *round*.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,20 +12,20 @@ use crate::membership::effect::Effect;
 use crate::transport::draft::{DetectorDraft, Draft};
 use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 
-/// Number of pings to another bearer of this node's id.
+/// Number of pings to a duplicate.
 const MAX_PINGS: u8 = 4;
 
-/// Time for which a node remembers its duels.
+/// Longest gap between two rounds that count as consecutive.
 const ROUND_WINDOW: Duration = Duration::from_secs(600);
 
-/// Pause before the second duel in a row ends. It doubles with each further one.
+/// Backoff before the second consecutive round ends. It doubles with each further one.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The longest pause, as a power of two: while no rival has answered, and once one has.
+/// The longest backoff, as a power of two: while no duplicate has answered, and once one has.
 const MAX_UNCONFIRMED_DOUBLINGS: u32 = 3;
 const MAX_CONFIRMED_DOUBLINGS: u32 = 6;
 
-/// Duels in a row from which on a silent rival counts as proven: it keeps surpassing this node.
+/// Consecutive rounds after which a silent duplicate counts as confirmed: it keeps superseding this node.
 const ROUNDS_TO_CONFIRM: u32 = 4;
 
 /// Time between two reports of a conflict.
@@ -34,17 +34,17 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Number of former addresses that a node recognises as its own.
 const FORMER_ADDRESSES: usize = 4;
 
-/// Other bearers of this node's id, and the claims that this node has yet to surpass.
+/// Duplicates of this node, and the claims that this node has yet to supersede.
 #[derive(Clone, Debug)]
 pub(super) struct Conflicts<A> {
     duplicate: Option<Duplicate<A>>,
-    /// The greatest claim to surpass, and when.
+    /// The greatest claim to supersede, and when.
     pending: Option<(Instant, Incarnation)>,
-    /// When this node last surpassed a claim.
+    /// When this node last superseded a claim.
     last_superseded: Option<Instant>,
-    /// Duels in a row, and the end of the last one.
+    /// Consecutive rounds, and the end of the last one.
     rounds: (u32, Instant),
-    /// Whether a rival has answered in one of these duels.
+    /// Whether a duplicate has answered in one of these rounds.
     is_confirmed: bool,
     reported: Option<Instant>,
     former_addresses: Vec<A>,
@@ -90,7 +90,7 @@ impl<A> Conflicts<A> {
         self.former_addresses.insert(0, address);
     }
 
-    /// Returns the pause before this node surpasses a rival.
+    /// Returns the backoff before this node supersedes a duplicate.
     fn backoff(&self, now: Instant) -> Duration {
         let (rounds, last) = self.rounds;
         if rounds == 0 || now.saturating_duration_since(last) > ROUND_WINDOW {
@@ -101,7 +101,7 @@ impl<A> Conflicts<A> {
         INITIAL_BACKOFF * (1 << (rounds - 1).min(most))
     }
 
-    /// Counts a duel. Returns how many there were in a row.
+    /// Counts a round. Returns how many there were in a row.
     fn count_round(&mut self, now: Instant) -> u32 {
         let (rounds, last) = &mut self.rounds;
         if now.saturating_duration_since(*last) > ROUND_WINDOW {
@@ -114,15 +114,14 @@ impl<A> Conflicts<A> {
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Surpasses a greater claim of this node's id: at once, or a little later if it has just
-    /// surpassed another.
+    /// Supersedes a greater claim of this node's id: at once, or a little later if it has just superseded another.
     pub(super) fn supersede(&mut self, state: &mut State<A>, other: Incarnation) {
         let last = self.conflicts.last_superseded;
         let at = last.map_or(state.now, |last| last + state.config.rumors.interval);
         self.supersede_at(state, other, at);
     }
 
-    /// Surpasses another claim of this node's id at a time.
+    /// Supersedes another claim of this node's id at a time.
     fn supersede_at(&mut self, state: &mut State<A>, other: Incarnation, at: Instant) {
         let pending = &mut self.conflicts.pending;
         let (at, other) =
@@ -145,8 +144,8 @@ impl<A: Address> OwnClaim<A> {
         self.set_incarnation(state, next, |_| ());
     }
 
-    /// Handles a claim of this very life at an address that is not this node's: either somebody
-    /// lies, or another process runs from a copy of this one's memory.
+    /// Handles a claim of this very generation at an address that is not this node's: either it is forged, or another
+    /// process runs from a copy of this one's memory.
     pub(super) fn on_cloned_generation(
         &mut self,
         state: &mut State<A>,
@@ -164,7 +163,7 @@ impl<A: Address> OwnClaim<A> {
         self.probe_duplicate(state, other, address.clone());
     }
 
-    /// Begins to ping another bearer of this node's id that has a better claim.
+    /// Begins to ping a duplicate that has a greater claim.
     pub(super) fn probe_duplicate(
         &mut self,
         state: &State<A>,
@@ -184,8 +183,8 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Handles a ping. Returns whether it is this node's own question to a rival, come back: the
-    /// address leads to this node, and there is no rival.
+    /// Handles a ping. Returns whether it is this node's own ping to a duplicate, looped back: the address leads to
+    /// this node, and there is no duplicate.
     pub(crate) fn on_ping(&mut self, state: &mut State<A>, nonce: u32) -> bool {
         let Some(duplicate) =
             self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
@@ -196,8 +195,7 @@ impl<A: Address> OwnClaim<A> {
         true
     }
 
-    /// Handles an ack for which no probe waits. Returns whether it came from the other bearer of
-    /// this node's id, which then lives.
+    /// Handles an ack for which no probe waits. Returns whether it came from the duplicate, which is then confirmed.
     pub(crate) fn on_duplicate_ack(&mut self, state: &mut State<A>, nonce: u32) -> bool {
         let Some(duplicate) =
             self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
@@ -209,7 +207,7 @@ impl<A: Address> OwnClaim<A> {
         true
     }
 
-    /// Reports a proven rival, and surpasses its claim after a pause, unless this node stops.
+    /// Reports a confirmed duplicate, and supersedes its claim after a backoff, unless this node stops.
     fn end_round(&mut self, state: &mut State<A>, duplicate: Duplicate<A>, is_confirmed: bool) {
         self.conflicts.is_confirmed |= is_confirmed;
         let Duplicate { incarnation, address, .. } = duplicate;

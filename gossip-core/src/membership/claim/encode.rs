@@ -1,4 +1,4 @@
-//! The messages by which a member hears what this node believes of it.
+//! The messages that give a member this node's view of it.
 
 use super::message::Standing;
 use crate::Address;

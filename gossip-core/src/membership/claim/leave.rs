@@ -15,7 +15,7 @@ const ACKS_NEEDED: usize = 3;
 const LEAVING_PERCENT: u32 = 60;
 const LEFT_PERCENT: u32 = 40;
 
-/// Percent of `leave_timeout` that the first stage may take while it waits for messages or keys.
+/// Percent of `leave_timeout` that the first stage may take while it drains messages or keys.
 const DRAIN_PERCENT: u32 = 92;
 
 /// Salts of the cookies in pings that announce a stage of leaving.
@@ -29,13 +29,13 @@ pub(super) struct LeaveStage {
     acked_by: Vec<NodeId>,
     /// When this node began to leave.
     begun: Instant,
-    /// When this stage ends at the latest, unless it waits.
+    /// When this stage ends at the latest, unless it is draining.
     end: Instant,
-    /// When this stage ends at the latest while it waits.
+    /// When this stage ends at the latest while it is draining.
     drain_end: Instant,
-    /// When this node tells more members.
+    /// When this node notifies more members.
     next: Instant,
-    /// When this stage ends at the earliest. Where others leave too, the news of it takes a moment.
+    /// When this stage ends at the earliest. Where others leave too, that update takes a moment to arrive.
     earliest: Instant,
     /// Whether members may still lack messages or keys of this node, for which this stage waits.
     is_draining: bool,
@@ -159,9 +159,9 @@ impl<A: Address> OwnClaim<A> {
     }
 }
 
-/// Returns whether enough members have acknowledged a stage. Witnesses that leave too count only
-/// where all leave: they fall silent with the news untold. A suspected member may never acknowledge
-/// anything again; if all are suspected, one of them must.
+/// Returns whether enough members have acknowledged a stage. Acks of other leaving members count only where all leave:
+/// they stop before they spread the update. A suspected member may never acknowledge anything again; if all are
+/// suspected, one of them must.
 fn has_enough_acks<A: Address>(state: &State<A>, acked_by: &[NodeId]) -> bool {
     let staying = state.table.live().filter(|slot| stays(slot)).take(ACKS_NEEDED).count();
     if staying > 0 {

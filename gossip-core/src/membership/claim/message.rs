@@ -1,4 +1,4 @@
-//! The message by which a node hears what another believes of it.
+//! The message that gives a node another node's view of it.
 
 use serde::{Deserialize, Serialize};
 
@@ -22,8 +22,8 @@ impl Message {
     }
 }
 
-/// The sender's belief about the receiver. At most 22 bytes, so that it fits where a record with
-/// its address and metadata may not.
+/// The receiver's *standing*: the sender's view of it. At most 22 bytes, so that it fits where a record with its
+/// address and metadata may not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
     pub(crate) incarnation: Incarnation,

@@ -21,10 +21,10 @@ use crate::member::{Accusation, Claim, Meta, Phase};
 use crate::util::rng::Rng;
 use crate::{Address, Incarnation, Instant, NodeId, time};
 
-/// The shortest life that this node ends to void what others know of it.
+/// The minimum age of a generation that this node ends to void what others know of it.
 const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
 
-/// The situation of this node, as far as it matters to its own claim.
+/// The condition of this node, as far as it matters to its own claim.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LocalCondition {
     /// Whether this node has lately been slow, paused or out of reach, by its own evidence.
@@ -44,7 +44,7 @@ pub(crate) struct OwnClaim<A> {
     reported: Option<Instant>,
     /// Metadata that this node has yet to claim.
     next_meta: Option<Meta>,
-    /// When this node last began a new life to void what others know of the former.
+    /// When this node last began a new generation to void what others know of the former.
     begun: Option<Instant>,
 }
 
@@ -89,8 +89,8 @@ impl<A: Address> OwnClaim<A> {
         self.next_meta.is_some()
     }
 
-    /// Claims the metadata that waits. A node that hears no member, or is absent, claims nothing new:
-    /// a greater claim would refute accusations that are right.
+    /// Claims the metadata that waits. A node that hears no member, or is held down, claims nothing new: a greater
+    /// claim would refute accusations that are right.
     pub(crate) fn claim_meta(&mut self, state: &mut State<A>, condition: LocalCondition) {
         if condition.is_cut_off || self.damping.is_held_down() {
             return;
@@ -102,8 +102,8 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Begins a new life, which voids all that others know of the present one. Returns whether it does:
-    /// not soon after the last, nor while this node hears no member, is absent or leaves.
+    /// Begins a new generation, which voids all that others know of the present one. Returns whether it does: not soon
+    /// after the last, nor while this node hears no member, is held down or leaves.
     pub(crate) fn begin_generation(
         &mut self,
         state: &mut State<A>,
@@ -138,7 +138,7 @@ impl<A: Address> OwnClaim<A> {
                 .is_some_and(|accusation| self.on_accusation(state, accusation, condition));
         }
         if claim.address == ours.address || claim.phase == Phase::Left {
-            // An earlier life of this node, whose clock went back, or a lie.
+            // An earlier generation of this node, whose clock went back, or a forgery.
             self.supersede(state, theirs);
         } else if theirs.generation() == ours.incarnation.generation() {
             self.on_cloned_generation(state, theirs, &claim.address);
@@ -169,8 +169,7 @@ impl<A: Address> OwnClaim<A> {
             self.supersede(state, incarnation);
             return own_incarnation(state) > incarnation;
         }
-        // The sender returns its whole record for this node's own. It tells the address of another
-        // life.
+        // The sender returns its whole record for this node's own. It has the address of another generation.
         incarnation != ours
             || accused.is_some_and(|level| {
                 let accusation = Accusation::nobodys(incarnation, level);

@@ -1,4 +1,4 @@
-//! Refutation of accusations, and the absence of a node that keeps dying.
+//! Refutation of accusations, and flap damping: a node that keeps being marked as dead delays its refutation.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -11,20 +11,20 @@ use crate::membership::detector::ACCUSERS_NEEDED;
 use crate::membership::effect::Effect;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
-/// Time for which a node remembers its deaths.
+/// Time for which a death counts as a flap.
 const FLAP_WINDOW: Duration = Duration::from_secs(600);
 
 /// Number of deaths that count.
 const MAX_DEATHS: usize = 8;
 
-/// Absence after the second death and those that follow: this, times two to the number of deaths.
+/// Hold-down after the second death and those that follow: this, times two to the number of deaths.
 const BASE_HOLD_DOWN: Duration = Duration::from_secs(5);
 const MAX_HOLD_DOWN: Duration = Duration::from_secs(300);
 
 /// Number of probe intervals after an accusation within which a reachable node is pinged.
 const UNPINGED_INTERVALS: u32 = 8;
 
-/// The deaths of a node, and its absence after them.
+/// The recent deaths of a node, and the hold-down in which it refutes nothing.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FlapDamping {
     /// Times at which this node heard of its last deaths, latest first.
@@ -33,7 +33,7 @@ pub(super) struct FlapDamping {
     delayed_refutation: Option<(Instant, Incarnation)>,
     /// When this node heard the first accusation since the last ping at its address.
     unpinged_since: Option<Instant>,
-    /// Whether this node is absent because it is unreachable, so that a ping ends the absence.
+    /// Whether this node is held down because it is unreachable, so that a ping ends the hold-down.
     awaits_ping: bool,
 }
 
@@ -46,7 +46,7 @@ impl FlapDamping {
         self.delayed_refutation.is_some()
     }
 
-    /// Ends the absence without a refutation: a node that leaves need not return.
+    /// Ends the hold-down without a refutation: a node that leaves need not return.
     pub(super) fn cancel(&mut self) {
         self.delayed_refutation = None;
     }
@@ -96,7 +96,7 @@ impl<A: Address> OwnClaim<A> {
             }
             return false;
         }
-        // A suspicion that is as old as this node's death does not end its absence.
+        // A suspicion that is as old as this node's death does not end its hold-down.
         let is_held_down = self.damping.delayed_refutation.is_some_and(|(_, last)| accused <= last);
         self.damping.unpinged_since.get_or_insert(state.now);
         // For an unreachable node a suspicion counts as a death: it would refute most of them in time.

@@ -9,7 +9,7 @@ use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::{DetectorDraft, Draft};
 use crate::{Config, Epoch, Event, LocalEvent, OnConflict};
 
-/// The situation of a node without trouble.
+/// The condition of a healthy node.
 const HEALTHY: LocalCondition = LocalCondition { is_degraded: false, is_cut_off: false };
 
 fn own(world: &World) -> Incarnation {
@@ -21,7 +21,7 @@ fn accused(dead: bool) -> Event<u32> {
     Event::Local(LocalEvent::Accused { dead })
 }
 
-/// Returns the report of another bearer of this node's id.
+/// Returns the report of a duplicate.
 fn conflict() -> Event<u32> {
     Event::Local(LocalEvent::Conflict { address: 9 })
 }
@@ -105,7 +105,7 @@ fn earlier_generation_at_own_address_is_superseded() {
     assert_eq!(own(&world).nonce, 0, "it is still this generation");
 }
 
-/// Runs timeouts until nothing is left to do. Answers each ping to a rival if `answers`.
+/// Runs timeouts until nothing is left to do. Answers each ping to a duplicate if `answers`.
 fn run_conflict(claim: &mut OwnClaim<u32>, world: &mut World, answers: bool) -> Vec<Effect<u32>> {
     let mut done = world.effects();
     while let Some(at) = claim.next_timeout() {
@@ -281,7 +281,7 @@ fn acks_of_other_leavers_do_not_count() {
         );
         done.extend(world.effects.iter().cloned());
     }
-    // After the second round of the first stage, and after the news has spread.
+    // After the second round of the first stage, and after the update has spread.
     let interval = world.config.rumors.interval;
     assert_eq!(world.now, Instant::ORIGIN + interval * 2);
 }

@@ -1,4 +1,4 @@
-//! The belief in deaths that others report.
+//! Corroboration of the deaths that others report.
 
 use super::FailureDetector;
 use super::suspicion::{ACCUSERS_NEEDED, Evaluation};
@@ -11,8 +11,8 @@ use crate::membership::effect::Effect;
 use crate::{Address, NodeId};
 
 impl FailureDetector {
-    /// Weighs the accusation of a member. A death without evidence, or an order to forget a live member,
-    /// counts as a suspicion. This returns the suspicion, and the accused member hears of it.
+    /// Downgrades a death without evidence, or an order to forget a live member, to a suspicion. Returns the suspicion,
+    /// and notifies the suspect.
     pub(crate) fn downgrade_unfounded<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
@@ -52,9 +52,9 @@ impl FailureDetector {
         }
     }
 
-    /// Returns whether this node would declare the member dead if another accused it as well. A node
-    /// that holds the member dead accuses it no more, but its word confirms. In a signed cluster a word
-    /// without another's signature does not.
+    /// Returns whether this node would declare the member dead if another accused it as well. A node that has marked
+    /// the member as dead accuses it no more, but its record confirms. In a signed cluster that takes another node's
+    /// signature.
     fn awaits_confirmation<A: Address>(
         &self,
         cx: &Context<'_, A>,

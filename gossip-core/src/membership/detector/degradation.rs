@@ -1,13 +1,13 @@
-//! Trouble: the evidence of a node that it is itself slow or out of reach.
+//! Degradation: the evidence of a node that it is itself slow or out of reach.
 
 use core::time::Duration;
 
 use crate::Instant;
 
-/// Time for which trouble counts.
+/// Time for which a sign of degradation counts.
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// The last trouble of a node. Accusations by others are no evidence, since anybody can make them.
+/// The last sign that a node is degraded. Accusations by others are no evidence, since anybody can make them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Degradation {
     last: Option<Instant>,

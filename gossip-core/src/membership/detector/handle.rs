@@ -106,7 +106,7 @@ impl<A: Address> Membership<A> {
         self.cx().respond(source, reply, Draft::Detector(ack));
     }
 
-    /// Returns how this node fares, by its own evidence.
+    /// Returns this node's condition, by its own evidence.
     pub(crate) fn condition(&self) -> LocalCondition {
         LocalCondition {
             is_degraded: self.detector.is_degraded(&self.state),
@@ -114,9 +114,8 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Returns the milliseconds until a watcher in this ring should come again. Where these are more than
-    /// an ack can tell, a watcher that is on time comes a round later without being told, and another one
-    /// comes soon, until it is on time.
+    /// Returns the milliseconds until a watcher in this ring should ping again. If they do not fit into an ack, a
+    /// watcher that is on time gets none and pings a round later; any other gets the maximum, until it is on time.
     fn appointment_millis(&mut self, ring: u8) -> Option<u16> {
         let wait = self.detector.appointment(&self.state.cx(), ring)?;
         let interval = self.state.config.detector.probe_interval;
@@ -163,7 +162,7 @@ impl<A: Address> Membership<A> {
         let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
         let is_here = !by_request && table.verify(now, &id, source.address);
-        // A node behind an address translation answers from elsewhere.
+        // A node behind a NAT answers from elsewhere.
         let is_reached = is_here || !by_request && table.verify_by_cookie(now, &id, ack.nonce);
         if is_reached {
             if !was_verified {
@@ -206,8 +205,8 @@ impl<A: Address> Membership<A> {
         protocols.notify(self, Notice::Digest { from, digest });
     }
 
-    /// Pings a member that answered a probe from another address than it claims. The bound on unverified addresses would withhold
-    /// that, since nothing ever comes from the address that it claims.
+    /// Pings a member that answered a probe from another address than it claims. The bound on unverified addresses
+    /// would withhold that, since nothing ever comes from the address that it claims.
     fn ping_behind_nat(&mut self, id: NodeId) {
         let table = &self.state.table;
         let Some(slot) = table.get(&id) else { return };

@@ -1,4 +1,4 @@
-//! Lifeguard's local health: a node that sees all members fail should doubt itself first.
+//! Lifeguard's local health: a node that sees all members fail should suspect itself first.
 
 use core::time::Duration;
 

@@ -1,10 +1,10 @@
-//! Isolation: a node that reaches no member must not judge others.
+//! Isolation: a node that reaches no member must not suspect others.
 //!
-//! A node doubts itself after three silent members in a row (both peers, in a cluster of three), or where relays are
-//! silent as well. It sets the failed probes aside and pings the members that it heard last. If one of them answers,
-//! the probes count. If none does, its local health falls.
+//! A node starts a *self-check* after three silent members in a row (both peers, in a cluster of three), or where
+//! relays are silent as well. It defers the failed probes and pings the members that it heard last. If one of them
+//! answers, the probes count. If none does, its local health falls.
 //!
-//! If it was the silent members that raised the doubt, the node then *searches*: it accuses nobody, and pings all
+//! If it was the silent members that started the self-check, the node then *searches*: it accuses nobody, and pings all
 //! members in turn. It reports that it is isolated once the first rounds of the search have found nobody.
 
 use alloc::vec::Vec;
@@ -20,20 +20,20 @@ use crate::membership::effect::Effect;
 use crate::util::rtt::Rtt;
 use crate::{Address, DetectorEvent, Instant, NodeId};
 
-/// Number of members in a row that must be silent before a node doubts itself.
+/// Number of members in a row that must be silent before a self-check starts.
 const SILENT_THRESHOLD: usize = 3;
 
-/// Number of failed probes that wait while a node doubts itself.
+/// Number of failed probes that a self-check defers.
 const MAX_DEFERRED_PROBES: usize = 32;
 
 /// Number of members that a searching node pings per round.
 const PINGS_PER_ROUND: usize = 8;
 
-/// Number of unanswered search rounds after which a node is isolated. A node whose recent contacts have crashed, or
-/// whose pings were lost, finds another member in these.
+/// Number of unanswered search rounds after which a node is isolated. A node whose recent peers have crashed, or whose
+/// pings were lost, finds another member in these.
 const CONFIRMING_ROUNDS: u8 = 3;
 
-/// The reach of one node.
+/// The isolation detector of one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Isolation {
     /// The members that answered no probe since the last ack.
@@ -42,7 +42,7 @@ pub(super) struct Isolation {
     state: Connectivity,
     /// The connectivity epoch: the number of searches that ended.
     connectivity_epoch: u32,
-    /// The place of the search in the list of live members.
+    /// The position of the search in the list of live members.
     cursor: usize,
     /// When this node last pinged a member back.
     pinged_back: Option<Instant>,
@@ -61,7 +61,7 @@ enum Connectivity {
     Isolated,
 }
 
-/// The time in which a node doubts itself.
+/// A self-check in progress.
 #[derive(Clone, Debug)]
 struct SelfCheck {
     until: Instant,
@@ -101,8 +101,7 @@ impl Isolation {
         }
     }
 
-    /// Notes the failed probe of `target`, one of `peers` live members.
-    /// Returns whether the node begins to doubt itself.
+    /// Notes the failed probe of `target`, one of `peers` live members. Returns whether a self-check should start.
     fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
         if self.silent.contains(&target) || self.silent.len() == SILENT_THRESHOLD {
             return false;
@@ -119,8 +118,7 @@ impl Isolation {
 }
 
 impl FailureDetector {
-    /// Sets the failure of a full probe aside if this node searches or doubts itself. Returns
-    /// whether it did.
+    /// Defers the failure of a full probe during a search or self-check. Returns whether it did.
     pub(super) fn defer_failure<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -169,7 +167,7 @@ impl FailureDetector {
         self.isolation.self_check = Some(SelfCheck { until, probes });
     }
 
-    /// Ends a doubt or a search round that no member has answered.
+    /// Ends a self-check or a search round that no member has answered.
     pub(super) fn on_isolation_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if let Some(self_check) =
             self.isolation.self_check.take_if(|self_check| self_check.until <= cx.now)
@@ -260,8 +258,8 @@ mod tests {
     #[test]
     fn three_silent_members_start_one_self_check() {
         let mut isolation = Isolation::default();
-        let published = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
-        assert_eq!(published, [false, false, false, false, true, false]);
+        let results = [1, 2, 2, 1, 3, 4].map(|index| isolation.on_silence(id(index), 50));
+        assert_eq!(results, [false, false, false, false, true, false]);
     }
 
     #[test]

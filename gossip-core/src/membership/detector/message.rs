@@ -29,13 +29,13 @@ impl Message {
     }
 }
 
-/// A question whether the target is live.
+/// A liveness check of the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Ping {
     /// A random number, so that only a node that received the ping can answer it.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) nonce: u32,
-    /// A hash of the target's id, epoch and nonce: only this life of this node is meant.
+    /// A hash of the target's id, epoch and nonce: only this generation of this node is meant.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) target_tag: u32,
     /// The digest of the sender's table.
@@ -78,8 +78,7 @@ pub(crate) struct Ack {
     /// Whether the sender has the record of the node that it answers. If not, it asks for it by
     /// this flag.
     pub(crate) acquainted: bool,
-    /// Milliseconds until the watcher should come again, or
-    /// [`NO_APPOINTMENT`](Self::NO_APPOINTMENT).
+    /// Milliseconds until the watcher should ping again, or [`NO_APPOINTMENT`](Self::NO_APPOINTMENT).
     #[serde(with = "postcard::fixint::le")]
     pub(crate) appointment: u16,
     /// The digest of the sender's keys; left out if it is zero, as without keys.

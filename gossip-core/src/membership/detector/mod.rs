@@ -94,7 +94,7 @@ impl FailureDetector {
         self.health.score()
     }
 
-    /// Returns the round trip to a member, if this node watches it and has measured one.
+    /// Returns the RTT to a member, if this node watches it and has measured one.
     pub(crate) fn rtt(&self, id: &NodeId) -> Option<Duration> {
         self.schedule.target(*id).rtt.smooth()
     }
@@ -151,7 +151,7 @@ impl FailureDetector {
             }
         }
         if cx.table.live().len() == 0 {
-            // Nobody is left whose answers would tell how this node does.
+            // Nobody is left whose answers would measure this node's health.
             self.health.improve(u8::MAX);
         }
         self.schedule.on_change(cx, &mut self.rng, id, came_up);
@@ -200,7 +200,7 @@ impl FailureDetector {
             || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > max_silence)
     }
 
-    /// Notes the visit of a watcher in this ring. Returns the time until it should come again.
+    /// Notes the ping of a watcher in this ring. Returns the time until it should ping again.
     pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
         match &mut self.schedule {
             Schedule::Rings(rings) if ring < RINGS => {
@@ -225,8 +225,9 @@ impl FailureDetector {
         Some(Verdict { accusers, suspected, declared, probe })
     }
 
-    /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all protocols,
-    /// so each protocol compares as often as in a cluster of its own, and also where no ring joins its members.
+    /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all
+    /// protocols, so each protocol compares as often as in a cluster of its own, and also where no ring joins its
+    /// members.
     fn ping_other_groups<A: Address>(&mut self, cx: &mut Context<'_, A>, probed: &NodeId) {
         let mut pinged = *probed;
         for group in Group::OPTIONAL {

@@ -20,8 +20,8 @@ use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
 use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status};
 
-/// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one tells the
-/// round trip, however late it comes.
+/// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one is an RTT
+/// sample, however late it comes.
 pub(super) const RETRY_BIT: u32 = 1;
 
 /// A probe in progress. The nonce of its first ping identifies it.
@@ -108,7 +108,7 @@ impl FailureDetector {
         self.start_probe(cx, target, Timing::one_ping(length), 0)
     }
 
-    /// Returns the course of a full probe of a suspect.
+    /// Returns the timing of a full probe of a suspect.
     pub(super) fn timing<A>(&self, cx: &Context<'_, A>, target: ProbeTarget) -> Timing {
         Timing::of(cx, target.rtt, self.health.factor())
     }
@@ -185,7 +185,7 @@ impl FailureDetector {
         let count = usize::from(cx.config.detector.indirect_probes);
         let mut relays = self.relays_for(cx, target, count);
         let left = probe.end.saturating_duration_since(cx.now);
-        // The last round is left to all members: the way to the whole zone may be broken.
+        // The last round is left to all members: the path to the whole zone may be broken.
         if probe.remaining.rounds > 1
             && self.add_relay_in_zone(cx, target, &mut relays)
             && left >= cx.rules.nack_after + zone_ack_time(cx, probe.target)
@@ -210,8 +210,8 @@ impl FailureDetector {
         self.probes.set(nonce, next, probe);
     }
 
-    /// Draws relays for a probe: members that have answered this node lately, or any others where its
-    /// rules know no rings or too few have answered.
+    /// Draws relays for a probe: members that have answered this node lately, or any others under SWIM's rules or too
+    /// few have answered.
     fn relays_for<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -236,8 +236,8 @@ impl FailureDetector {
         cx.table.sample(&mut self.rng, count, is_up)
     }
 
-    /// Sees to it that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target
-    /// over no long link. Returns whether a member could be one, if only it were not suspected.
+    /// Ensures that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target over
+    /// no long link. Returns whether a member could be one, if only it were not suspected.
     fn add_relay_in_zone<A: Address>(
         &mut self,
         cx: &Context<'_, A>,

@@ -1,4 +1,4 @@
-//! The connectivity of this node itself. A node that is cut off must not judge others.
+//! The connectivity of this node itself. A node that is cut off must not suspect others.
 
 use smallvec::SmallVec;
 
@@ -14,7 +14,7 @@ pub(super) const QUORUM_SIZE: usize = 3;
 /// rings.
 const REACHABLE_INTERVALS: u32 = 16;
 
-/// Recent contacts of this node.
+/// The peers that this node heard from last.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
     /// The members heard from last, latest first. One more than needed, since one may be the
@@ -50,11 +50,11 @@ impl Quorum {
         self.heard.iter().any(|(other, _)| *other == id)
     }
 
-    /// Returns whether enough other members were heard from since then to judge a suspect. Of the
-    /// `peers` live members, `reachable` others are not suspected and have answered lately.
+    /// Returns whether enough other members were heard from since then to declare a suspect dead. Of the `peers` live
+    /// members, `reachable` others are not suspected and have answered lately.
     ///
-    /// Two members lost at once cannot be witnesses for each other. The lone survivor of three has
-    /// no witness and declares no member dead.
+    /// Two members lost at once cannot count for each other's quorum. The lone survivor of three has no quorum and
+    /// declares no member dead.
     pub(super) fn is_met(
         &self,
         since: Instant,
@@ -88,8 +88,8 @@ mod tests {
     #[test]
     fn quorum_needs_three_recent_peers() {
         let mut quorum = Quorum::default();
-        for (index, replica) in [(1, 1), (2, 2), (9, 3), (9, 4), (3, 5)] {
-            quorum.on_heard(at(replica), id(index));
+        for (index, second) in [(1, 1), (2, 2), (9, 3), (9, 4), (3, 5)] {
+            quorum.on_heard(at(second), id(index));
         }
         assert!(quorum.is_met(at(1), id(9), 3, 50));
         assert!(!quorum.is_met(at(2), id(9), 3, 50));

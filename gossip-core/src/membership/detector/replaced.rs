@@ -1,4 +1,4 @@
-//! The proof that an old life is over: another member answers at its address.
+//! The proof that an old generation is over: another member answers at its address.
 
 use alloc::vec::Vec;
 
@@ -13,9 +13,8 @@ use crate::{Address, FailedProbe, Incarnation, NodeId};
 const MAX_REPLACED: usize = 16;
 
 impl FailureDetector {
-    /// Accuses the other live members at the address of a member that has just answered there for
-    /// the first time: one address is the place of one process. The accused may still refute, and a
-    /// verdict needs a failed last probe.
+    /// Accuses the other live members at the address of a member that has just answered there for the first time: one
+    /// address belongs to one process. The accused may still refute, and a verdict needs a failed last probe.
     pub(super) fn accuse_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
         let is_replaced =
             |slot: &&Slot<A>| slot.member.id != new.member.id && slot.member.status().is_live();

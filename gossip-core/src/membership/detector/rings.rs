@@ -1,9 +1,9 @@
-//! Eight fixed watchers per member, with appointments.
+//! Eight fixed watchers per member, whose probes the member schedules.
 //!
-//! The members stand in eight rings, each in another order, and a node watches its successor in
-//! each. The watched member keeps a calendar with one slot per ring, evenly spaced over eight probe
-//! intervals. With each ack it tells the watcher the time until the watcher's next slot. Members
-//! need no common clock, and the pings to a member are exactly one interval apart.
+//! The members form eight rings, each in another order, and a node watches its successor in each. The watched member
+//! keeps a schedule with one slot per ring, evenly spaced over eight probe intervals. Each ack carries an
+//! *appointment*: the time until the watcher's next slot. Members need no common clock, and the pings to a member are
+//! exactly one interval apart.
 
 use core::time::Duration;
 
@@ -18,8 +18,7 @@ use crate::{Address, Config, Instant, NodeId};
 /// Number of watchers per member.
 pub(crate) const RINGS: u8 = 8;
 
-/// Rounds of the calendar for which a watcher may miss its slot before the watched member calls
-/// it.
+/// Rounds for which a watcher may miss its slot before the watched member pings it.
 const SILENT_ROUNDS: u32 = 2;
 
 const NEVER: Instant = Instant::from_micros(u64::MAX);
@@ -36,9 +35,9 @@ pub(super) struct Rings {
     candidates: [Option<Candidate>; RINGS as usize],
     /// When to look again while there is no member to watch.
     idle_until: Instant,
-    /// The start of the calendar. Slot `r` is `r` intervals later, and recurs each round.
+    /// The start of the schedule. Slot `r` is `r` intervals later, and recurs each round.
     origin: Instant,
-    /// When a watcher last came in each ring.
+    /// When a watcher last pinged this node in each ring.
     last_pinged: [Instant; RINGS as usize],
 }
 
@@ -59,7 +58,7 @@ struct WatchedMember {
     rtt: Rtt,
     /// Number of probes in a row that only a request rescued.
     request_only_acks: u8,
-    /// Whether the last visit gave way to a random probe.
+    /// Whether the last probe gave way to a random probe.
     was_skipped: bool,
 }
 
@@ -91,7 +90,7 @@ impl Rings {
         if next == NEVER { self.idle_until } else { next }
     }
 
-    /// Takes the next target that is due. Calls a watcher of this node that has missed its slots.
+    /// Takes the next target that is due. Pings a watcher of this node that has missed its slots.
     pub(super) fn take<A: Address>(&mut self, cx: &mut Context<'_, A>) -> Option<ProbeTarget> {
         if self.idle_until <= cx.now {
             self.idle_until = cx.now + cx.config.detector.probe_interval;
@@ -119,8 +118,8 @@ impl Rings {
         Some(ProbeTarget { id, ring: Some(ring), rtt })
     }
 
-    /// Draws whether the visit in a ring gives way to a random probe: one in four of those in even rings, and never two
-    /// of one watcher in a row. So a member waits two intervals for a ping at most, and has to call no watcher.
+    /// Draws whether the probe in a ring gives way to a random probe: one in four of those in even rings, and never two
+    /// of one watcher in a row. So a member waits two intervals for a ping at most, and never has to prompt a watcher.
     pub(super) fn should_skip(&mut self, rng: &mut Rng, ring: u8) -> bool {
         let was_skipped = &mut self.watched[usize::from(ring)].was_skipped;
         *was_skipped = ring.is_multiple_of(2) && !*was_skipped && rng.below(3) == 0;
@@ -216,7 +215,7 @@ impl Rings {
             watched.rtt.sample(rtt);
         }
         if let Some(wait) = appointment {
-            // The ack travelled for half of the round trip; the next ping will for the other half.
+            // The ack travelled for half of the RTT; the next ping will for the other half.
             let wait = wait.saturating_sub(rtt.unwrap_or_default());
             self.deadlines[ring] = cx.now + wait.max(cx.config.detector.probe_interval / 2);
         }
@@ -225,7 +224,7 @@ impl Rings {
         *acks == 2
     }
 
-    /// Notes the visit of a watcher. Returns the time until its next slot.
+    /// Notes the ping of a watcher. Returns the time until its next slot.
     pub(super) fn appointment(&mut self, now: Instant, interval: Duration, ring: u8) -> Duration {
         self.last_pinged[usize::from(ring)] = now;
         let round = (interval * u32::from(RINGS)).as_micros() as u64;
@@ -236,7 +235,7 @@ impl Rings {
         if until < interval / 2 { until + interval * u32::from(RINGS) } else { until }
     }
 
-    /// Returns the time since a watcher last came.
+    /// Returns the time since a watcher last pinged this node.
     pub(super) fn time_since_pinged(&self, now: Instant) -> Duration {
         let last = self.last_pinged.iter().max().copied().unwrap_or(now);
         now.saturating_duration_since(last)
@@ -264,7 +263,7 @@ fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
     cx.now + rng.within(cx.config.detector.probe_interval)
 }
 
-/// Tells the other watchers of a suspect about it.
+/// Notifies the other watchers of a suspect.
 pub(super) fn notify_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
     let (own, short) = (cx.table.local().short, cx.table.short(&suspect));
     for ring in 0..RINGS {

@@ -12,8 +12,8 @@ pub(crate) struct Rules {
     pub(super) max_pings: u8,
     /// Rounds of indirect probes.
     pub(super) rounds: u8,
-    /// Whether a probe waits as long as the measured round-trip time suggests. If not, it waits
-    /// for the probe timeout, and for relays until the probe interval is over.
+    /// Whether a probe waits as long as the measured RTT suggests. If not, it waits for the probe timeout, and for
+    /// relays until the probe interval is over.
     pub(super) adapts_to_rtt: bool,
     /// Whether an ack counts that comes after the end of its probe, but before the verdict.
     pub(super) accepts_late_acks: bool,
@@ -34,7 +34,7 @@ pub(crate) struct Rules {
     pub(super) waits_for_outbox: bool,
     /// Whether a node answers an accusation that it has refuted already.
     pub(crate) repeats_refutations: bool,
-    /// Whether a node that keeps dying waits before it returns.
+    /// Whether a node that keeps being marked as dead delays its refutation.
     pub(crate) damps_flapping: bool,
 }
 

@@ -97,7 +97,7 @@ impl FailureDetector {
         accusation: &Accusation,
     ) {
         let incarnation = accusation.incarnation;
-        // This node drops a doubtful suspicion of its own: it heard of this one as others did.
+        // This node drops an unreliable suspicion of its own: it heard of this one as others did.
         let known = self.suspicions.remove(&id);
         let known =
             known.filter(|known| known.incarnation == incarnation && !self.is_unreliable(known));
@@ -168,7 +168,7 @@ impl FailureDetector {
         });
         let is_over = suspicion.expires_at <= cx.now;
         let mut evidence = probe.evidence(cx);
-        // Only the first probe may have had the time for a word from a far zone.
+        // Only the first probe may have had the time for a reply from a far zone.
         evidence.zone_answered =
             evidence.zone_answered.or_else(|| suspicion.evidence?.zone_answered);
         let is_first = suspicion.evidence.replace(evidence).is_none();
@@ -179,7 +179,7 @@ impl FailureDetector {
             return announce_suspicion(cx, id, incarnation);
         }
         if is_first && !is_private {
-            // A bystander does not judge at its first failure; it confirms.
+            // A bystander gives no verdict at its first failure; it confirms.
             announce_suspicion(cx, id, incarnation);
         } else if is_over && evaluation == Evaluation::Dead {
             return declare_dead(cx, id, incarnation);
@@ -190,7 +190,7 @@ impl FailureDetector {
         self.keep_probing(cx, &id, connectivity_epoch);
     }
 
-    /// Weighs the evidence against a suspect when its timeout may have expired.
+    /// Evaluates the evidence against a suspect when its timeout may have expired.
     pub(super) fn evaluate_suspicion<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -329,7 +329,7 @@ impl FailureDetector {
     }
 }
 
-/// The outcome of weighing the evidence against a suspect.
+/// The outcome of evaluating the evidence against a suspect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evaluation {
     /// This node has not heard from enough other members: it may be cut off itself.

@@ -9,7 +9,7 @@ pub(super) struct ProbeTarget {
     pub(super) id: NodeId,
     /// The ring in which this node watches the target.
     pub(super) ring: Option<u8>,
-    /// The round-trip time to the target.
+    /// The RTT to the target.
     pub(super) rtt: Rtt,
 }
 

@@ -50,7 +50,7 @@ fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Durati
     )
 }
 
-/// Returns the shortest suspicion timeout that any member may have, whatever its round trips.
+/// Returns the shortest suspicion timeout that any member may have, whatever its RTTs.
 pub(super) fn min_suspicion_timeout<A: Address>(cx: &Context<'_, A>) -> Duration {
     let floor = timeout_floor(cx, cx.config.detector.probe_timeout);
     lifeguard_timeout(cx.config, floor, cx.table.live().len() + 1, Accusers::MAX)
@@ -62,7 +62,7 @@ fn timeout_floor<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
     3 * if cx.rules.adapts_to_rtt { probe } else { cx.config.detector.probe_timeout }
 }
 
-/// Returns how long a probe of a suspect takes, by the round trips to all members.
+/// Returns how long a probe of a suspect takes, by the RTTs to all members.
 fn probe_time<A>(cx: &Context<'_, A>) -> Duration {
     direct_timeout(cx, cx.paths.rtt()) * 2
 }

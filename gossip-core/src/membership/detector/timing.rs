@@ -1,11 +1,11 @@
-//! The times of a probe. They follow the measured round trip, so one configuration serves near and far members.
+//! The times of a probe. They follow the measured RTT, so one configuration serves near and far members.
 
 use core::time::Duration;
 
 use crate::membership::context::Context;
 use crate::util::rtt::Rtt;
 
-/// The course of a probe that gets no answer.
+/// The timing of a probe that gets no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timing {
     /// Number of direct pings.
@@ -19,13 +19,13 @@ pub(super) struct Timing {
 }
 
 impl Timing {
-    /// Returns the course of a single ping.
+    /// Returns the timing of a single ping.
     pub(super) const fn one_ping(length: Duration) -> Self {
         Self { pings: 1, first_gap: length, gap: length, length }
     }
 
-    /// Returns the course of a full probe, with all times multiplied by `scale`. Its steps come at even times,
-    /// whether an answer can have come or not.
+    /// Returns the timing of a full probe, with all times multiplied by `scale`. Its steps come at even times, whether
+    /// an answer can have come or not.
     pub(super) fn of<A>(cx: &Context<'_, A>, rtt: Rtt, scale: u32) -> Self {
         let timeout = direct_timeout(cx, rtt) * scale;
         let length = if cx.rules.adapts_to_rtt {
@@ -59,16 +59,15 @@ impl Timing {
     }
 }
 
-/// Returns how long a healthy node sends direct pings: three timeouts of the round trip, within a half and the whole of
-/// the probe timeout.
+/// Returns how long a healthy node sends direct pings: three RTOs, within a half and the whole of the probe timeout.
 pub(super) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     let longest = cx.config.detector.probe_timeout;
     let measured = rtt.timeout().filter(|_| cx.rules.adapts_to_rtt);
     measured.map_or(longest, |timeout| (timeout * 3).clamp(longest / 2, longest))
 }
 
-/// Returns the time in which an ack usually comes: a quarter more than the round trip, which is that of all members
-/// together if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
+/// Returns the time in which an ack usually comes: a quarter more than the RTT, which is that of all members together
+/// if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
 pub(super) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     let smooth = rtt.smooth().or(cx.paths.rtt().smooth()).filter(|_| cx.rules.adapts_to_rtt);
     (smooth.unwrap_or_default() * 5 / 4).min(cx.config.detector.probe_timeout * 2)

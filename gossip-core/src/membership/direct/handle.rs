@@ -8,9 +8,9 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Event, MessageEvent, NodeId};
 
 impl<A: Address> Membership<A> {
-    /// Reports a payload to the application. Refuses it if it is not for this life of this node, if the
-    /// source is not the member that it names, or if an unverified source sends too many. The second copy of
-    /// a datagram changes nothing.
+    /// Reports a payload to the application. Refuses it if it is not for this generation of this node, if the source is
+    /// not the member that it names, or if an unverified source sends too many. The second copy of a datagram changes
+    /// nothing.
     pub(crate) fn on_payload(
         &mut self,
         payload: Payload<'_>,

@@ -9,10 +9,10 @@ use crate::{Address, Instant, MAX_ADDRESS};
 /// Number of token buckets.
 const BUCKETS: usize = 64;
 
-/// Time in which a source earns one payload.
+/// Refill period of one token.
 const PERIOD: Duration = Duration::from_millis(10);
 
-/// Number of payloads that a source may save up.
+/// Capacity of a bucket.
 const BURST: u32 = 64;
 
 /// Token buckets for the payloads of unverified sources. A secret hash of its address gives each

@@ -1,4 +1,4 @@
-//! The payloads that came last by datagram. The network may bring one twice.
+//! Deduplication of payloads that come by datagram. The network may duplicate one.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -10,7 +10,7 @@ use crate::Instant;
 const CAPACITY: usize = 256;
 const TTL: Duration = Duration::from_secs(1);
 
-/// The last payloads: when they came, the target tag of the sender's life, and the payload's number in it.
+/// The last payloads: when they came, the target tag of the sender's generation, and the payload's number in it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DedupCache(VecDeque<(Instant, u32, u16)>);
 

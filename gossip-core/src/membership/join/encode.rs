@@ -29,7 +29,7 @@ impl JoinDraft {
             Self::Join { nonce } => {
                 write_record(writer, cx.table, cx.table.local(), 0, cx.now);
                 writer.put(JOIN, &Join { nonce });
-                // The answer may have three times the length of the question.
+                // The reply may be three times as long as the join.
                 writer.pad(cx.config.datagram_budget / 3 + 1);
             }
             Self::Welcome { nonce, admitted } => {

@@ -24,8 +24,8 @@ use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeI
 /// Number of silent seeds of earlier joins that a node keeps contacting.
 const MAX_SILENT: usize = 64;
 
-/// Number of silent seeds that a join asks again at once. Datagrams for machines that are off wait in the socket
-/// for seconds, and more of them would fill it.
+/// Number of silent seeds that a join asks again at once. Datagrams for hosts that are down wait in the socket for
+/// seconds, and more of them would fill it.
 const MAX_RETRIED: usize = 8;
 
 /// The joins in progress, and the seeds that a node keeps contacting.
@@ -44,7 +44,7 @@ pub(crate) struct Seeds<A> {
     dead: ReconnectQueue,
     /// Where the search for the next address begins.
     cursor: usize,
-    /// Whether the next contact is an address, if there is a choice.
+    /// Whether the next attempt goes to a seed, if there is a choice.
     prefers_seed: bool,
     next: Instant,
 }
@@ -254,7 +254,7 @@ impl<A: Address> Seeds<A> {
     }
 }
 
-/// Returns the time between two contacts, which is shorter for a node without a live peer.
+/// Returns the time between two attempts, which is shorter for a node without a live peer.
 fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
     let (alone, interval) = (cx.table.live().len() == 0, cx.config.join.reconnect_interval);
     if alone { interval.min(cx.config.detector.probe_interval) } else { interval }

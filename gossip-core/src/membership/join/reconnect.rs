@@ -1,4 +1,4 @@
-//! The order in which a node tries to reach the dead.
+//! The order in which a node retries dead members.
 
 use alloc::vec::Vec;
 
@@ -6,8 +6,8 @@ use crate::member::{Slot, Table};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId, Status};
 
-/// A shuffled round of the dead: each of them once. Members that die meanwhile enter the present
-/// round at a random position.
+/// A shuffled round of the dead members, each once. Members that die meanwhile enter the present round at a random
+/// position.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReconnectQueue {
     /// The slots still to be tried. Members that returned are skipped, and flapping members may come

@@ -1,4 +1,4 @@
-//! Repair of what rumours missed: comparison of tables, and exchange of the records that differ.
+//! Anti-entropy (`repair`), for what rumours missed: comparison of tables, and exchange of the records that differ.
 
 mod descent;
 pub(crate) mod encode;

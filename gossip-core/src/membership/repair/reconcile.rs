@@ -1,8 +1,8 @@
 //! The reconciler: when this node compares its table with another member, and when it exchanges the
 //! differences.
 //!
-//! Every ping and ack carries a digest of the sender's whole member table. Every contact is
-//! therefore a comparison (anti-entropy, Demers et al., PODC 1987).
+//! Every ping and ack carries a digest of the sender's whole member table. Every probe is therefore a comparison
+//! (anti-entropy, Demers et al., PODC 1987).
 //!
 //! - After a join, or when a dead member comes back, the node *catches up*. It compares with random
 //!   members at short intervals until enough of them agree.
@@ -24,10 +24,10 @@ use crate::transport::draft::{Content, RepairDraft};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
-/// Number of members in a row that must agree for this node to be settled.
+/// Number of members in a row that must agree for this node to be settled, that is, converged.
 const AGREEMENTS_NEEDED: usize = 3;
 
-/// Number of contacts with members that have agreed already, after which an unsettled node asks another one. In a
+/// Number of comparisons with members that have agreed already, after which an unsettled node asks another one. In a
 /// small cluster, its probes may never involve that member.
 const MAX_REPEATED_AGREEMENTS: u8 = 8;
 
@@ -39,8 +39,8 @@ const MIN_SYNC_PARTS: u32 = 12;
 /// datagrams, or the other node may see this one at another address.
 const MAX_DATAGRAM_REPAIRS: u8 = 5;
 
-/// Number of repairs without effect after which the rest between two of them doubles, up to 128 times.
-/// The other node may refuse what it lacks.
+/// Number of repairs without effect after which the interval between two of them doubles, up to 128 times. The other
+/// node may refuse what it lacks.
 const BACKOFF_AFTER: u8 = 10;
 const MAX_DOUBLINGS: u8 = 7;
 
@@ -54,20 +54,20 @@ const EXCHANGE_WINDOW: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub(crate) struct Reconciler {
     set: Set,
-    /// Set if this node begins to catch up when it first meets a difference.
+    /// Set if this node begins to catch up when it first sees a difference.
     is_new: bool,
     rng: Rng,
     /// The next comparison while this node catches up.
     next_catch_up: Option<Instant>,
-    /// The next comparison while this node differs from the members that it meets.
+    /// The next comparison while this node differs from the members that it compares with.
     next_recheck: Option<Instant>,
     /// The earliest time of the next repair.
     next_repair: Instant,
     /// The last members that agreed, in a row.
     agreed: SmallVec<[NodeId; AGREEMENTS_NEEDED]>,
-    /// Number of further contacts with them since the last new one.
+    /// Number of further comparisons with them since the last new one.
     repeated: u8,
-    /// The first digits below which the last contact differed.
+    /// The first digits below which the last comparison differed.
     differed: u16,
     /// Number of repairs at the present fingerprint since members last agreed.
     repairs: u8,
@@ -103,7 +103,7 @@ impl Reconciler {
         }
     }
 
-    /// Returns whether the last members that this node met agreed with it.
+    /// Returns whether the last members that this node compared with agreed with it.
     pub(crate) fn is_settled(&self, peers: usize) -> bool {
         self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEMENTS_NEEDED)
     }
@@ -119,7 +119,7 @@ impl Reconciler {
         }
     }
 
-    /// Begins to catch up when this node first meets a difference: a cluster without keys has none.
+    /// Begins to catch up when this node first sees a difference: a cluster without keys has none.
     pub(crate) fn catch_up_if_different(&mut self) {
         self.agreed.clear();
         self.is_new = true;
@@ -301,7 +301,7 @@ mod tests {
     use crate::Config;
     use crate::membership::testing::{World, id};
 
-    /// Returns the member with which the machine compares, if that is all it does.
+    /// Returns the member with which the component compares, if that is all it does.
     fn compared(world: &mut World) -> Option<NodeId> {
         match world.effects()[..] {
             [Effect::Ping { to, attach: Some(_), .. }] => Some(to),

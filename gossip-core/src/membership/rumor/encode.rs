@@ -1,4 +1,4 @@
-//! The messages that the rumour mill wants to send: records, their names, and requests for them.
+//! The messages that rumour spreading wants to send: records, adverts, and requests for them.
 
 use alloc::vec::Vec;
 

@@ -7,7 +7,7 @@ use crate::wire::{HEADER, Items, ReadError, Writer, take};
 /// A message of rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message<'a> {
-    /// The names of old rumours of a set.
+    /// The adverts of old rumours of a set.
     Adverts(Set, Items<'a, { Advert::SIZE }>),
 }
 

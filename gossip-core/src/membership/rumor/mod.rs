@@ -8,8 +8,8 @@
 //!   record grows fourfold with each age. At age T almost all members know it, and further pushes
 //!   would mostly be copies. The ages need not wait for each other. A node makes all its pushes at
 //!   once, and the whole tree of pushes ends after T hops.
-//! - *Advertise*: from age T on, a node sends only the name of the record, once per round. A member
-//!   that lacks the record requests it. This is the push-pull of Karp et al. (FOCS 2000).
+//! - *Advertise*: from age T on, a node sends only an advert, the record's short id and version, once per round. A
+//!   member that lacks the record requests it. This is the push-pull of Karp et al. (FOCS 2000).
 //!
 //! A request shows that some members still lack the record, so the requested node goes on to
 //! advertise it. A rumour therefore lasts longer when datagrams are lost, up to a limit.
@@ -38,7 +38,7 @@ use crate::{Address, Instant, NodeId, time};
 /// reconciliation is cheaper.
 const MAX_HOT: usize = 48;
 
-/// Maximum number of rumours of keys, as many as one datagram names. Keys change more often.
+/// Maximum number of rumours of keys, as many as one datagram advertises. Keys change more often.
 const MAX_HOT_KEYS: usize = 190;
 
 /// Number of rounds without a request after which a node stops advertising a rumour.
@@ -55,11 +55,11 @@ const MAX_ROUNDS: u8 = 16;
 const MAX_REQUESTS: usize = 64;
 const MAX_KEY_REQUESTS: usize = MAX_HOT_KEYS;
 
-/// Maximum number of further members that a node remembers for each request.
+/// Maximum number of fallback members for each request.
 const MAX_FALLBACKS: usize = 3;
 
-/// Number of members that a node keeps as receivers while it doubts unverified members, and number of rounds after
-/// which it draws others.
+/// Number of members that a node keeps as receivers while most unverified members are silent, and number of rounds
+/// after which it draws others.
 const MAX_VERIFIED: usize = 32;
 const RESAMPLE_ROUNDS: u32 = 10;
 
@@ -107,7 +107,7 @@ enum Stage {
     Old,
 }
 
-/// The rumour mill of one node, for one set of records.
+/// The rumours of one node, for one set of records.
 #[derive(Clone, Debug)]
 pub(crate) struct Rumors {
     set: Set,
@@ -117,8 +117,8 @@ pub(crate) struct Rumors {
     next_round: Option<Instant>,
     /// The requests in progress, the earliest first.
     requests: VecDeque<Request>,
-    /// Members that have answered this node, and when it draws others. It needs them only while it
-    /// doubts unverified members.
+    /// Members that have answered this node, and when it draws others. It needs them only while most unverified members
+    /// are silent.
     verified: Vec<NodeId>,
     resample_at: Option<Instant>,
 }
@@ -146,7 +146,7 @@ impl Rumors {
         self.hot.is_empty()
     }
 
-    /// Spreads a record that is news to this node. The age is zero if this node made the change.
+    /// Spreads a record that is new to this node. The age is zero if this node made the change.
     pub(crate) fn spread<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -322,8 +322,8 @@ impl Rumors {
         Some(rumor.age.saturating_sub(1).max(push_age_limit(peers)))
     }
 
-    /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours
-    /// will mend differences there.
+    /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours will resolve
+    /// differences there.
     pub(crate) fn hot_digits(&self, view: View<'_>) -> u16 {
         let kept = self.hot.iter().filter(|rumor| rumor.is_in(view));
         kept.fold(0, |digits, rumor| digits | 1 << (rumor.short.0 >> 28))
@@ -437,7 +437,7 @@ impl Rumors {
             if !lacks(view, advert) {
                 continue;
             }
-            // Without others, this node requests the record from the next member that advertises it.
+            // Without fallbacks, this node requests the record from the next member that advertises it.
             if let Some(from) = fallbacks.pop() {
                 cx.send(from, RumorDraft::want(self.set, advert.short));
                 self.note_request(cx, advert, fallbacks);

@@ -1,4 +1,4 @@
-//! Tests of the rumour mill alone.
+//! Tests of rumour spreading alone.
 
 use alloc::vec::Vec;
 
@@ -27,7 +27,7 @@ fn spread(world: &mut World, rumors: &mut Rumors, index: u32, age: u8, from: Opt
     world.with_members(|cx, view| rumors.spread(cx, view, slot, age, from));
 }
 
-/// Takes the messages that the rumour mill sends.
+/// Takes the messages that the rumours cause.
 fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
     let sent = |effect| match effect {
         Effect::Send { to, draft: Draft::Rumor(draft) } => (to, draft),

@@ -7,7 +7,7 @@ use crate::wire::keys::{PieceWant, Place};
 /// A message about histories, clocks or large values, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeysDraft {
-    /// A question for the history of the receiver.
+    /// A request for the history of the receiver.
     Question {
         from: Place,
     },
@@ -21,7 +21,7 @@ pub(crate) enum KeysDraft {
     Clock {
         asks: bool,
     },
-    /// The record of a key that has ended here, with its signature, for the owner.
+    /// The record of a key that has expired here, with its signature, for the owner.
     Ended(Vec<u8>),
     WantPieces(PieceWant),
     /// The `next` pieces of a value, and how many are left to send.

@@ -27,7 +27,7 @@ pub(crate) enum DetectorDraft {
         ping_back: Option<(u32, u32)>,
         /// Whether to add the roots of this node's members, and of its keys.
         differs: [bool; 2],
-        /// Milliseconds until a watcher should come again.
+        /// Milliseconds until a watcher should ping again.
         appointment: Option<u16>,
     },
     PingRequest {

@@ -1,4 +1,4 @@
-//! Drafts: the messages that wait to be sent, as plain data. Each protocol writes its own, in `encode.rs`.
+//! Drafts: the messages that wait to be sent, as plain data. Each protocol encodes its own, in its `encode.rs`.
 
 mod keys;
 mod membership;
@@ -50,7 +50,7 @@ impl Draft {
         }
     }
 
-    /// Returns whether the application of this node ordered this message.
+    /// Returns whether the application of this node initiated this message.
     pub(crate) fn is_user_initiated(&self) -> bool {
         matches!(self, Self::Join(_) | Self::Direct(_) | Self::Query(_))
     }

@@ -16,7 +16,7 @@ pub(crate) enum RumorDraft {
         hops: u8,
         first: u8,
     },
-    /// The names of old rumours.
+    /// The adverts of old rumours.
     Adverts(Set),
     Records(Set, ShortIds),
     /// A request for records. Padded if the receiver may not have verified this node's address

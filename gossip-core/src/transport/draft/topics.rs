@@ -5,7 +5,7 @@ use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::{CopyAck, CopyAcks, OriginName, Part, Range};
 use crate::wire::{CHECK, ENVELOPE, HEADER};
 
-/// Number of receipts from which on a draft takes no further ones.
+/// Number of acks from which on a draft takes no further ones.
 const MAX_COPY_ACKS: usize = 128;
 
 /// A message of broadcasts, not yet written.

@@ -1,4 +1,4 @@
-//! Tests of the times of probes at long round trips.
+//! Tests of the times of probes at long RTTs.
 
 use super::*;
 
