@@ -218,11 +218,11 @@ impl Epoch {
 
     /// Returns the next epoch, or `None` after the last.
     pub(crate) fn next(self) -> Option<Self> {
-        Self::on_wire(self.0 + 1)
+        Self::from_wire(self.0 + 1)
     }
 
     /// Returns the epoch `value` as it may come from the wire.
-    pub(crate) const fn on_wire(value: u64) -> Option<Self> {
+    pub(crate) const fn from_wire(value: u64) -> Option<Self> {
         if value <= Self::LAST.0 { Some(Self(value)) } else { None }
     }
 
@@ -258,7 +258,7 @@ impl Display for Epoch {
 
 impl<'de> Deserialize<'de> for Epoch {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::on_wire(u64::deserialize(deserializer)?).ok_or_else(|| D::Error::custom("epoch"))
+        Self::from_wire(u64::deserialize(deserializer)?).ok_or_else(|| D::Error::custom("epoch"))
     }
 }
 

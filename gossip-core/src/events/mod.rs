@@ -27,8 +27,8 @@ pub use topic::TopicMessage;
 pub use verdict::{FailedProbe, Verdict};
 
 use crate::NodeId;
-use crate::journal::kept::KEPT;
-use crate::journal::origin::Whole;
+use crate::journal::kept::KEPT_OVERHEAD;
+use crate::journal::origin::CompleteMessage;
 use crate::util::event_queue::Queued;
 
 /// Something that happened, reported by [`Node::poll_event`](crate::Node::poll_event).
@@ -88,14 +88,17 @@ impl<A: Debug> Display for Event<A> {
 #[derive(Clone, Debug)]
 pub(crate) enum Report<A> {
     Event(Event<A>),
-    Message(NodeId, Whole),
+    Message(NodeId, CompleteMessage),
 }
 
 impl<A> From<Report<A>> for Event<A> {
     fn from(report: Report<A>) -> Self {
         match report {
             Report::Event(event) => event,
-            Report::Message(origin, Whole { topic, number: sequence, hops, payload, .. }) => {
+            Report::Message(
+                origin,
+                CompleteMessage { topic, number: sequence, hops, payload, .. },
+            ) => {
                 let payload = payload.into_vec();
                 Self::Topic(TopicEvent::Published { topic, origin, sequence, hops, payload })
             }
@@ -104,7 +107,7 @@ impl<A> From<Report<A>> for Event<A> {
 }
 
 impl<A> Queued for Report<A> {
-    const MIN_BROADCAST: usize = KEPT;
+    const MIN_BROADCAST: usize = KEPT_OVERHEAD;
 
     fn lagged(lost: u64) -> Self {
         Self::Event(Event::Lagged { lost })

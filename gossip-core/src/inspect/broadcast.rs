@@ -5,7 +5,7 @@ use alloc::format;
 use super::fields::{Fields, SIGNATURE};
 use crate::id::ShortId;
 use crate::journal::author::AuthorRef;
-use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
 use crate::journal::message::{
     Ask, Asks, CopyAck, Fragment, Have, Message, MessageCopy, OriginName, Part, Range, Span,
     StabilityAnswer, StabilityCheck,
@@ -33,12 +33,12 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
         Message::Ask(it) => asks(fields, it, origin),
         Message::Heads(it) => heads(fields, it, origin),
         Message::StabilityCheck(it) => {
-            let StabilityCheck { origin: name, high, range: part, wait, excused } = it;
+            let StabilityCheck { origin: name, high, range: part, wait, exempt } = it;
             origin(fields, name);
             fields.varint("last sequence number", high);
             range(fields, part);
             fields.varint("time to wait in ms", wait);
-            fields.shorts("excused member", excused.iter().map(ShortId::from_bytes));
+            fields.shorts("excused member", exempt.iter().map(ShortId::from_bytes));
         }
         Message::StabilityAnswer(it) => {
             let StabilityAnswer { origin: name, high, is_waiting, late } = it;
@@ -86,7 +86,7 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin
             fields.id("id of the origin", &author.id);
             fields.varint("epoch", author.epoch);
             credentials(fields, author);
-            for (name, Aged { sequence, surplus, age }) in
+            for (name, AgedSequence { sequence, surplus, age }) in
                 [("last number", last), ("old number", old)]
             {
                 fields.varint(name, sequence);

@@ -24,7 +24,7 @@ use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
 use crate::topics::query::message as query;
 use crate::wire::ReadError;
-use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
+use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
 use crate::wire::kind::WIDE_RECORD;
 use crate::{MessageStats, Reject};
 
@@ -242,8 +242,10 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
             fields.fixed("digest of the history", 8, digest);
             fields.flag("answer", is_answer);
             fields.flag("place", place.is_some());
-            if let Some(Place { of: Sequence { is_shared, writer, generation_tag }, version }) =
-                place
+            if let Some(HistoryPosition {
+                of: Sequence { is_shared, writer, generation_tag },
+                version,
+            }) = place
             {
                 fields.flag("of shared keys", is_shared);
                 fields.short("writer", writer);

@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use crate::seal::Seal;
 use crate::util::hash::{ClusterMark, HashKey};
-use crate::wire::{CHECK, Channel, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION, open};
+use crate::wire::{CHECKSUM, Channel, ENVELOPE, SEAL_HEADER, SEAL_TAG, SEALED, VERSION, open};
 use crate::{Instant, KeyRing, Reject};
 
 /// A message of a datagram or frame.
@@ -69,7 +69,7 @@ impl Inspector {
     #[must_use]
     pub fn fits(&self, bytes: &[u8]) -> bool {
         let is_known =
-            bytes.len() >= ENVELOPE + CHECK && [VERSION << 4, SEALED].contains(&bytes[0]);
+            bytes.len() >= ENVELOPE + CHECKSUM && [VERSION << 4, SEALED].contains(&bytes[0]);
         is_known && self.mark(bytes).is_none_or(|mark| bytes[1..5] == mark.tag)
     }
 
@@ -134,14 +134,14 @@ impl Content {
         self.around = fields::envelope(envelope);
         match envelope[0] {
             SEALED => {
-                let len = rest.len().checked_sub(SEAL_MARKS + SEAL_TAG).ok_or(Reject::TooShort)?;
+                let len = rest.len().checked_sub(SEAL_HEADER + SEAL_TAG).ok_or(Reject::TooShort)?;
                 self.around.extend(fields::seal(rest, len));
                 messages::read(&inspector.unseal(bytes, channels)?, &mut self.messages)
             }
             _ if version != VERSION => Err(Reject::Version(version)),
             _ if flags != 0 => Err(Reject::Flags(flags)),
             _ => {
-                let (text, check) = rest.split_last_chunk::<CHECK>().ok_or(Reject::TooShort)?;
+                let (text, check) = rest.split_last_chunk::<CHECKSUM>().ok_or(Reject::TooShort)?;
                 let verdict = match inspector.stamps {
                     None => "not verified without the name of the cluster",
                     Some(_) if is_right => "right",

@@ -90,7 +90,7 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Adds the head to the first copy after an idle period that began before the horizon. Members that have forgotten
     /// the origin would otherwise have to ask whether they missed what came before.
-    pub(crate) fn write_comeback(
+    pub(crate) fn write_head_after_idle(
         &self,
         now: Instant,
         origin: &Origin,

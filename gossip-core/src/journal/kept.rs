@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
-use super::message::heads::Aged;
+use super::message::heads::AgedSequence;
 use super::message::{Fragment, Have, MessageCopy, OriginName, Part, Surplus};
 use super::payload::Shared;
 use super::seen::SequenceInfo;
@@ -16,7 +16,7 @@ use crate::signed::{Signature, digest};
 use crate::wire::Rest;
 
 /// Bytes that a kept message counts besides its payload.
-pub(crate) const KEPT: usize = 112;
+pub(crate) const KEPT_OVERHEAD: usize = 112;
 
 /// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,21 +28,21 @@ pub(crate) enum Duty {
     /// Nobody gets the message unless the application accepts it. Then copies go to the subtrees from this level on.
     HeldCopies(u8),
     /// The same for a message that this member requested: then haves go there.
-    HeldNames(u8),
+    HeldHaves(u8),
 }
 
 impl Duty {
     /// Ends the hold. Returns what was held back, which the member has to do now.
-    pub(crate) fn lift(&mut self) -> Self {
+    pub(crate) fn end_hold(&mut self) -> Self {
         let next =
-            if matches!(self, Self::Open | Self::HeldNames(_)) { Self::Open } else { Self::Done };
+            if matches!(self, Self::Open | Self::HeldHaves(_)) { Self::Open } else { Self::Done };
         core::mem::replace(self, next)
     }
 }
 
 /// A message that this node keeps for members that lack it, or a fragment of one.
 #[derive(Clone, Debug)]
-pub(crate) struct Kept {
+pub(crate) struct KeptMessage {
     pub(crate) sequence: u64,
     /// The message before on this topic, or zero.
     pub(crate) predecessor: u64,
@@ -61,7 +61,7 @@ pub(crate) struct Kept {
     pub(crate) signature: Option<Box<Signature>>,
 }
 
-impl Kept {
+impl KeptMessage {
     pub(crate) fn of(copy: &MessageCopy<'_>, now: Instant) -> Self {
         Self {
             sequence: copy.sequence,
@@ -150,11 +150,11 @@ impl Kept {
     }
 
     pub(crate) fn is_held(&self) -> bool {
-        matches!(self.duty, Duty::HeldCopies(_) | Duty::HeldNames(_))
+        matches!(self.duty, Duty::HeldCopies(_) | Duty::HeldHaves(_))
     }
 
     pub(crate) fn memory_size(&self) -> usize {
-        KEPT + self.payload.len()
+        KEPT_OVERHEAD + self.payload.len()
     }
 
     pub(crate) fn info(&self) -> SequenceInfo {
@@ -190,13 +190,20 @@ pub(crate) struct DatedSequence {
 }
 
 impl DatedSequence {
-    pub(crate) fn read(now: Instant, Aged { sequence, surplus, age }: Aged) -> Self {
+    pub(crate) fn read(
+        now: Instant,
+        AgedSequence { sequence, surplus, age }: AgedSequence,
+    ) -> Self {
         Self { sequence, surplus, published: published_at(now, age) }
     }
 
-    pub(crate) fn aged(self, now: Instant) -> Aged {
+    pub(crate) fn aged(self, now: Instant) -> AgedSequence {
         let Self { sequence, surplus, published } = self;
-        Aged { sequence, surplus, age: if sequence == 0 { 0 } else { age_of(now, published) } }
+        AgedSequence {
+            sequence,
+            surplus,
+            age: if sequence == 0 { 0 } else { age_of(now, published) },
+        }
     }
 
     /// Moves on to another number if that is higher.

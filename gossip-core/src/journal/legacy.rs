@@ -44,7 +44,12 @@ pub(crate) struct Summary<'a> {
 
 impl Summary<'_> {
     /// Returns the byte and the bit for a message in a filter of `len` bytes, unless it has none.
-    pub(crate) fn place(origin: Name, sequence: u64, salt: u8, len: usize) -> Option<(usize, u8)> {
+    pub(crate) fn filter_bit(
+        origin: Name,
+        sequence: u64,
+        salt: u8,
+        len: usize,
+    ) -> Option<(usize, u8)> {
         let hash = hash(origin, sequence, salt);
         Some(((hash >> 3).checked_rem(len as u64)? as usize, 1 << (hash & 7)))
     }
@@ -151,7 +156,7 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Lets a newcomer ask an old swarm member for the end of its first hole. The first message that is older than the
     /// newcomer closes all holes before it, and such a member would begin with the oldest.
-    pub(crate) fn narrow(&self, now: Instant, request: &mut Draft) {
+    pub(crate) fn limit_backlog(&self, now: Instant, request: &mut Draft) {
         let Draft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;
         let origin = self.window.get(origin).filter(|_| is_newcomer);
@@ -164,5 +169,5 @@ impl<P: Copy + Eq> Journal<P> {
 
 /// Returns the byte and the bit for the newest message of an origin, unless the filter has no bytes.
 fn filter_bit_of(origin: &Origin, salt: u8, len: usize) -> Option<(usize, u8)> {
-    Summary::place(origin.name, origin.seen.highest(), salt, len)
+    Summary::filter_bit(origin.name, origin.seen.highest(), salt, len)
 }

@@ -455,7 +455,7 @@ pub(crate) struct StabilityCheck<'a> {
     pub(crate) wait: u32,
     /// The short ids of members that were late the last time. Nobody waits for them.
     #[serde(borrow)]
-    pub(crate) excused: Items<'a, 4>,
+    pub(crate) exempt: Items<'a, 4>,
 }
 
 /// The answer to a stability check.

@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 use core::time::Duration;
 
-use super::kept::Kept;
+use super::kept::KeptMessage;
 use super::message::{Fragment, MessageCopy, Part, Surplus};
 use super::origin::Origin;
 use super::seen::SequenceInfo;
@@ -61,7 +61,7 @@ impl Numbering {
         let info = SequenceInfo { sequence, surplus: total, continues };
         ours.seen.insert(now, info);
         let old = ours.kept.partition_point(|kept| kept.received < since);
-        let first = ours.kept.get(old).map_or(info, Kept::info);
+        let first = ours.kept.get(old).map_or(info, KeptMessage::info);
         MessageCopy {
             origin: ours.name,
             sequence,
@@ -81,7 +81,7 @@ impl Numbering {
 
 /// A payload that is sent in fragments.
 #[derive(Clone, Debug)]
-pub(crate) struct Large {
+pub(crate) struct LargePayload {
     pub(crate) header: MessageHeader,
     pub(crate) payload: Box<[u8]>,
     /// The sequence number of the first fragment.
@@ -93,7 +93,7 @@ pub(crate) struct Large {
     sent_at: Instant,
 }
 
-impl Large {
+impl LargePayload {
     /// Cuts a payload into fragments of `size` bytes, of which the first takes the next number.
     pub(crate) fn new(
         header: MessageHeader,

@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use super::age_report::AgeReport;
 use super::draft::Draft;
-use super::kept::{Kept, age_of};
+use super::kept::{KeptMessage, age_of};
 use super::message::{Ask, Asks, Have, OriginName as Name};
 use super::origin::Origin;
 use super::seen::Span;
@@ -165,7 +165,7 @@ impl<P: Copy + Eq> Journal<P> {
     /// Handles a peer's [`Have`]. Returns the request for it if there is no need to `wait`.
     ///
     /// No signature covers it, so it leads to requests and never to a gap.
-    pub(crate) fn on_name(
+    pub(crate) fn on_have(
         &mut self,
         host: &mut impl Host,
         have: Have,
@@ -256,7 +256,7 @@ impl<P: Copy + Eq> Journal<P> {
         now: Instant,
         asks: Asks<'_>,
         (budget, overhead): (&mut usize, usize),
-        mut include: impl FnMut(&Kept) -> bool,
+        mut include: impl FnMut(&KeptMessage) -> bool,
     ) -> Option<Draft> {
         let front = asks.iter().next().filter(|_| *budget > 0)?;
         let (name, origin) = (front.origin, self.window.get(&front.origin)?);

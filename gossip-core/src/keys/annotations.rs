@@ -1,7 +1,7 @@
 //! The reserved keys that carry annotations of members.
 
 use super::ReplicatedKeys;
-use super::store::Holder;
+use super::store::WriterId;
 use super::store::reserved::{KEYRING, ZONE_RTTS};
 use crate::member::Annotation;
 use crate::membership::Membership;
@@ -36,7 +36,7 @@ impl ReplicatedKeys {
     pub(crate) fn update_annotations<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(id) = self.store.reserved_changes.pop() {
             for annotation in [Annotation::Keyring, Annotation::ZoneRtts] {
-                let value = self.store.value_of(Holder::Owner(id), key_of(annotation));
+                let value = self.store.value_of(WriterId::Owner(id), key_of(annotation));
                 if base.state.table.annotate(&id, annotation, value) && value.is_some() {
                     base.cx().push(Effect::Annotated { id, annotation });
                 }

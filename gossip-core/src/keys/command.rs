@@ -7,7 +7,7 @@ use super::ReplicatedKeys;
 use super::message::KeyRecord;
 use super::store::reserved::is_reserved;
 use super::store::saved::with_added_age;
-use super::store::{Holder, KeyChange, KeyMerge, Refusal, Saved, read_saved};
+use super::store::{KeyChange, KeyMerge, Refusal, Saved, WriterId, read_saved};
 use crate::id::ShortId;
 use crate::membership::Membership;
 use crate::signed::Signature;
@@ -100,8 +100,8 @@ impl ReplicatedKeys {
                 refused.push(record);
                 continue;
             }
-            let holder = Holder::Last(record.writer.short());
-            match self.store.merge(base.state.now, holder, &with_added_age(record, away)) {
+            let writer_id = WriterId::Last(record.writer.short());
+            match self.store.merge(base.state.now, writer_id, &with_added_age(record, away)) {
                 KeyMerge::Changed(change) => {
                     restored += 1;
                     self.on_key_change(base, change, None, None);

@@ -8,7 +8,7 @@ use super::message::{HistoryPage, KeyRecord, Piece, Value, WallClock};
 use super::store::history::Extent;
 use crate::member::Table;
 use crate::transport::draft::KeysDraft;
-use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
+use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
 use crate::wire::kind::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT};
 use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
 use crate::{Address, Instant};
@@ -26,14 +26,14 @@ impl KeysDraft {
         writer: &mut Writer<'_>,
     ) -> bool {
         match self {
-            Self::Question { from } => write_history_request(cx, *from, writer),
+            Self::HistoryRequest { from } => write_history_request(cx, *from, writer),
             &mut Self::Page { from, has_same_history, has_same_keys } => {
                 let mut scratch = core::mem::take(&mut cx.transport.scratch);
                 write_page(cx, from, has_same_history, has_same_keys, writer, &mut scratch);
                 cx.transport.scratch = scratch;
             }
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
-            Self::Ended(record) => _ = writer.put(KEY, &Rest(record)),
+            Self::Expired(record) => _ = writer.put(KEY, &Rest(record)),
             Self::WantPieces(want) => _ = writer.put(PIECE_WANT, want),
             Self::Pieces { next, left } => return write_piece(cx, next, left, writer),
         }
@@ -42,14 +42,18 @@ impl KeysDraft {
 }
 
 /// Writes the request for the page that begins at a place.
-fn write_history_request<A>(cx: &StoreContext<'_, A>, from: Place, writer: &mut Writer<'_>) {
+fn write_history_request<A>(
+    cx: &StoreContext<'_, A>,
+    from: HistoryPosition,
+    writer: &mut Writer<'_>,
+) {
     writer.put(HISTORY, &page(cx, false, Some(from), &[]));
 }
 
 /// Writes a page of this node's history, without the shared keys if the receiver has seen the same.
 fn write_page<A: Address>(
     cx: &StoreContext<'_, A>,
-    from: Place,
+    from: HistoryPosition,
     has_same_history: bool,
     has_same_keys: bool,
     writer: &mut Writer<'_>,
@@ -75,7 +79,7 @@ fn write_page<A: Address>(
 fn page<'a, A>(
     cx: &StoreContext<'_, A>,
     is_answer: bool,
-    place: Option<Place>,
+    place: Option<HistoryPosition>,
     extracts: &'a [u8],
 ) -> HistoryPage<'a> {
     let (keys, digest) = (cx.store.records.fingerprint(), cx.store.history.digest());

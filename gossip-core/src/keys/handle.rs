@@ -9,7 +9,7 @@ use super::pieces::PIECES_PER_REQUEST;
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
-use super::store::{Holder, KeyChange, KeyMerge, Refusal};
+use super::store::{KeyChange, KeyMerge, Refusal, WriterId};
 use super::{ReplicatedKeys, message};
 use crate::membership::Membership;
 use crate::membership::replication::on_want;
@@ -17,7 +17,7 @@ use crate::replica::Set;
 use crate::signed::Signature;
 use crate::transport::draft::{KeysDraft, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
-use crate::wire::keys::{ClockReading, PieceWant, Place, Sequence};
+use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
@@ -84,11 +84,11 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        let holder = match record.writer {
-            KeyWriter::Last { short, .. } => Holder::Last(short),
+        let writer_id = match record.writer {
+            KeyWriter::Last { short, .. } => WriterId::Last(short),
             KeyWriter::Owner { short, generation_tag } => {
                 match self.owner(base, short, generation_tag) {
-                    Some(id) => Holder::Owner(id),
+                    Some(id) => WriterId::Owner(id),
                     None => {
                         base.state.stats.keys.ownerless += 1;
                         if short != base.state.table.local().short {
@@ -99,19 +99,19 @@ impl ReplicatedKeys {
                 }
             }
         };
-        self.merge_key(base, holder, record, source, reply);
-        self.on_swept_record(base, source.member, holder, record);
+        self.merge_key(base, writer_id, record, source, reply);
+        self.on_swept_record(base, source.member, writer_id, record);
     }
 
     fn merge_key<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if holder == Holder::Owner(base.local_id()) {
+        if writer_id == WriterId::Owner(base.local_id()) {
             return self.on_own_key(base, record);
         }
         if record.writer.is_shared() && self.is_refused_by_old_peers(base, record.stamp) {
@@ -124,15 +124,15 @@ impl ReplicatedKeys {
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.
         if self.is_signed_sequence(base, &record.writer.sequence())
-            && self.store.knows(holder, record)
+            && self.store.knows(writer_id, record)
         {
             return self.on_key_merge(base, KeyMerge::Known, None, source);
         }
         let is_rumor = record.round != NOT_A_RUMOR;
         let round = is_rumor.then(|| record.round.saturating_add(1));
-        match self.store.merge(base.state.now, holder, record) {
+        match self.store.merge(base.state.now, writer_id, record) {
             KeyMerge::Zombie => {
-                let merge = self.on_zombie(base, holder, record, source, reply);
+                let merge = self.on_zombie(base, writer_id, record, source, reply);
                 self.on_key_merge(base, merge, Some(0), source);
             }
             merge => self.on_key_merge(base, merge, round, source),
@@ -192,13 +192,13 @@ impl ReplicatedKeys {
     fn on_zombie<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) -> KeyMerge {
         let now = base.state.now;
-        if let Holder::Owner(id) = holder {
+        if let WriterId::Owner(id) = writer_id {
             let is_signed = base.state.table.proofs.is_some();
             let is_from_owner = source.member == Some(id);
             let is_proven =
@@ -208,7 +208,7 @@ impl ReplicatedKeys {
             // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
             if is_live && is_from_owner && is_proven || is_harmless {
-                return self.store.put(now, holder, record);
+                return self.store.put(now, writer_id, record);
             }
             if is_signed {
                 if is_live && !is_from_owner && reply.take_question() {
@@ -218,7 +218,7 @@ impl ReplicatedKeys {
             }
         }
         base.state.stats.keys.buried += 1;
-        self.store.remove_again(now, holder, record)
+        self.store.remove_again(now, writer_id, record)
     }
 
     /// Asks the owner for a key that has expired here. If the owner has removed it, it learns from the record that
@@ -229,14 +229,14 @@ impl ReplicatedKeys {
         owner: NodeId,
         record: &KeyRecord<'_>,
     ) {
-        let short = self.store.short(Holder::Owner(owner), record.key);
+        let short = self.store.short(WriterId::Owner(owner), record.key);
         base.cx().send(owner, RumorDraft::want(Set::Keys, short));
         let is_whole = matches!(record.value, message::Value::Whole(_));
         let Some(proofs) = base.state.table.proofs.as_ref().filter(|_| is_whole) else { return };
         let record = KeyRecord { round: NOT_A_RUMOR, ..*record };
-        let signed = (record, Rest(proofs.checked()), record.more);
+        let signed = (record, Rest(proofs.last_signature()), record.more);
         if let Ok(bytes) = postcard::to_extend(&signed, Vec::new()) {
-            base.cx().send(owner, KeysDraft::Ended(bytes));
+            base.cx().send(owner, KeysDraft::Expired(bytes));
         }
     }
 
@@ -400,7 +400,7 @@ impl ReplicatedKeys {
         } else if !page.is_answer && !self.convergence.lacks_history() {
             let store = &self.store;
             let page = KeysDraft::Page {
-                from: page.place.unwrap_or(Place::FIRST),
+                from: page.place.unwrap_or(HistoryPosition::FIRST),
                 has_same_history: page.digest == store.history.digest(),
                 has_same_keys: page.keys == store.records.fingerprint(),
             };

@@ -7,7 +7,7 @@ use super::store::sequence::KeyWriter;
 use crate::MAX_KEY;
 use crate::id::ShortId;
 use crate::replica::Want;
-use crate::wire::keys::{ClockReading, PieceWant, Place};
+use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
 use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
 use crate::wire::{Bytes, ReadError, Reader, Rest, take};
 
@@ -47,9 +47,9 @@ impl<'a> Message<'a> {
 /// version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they count only together
 /// with the maximum TTL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct More(pub(crate) u64);
+pub(crate) struct ExtraTtl(pub(crate) u64);
 
-impl Serialize for More {
+impl Serialize for ExtraTtl {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0 {
             0 => ().serialize(serializer),
@@ -86,7 +86,7 @@ pub(crate) struct HistoryPage<'a> {
     pub(crate) digest: u64,
     pub(crate) is_answer: bool,
     /// Where the page should begin, or in an answer, where the next one does, if there is one.
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<HistoryPosition>,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) extracts: &'a [u8],
 }
@@ -162,7 +162,7 @@ pub(crate) struct KeyRecord<'a> {
     /// TTL, in milliseconds.
     pub(crate) ttl: Option<u32>,
     /// The rest of a TTL that is longer than 49.7 days.
-    pub(crate) more: More,
+    pub(crate) more: ExtraTtl,
     pub(crate) key: &'a [u8],
     pub(crate) value: Value<'a>,
 }
@@ -202,7 +202,7 @@ impl<'a> KeyRecord<'a> {
         } else {
             0
         };
-        let more = More(more);
+        let more = ExtraTtl(more);
         is_valid.then_some(Self { round, age, writer, stamp, deleted, ttl, more, key, value })
     }
 
@@ -223,7 +223,7 @@ impl<'a> KeyRecord<'a> {
             | flag(self.writer.counts(), COUNTED)
             | flag(self.deleted, DELETED)
             | flag(self.ttl.is_some(), TTL)
-            | flag(self.more != More(0), LONG_TTL)
+            | flag(self.more != ExtraTtl(0), LONG_TTL)
             | flag(matches!(self.value, Value::Absent(_)), WITHOUT_VALUE)
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::ReplicatedKeys;
 use super::store::quarantine::Quarantine;
 use super::store::reserved::RESTORED;
-use super::store::{Holder, Saved, Scope, read_saved};
+use super::store::{Saved, Scope, WriterId, read_saved};
 use crate::membership::Membership;
 use crate::{Address, Event, KeyEvent, Member, NodeId};
 
@@ -106,7 +106,7 @@ impl ReplicatedKeys {
         base: &'a Membership<A>,
     ) -> impl Iterator<Item = (&'a Member<A>, Restored)> {
         base.state.table.members().filter_map(|member| {
-            let value = self.store.value_of(Holder::Owner(member.id), RESTORED)?;
+            let value = self.store.value_of(WriterId::Owner(member.id), RESTORED)?;
             Some((member, postcard::from_bytes(value).ok()?))
         })
     }

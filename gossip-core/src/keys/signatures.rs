@@ -2,7 +2,7 @@
 
 use super::ReplicatedKeys;
 use super::message::{KeyRecord, Value};
-use super::store::Holder;
+use super::store::WriterId;
 use super::store::sequence::KeyWriter;
 use crate::membership::Membership;
 use crate::signed::{Signature, Statement, digest};
@@ -21,7 +21,7 @@ impl ReplicatedKeys {
         let KeyWriter::Owner { short, generation_tag } = record.writer else { return true };
         let Some(owner) = self.owner(base, short, generation_tag) else { return true };
         let Value::Whole(value) = record.value else { return owner != base.local_id() };
-        if self.store.knows(Holder::Owner(owner), record) {
+        if self.store.knows(WriterId::Owner(owner), record) {
             return true;
         }
         let key = base.key_of(&owner);
@@ -32,14 +32,14 @@ impl ReplicatedKeys {
     pub(crate) fn store_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
         let Some(proofs) = &base.state.table.proofs else { return };
         let store = &mut self.store;
-        let own = store.holder(Scope::Own);
+        let own = store.writer_id(Scope::Own);
         let Some(owner) = store.owner(store.records.slot(slot)) else { return };
-        let signature = if own == Holder::Owner(owner) {
+        let signature = if own == WriterId::Owner(owner) {
             let Some(record) = store.record(slot, NOT_A_RUMOR, base.state.now) else { return };
             let value = store.records.slot(slot).value();
             proofs.sign(Statement::Key, &record.signed(), value)
         } else {
-            *proofs.checked()
+            *proofs.last_signature()
         };
         store.records.slot_mut(slot).sign(&signature);
     }

@@ -31,7 +31,7 @@ impl Accusation {
     }
 
     /// Returns an accusation that names no accuser.
-    pub(crate) fn nobodys(incarnation: Incarnation, level: Level) -> Self {
+    pub(crate) fn anonymous(incarnation: Incarnation, level: Level) -> Self {
         Self { incarnation, level, accusers: Accusers::default() }
     }
 

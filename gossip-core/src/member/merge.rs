@@ -124,7 +124,7 @@ impl<A: Address> Table<A> {
         let slot = self.find(id).filter(|_| age + least < self.retention);
         let Some(slot) = slot else { return false };
         let member = &mut self.slot_mut(slot).member;
-        member.accuse(&Accusation::nobodys(member.incarnation(), Level::Forgotten));
+        member.accuse(&Accusation::anonymous(member.incarnation(), Level::Forgotten));
         self.set_departed(now, slot, age);
         self.reindex(slot);
         true
@@ -267,7 +267,7 @@ impl<A: Address> Table<A> {
         let is_visible = !entry.expired;
         let share = if is_visible { share(self.cluster, &entry.member) } else { 0 };
         let version = is_visible.then(|| version(self.cluster, &entry.member));
-        self.records.recount(slot, share, version);
+        self.records.update_share(slot, share, version);
     }
 }
 

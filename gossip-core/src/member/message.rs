@@ -102,7 +102,7 @@ fn read_claim<'a, A: Address>(
     read_address: impl FnOnce(&mut Reader<'a>) -> Option<A>,
 ) -> Option<Claim<A, &'a [u8]>> {
     let incarnation = Incarnation {
-        epoch: Epoch::on_wire(reader.varint()?)?,
+        epoch: Epoch::from_wire(reader.varint()?)?,
         nonce: reader.fixed32()?,
         number: reader.varint32()?,
     };
@@ -133,7 +133,7 @@ pub(crate) fn write_record<A: Address>(
     if let Some(proofs) = &table.proofs {
         let accusers =
             member.accusation.as_deref().map(|accusation| accusation.accusers.as_slice());
-        let proof = proofs.behind(&member.id, accusers.unwrap_or_default());
+        let proof = proofs.proof_bytes(&member.id, accusers.unwrap_or_default());
         return writer.put(RECORD, &(record, Rest(&proof)));
     }
     if member.claim.incarnation.epoch.steps().next().is_none() {
@@ -181,7 +181,7 @@ pub(crate) fn write_record_or_bare<A: Address>(
     let Member { id, claim, .. } = &slot.member;
     write_record(writer, table, slot, round, now) || {
         let age = millis(slot.age(now));
-        let proof = table.proofs.as_ref().map(|proofs| proofs.behind_bare(id, &claim.meta));
+        let proof = table.proofs.as_ref().map(|proofs| proofs.bare_proof_bytes(id, &claim.meta));
         let bare = (round, age, id, claim.bare(), Option::<&Accusation>::None);
         writer.put(RECORD, &(bare, Rest(&proof.unwrap_or_default())))
     }

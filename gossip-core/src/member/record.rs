@@ -111,7 +111,7 @@ impl<A, M> Claim<A, M> {
 
     /// Returns whether the member remembers a query until its deadline, as all do from the minor version 1 on. Earlier
     /// ones forget it after five minutes, and their applications would hear it again.
-    pub(crate) fn remembers_questions(&self) -> bool {
+    pub(crate) fn remembers_queries(&self) -> bool {
         self.versions[1] >= 1
     }
 

@@ -287,7 +287,7 @@ impl<A: Address> Table<A> {
     /// Evicts the least useful member of a sample, if any is dispensable: one whose retention has ended, else one that
     /// never answered and has departed, the one that departed longest ago, or a suspect that never answered. The
     /// newcomer `for_id` decides where to look. Returns the member's id, and whether the application saw it until now.
-    pub(crate) fn drop_least(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
+    pub(crate) fn evict_for(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
         const MAX_SCANNED: usize = 64;
         let slots = self.records.slots();
         let start = self.secret.table_hash(self.cluster.short(for_id)) as usize % slots;
@@ -365,12 +365,12 @@ impl<A: Address> Table<A> {
     }
 
     /// Caches the slot of a member for the next look-ups.
-    pub(crate) fn focus_on(&mut self, id: &NodeId) {
+    pub(crate) fn cache_slot(&mut self, id: &NodeId) {
         self.cached_slot = self.find(id).unwrap_or(LOCAL);
     }
 
     /// Does the same for the sender of a datagram or frame.
-    pub(crate) fn focus_on_sender(&mut self, short: ShortId) {
+    pub(crate) fn cache_sender_slot(&mut self, short: ShortId) {
         self.cached_slot = self.records.slots_by_short(short).next().unwrap_or(LOCAL);
     }
 

@@ -194,7 +194,7 @@ fn expired_member_counts_as_forgotten_while_a_peer_retains_it() {
     let (id, left) = (NodeId::from_u128(3), claim(1, 0, Phase::Left, 1));
     let seconds = Duration::from_secs;
     let alone = table.records.fingerprint();
-    let forgotten = Accusation::nobodys(left.incarnation, Level::Forgotten);
+    let forgotten = Accusation::anonymous(left.incarnation, Level::Forgotten);
     learn(&mut peer, &(3, left.clone(), Some(forgotten)));
     learn(&mut table, &(3, left, None));
     let now = NOW + seconds(100);
@@ -247,7 +247,7 @@ fn memory_of_forgotten_members_gives_way_to_others() {
     assert!(after(&table) < Duration::from_secs(60), "half of the table is taken");
 
     let newcomer = NodeId::from_u128(99);
-    let (_, was_shown) = table.drop_least(&newcomer).unwrap();
+    let (_, was_shown) = table.evict_for(&newcomer).unwrap();
     assert!(!was_shown && !table.records.is_overflowing(), "no other node notices");
 }
 

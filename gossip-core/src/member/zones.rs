@@ -12,7 +12,7 @@ const MAX_SCANNED: usize = 16;
 
 impl<A: Address> Table<A> {
     /// Returns the zone that the tags of a member name.
-    pub(crate) fn label(&self, member: &Member<A>) -> Zone {
+    pub(crate) fn zone_from_tag(&self, member: &Member<A>) -> Zone {
         Zone::of(self.cluster, member.meta())
     }
 
@@ -46,7 +46,7 @@ impl<A: Address> Table<A> {
     pub(super) fn update_zone_index(&mut self, slot: u32) {
         let slots = if self.zones.is_used() {
             slot..slot + 1
-        } else if self.label(&self.slot(slot).member) != Zone::NONE {
+        } else if self.zone_from_tag(&self.slot(slot).member) != Zone::NONE {
             0..self.records.slots() as u32
         } else {
             return;
@@ -54,7 +54,7 @@ impl<A: Address> Table<A> {
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
             let place = match member.status().is_live() {
-                true if member.claim.supports_zones() => Placement::In(self.label(member)),
+                true if member.claim.supports_zones() => Placement::In(self.zone_from_tag(member)),
                 true => Placement::Unlisted,
                 false => Placement::Absent,
             };

@@ -94,7 +94,7 @@ impl<A: Address> Membership<A> {
         if member.status().is_live() || id == self.local_id() {
             return Err(CommandError::Live);
         }
-        let accusation = Accusation::nobodys(member.incarnation(), Level::Forgotten);
+        let accusation = Accusation::anonymous(member.incarnation(), Level::Forgotten);
         self.accuse(protocols, id, &accusation);
         Ok(())
     }

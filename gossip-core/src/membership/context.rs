@@ -4,7 +4,7 @@ use alloc::collections::VecDeque;
 
 use super::detector::rules::Rules;
 use super::effect::Effect;
-use super::paths::Paths;
+use super::paths::PathStats;
 use crate::events::Report;
 use crate::member::Table;
 use crate::transport::Transport;
@@ -27,7 +27,7 @@ pub(crate) struct State<A> {
     pub(crate) rules: Rules,
     pub(crate) table: Table<A>,
     pub(crate) transport: Transport<A>,
-    pub(crate) paths: Paths,
+    pub(crate) paths: PathStats,
     pub(crate) stats: Stats,
     pub(crate) effects: VecDeque<Effect<A>>,
     pub(crate) events: EventQueue<Report<A>>,
@@ -44,7 +44,7 @@ impl<A: Address> State<A> {
             rules: Rules::of(&config.detector),
             transport: Transport::new(now, &config, &table),
             table,
-            paths: Paths::UNKNOWN,
+            paths: PathStats::UNKNOWN,
             stats: Stats::default(),
             effects: VecDeque::with_capacity(EFFECTS),
             events: EventQueue::new(config.queues.max_events, payload_bytes),
@@ -80,7 +80,7 @@ pub(crate) struct Context<'a, A> {
     pub(crate) rules: &'a Rules,
     pub(crate) table: &'a Table<A>,
     pub(crate) transport: &'a mut Transport<A>,
-    pub(crate) paths: &'a mut Paths,
+    pub(crate) paths: &'a mut PathStats,
     pub(crate) stats: &'a mut Stats,
     effects: &'a mut VecDeque<Effect<A>>,
     events: &'a mut EventQueue<Report<A>>,

@@ -37,7 +37,7 @@ impl<M: Timer> Dormant<M> {
     }
 
     /// Returns whether the component may have changed since its deadline was cached.
-    pub(crate) fn is_awake(&self) -> bool {
+    pub(crate) fn is_dirty(&self) -> bool {
         self.deadline.is_none()
     }
 

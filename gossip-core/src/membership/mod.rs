@@ -127,9 +127,12 @@ impl<A: Address> Membership<A> {
     /// Does what is due.
     pub(crate) fn on_timeout(&mut self, protocols: &mut Protocols<'_, A>) {
         self.expire_members(protocols);
-        let (tolerance, state) = (self.tolerance(), &mut self.state);
-        state.is_blocked |=
-            state.transport.outbox.waited(state.now).is_some_and(|waited| waited >= tolerance);
+        let (pause_threshold, state) = (self.pause_threshold(), &mut self.state);
+        state.is_blocked |= state
+            .transport
+            .outbox
+            .waited(state.now)
+            .is_some_and(|waited| waited >= pause_threshold);
         self.claim.on_timeout(state);
         self.seeds.on_timeout(state);
         while let Some(request) = state.transport.requests.pop_expired(state.now) {
@@ -143,7 +146,7 @@ impl<A: Address> Membership<A> {
     }
 
     /// Returns the delay of a driver from which on it counts as a pause, or as unable to send.
-    pub(crate) fn tolerance(&self) -> Duration {
+    pub(crate) fn pause_threshold(&self) -> Duration {
         self.state.config.detector.probe_timeout / 2
     }
 

@@ -7,7 +7,7 @@ use crate::util::rtt::Rtt;
 
 /// The RTT, and the share of unverified members that answered.
 #[derive(Clone, Debug)]
-pub(crate) struct Paths {
+pub(crate) struct PathStats {
     rtt: Rtt,
     /// The RTT of copies that stay in their zone. They are so many that they would hide all others.
     zone_rtt: Rtt,
@@ -23,7 +23,7 @@ pub(crate) struct Paths {
 /// Number of consecutive timeouts that count.
 const MAX_BACKOFFS: u8 = 8;
 
-impl Paths {
+impl PathStats {
     pub(crate) const UNKNOWN: Self = Self {
         rtt: Rtt::UNKNOWN,
         zone_rtt: Rtt::UNKNOWN,
@@ -39,7 +39,7 @@ impl Paths {
     }
 
     /// Notes such an answer to a copy that stayed in its zone.
-    pub(crate) fn on_near_answer(&mut self, rtt: Duration) {
+    pub(crate) fn on_zone_answer(&mut self, rtt: Duration) {
         self.zone_rtt.sample(rtt);
         self.backoffs = 0;
     }
@@ -77,12 +77,12 @@ impl Paths {
     }
 
     /// Returns the same for a copy that stays in its zone.
-    pub(crate) fn near_timeout(&self) -> Option<Duration> {
+    pub(crate) fn zone_timeout(&self) -> Option<Duration> {
         self.timeout_by(self.zone_rtt)
     }
 
     fn timeout_by(&self, rtt: Rtt) -> Option<Duration> {
-        let least = 2 * rtt.smooth()?;
+        let least = 2 * rtt.smoothed()?;
         rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
     }
 
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn timeout_doubles_from_the_second_expiry_on() {
-        let mut paths = Paths::UNKNOWN;
+        let mut paths = PathStats::UNKNOWN;
         paths.on_answer(Duration::from_millis(10));
         let usual = paths.timeout().unwrap();
         let mut now = Instant::ORIGIN;
@@ -116,15 +116,15 @@ mod tests {
 
     #[test]
     fn equal_rtts_leave_room_for_a_longer_one() {
-        let mut paths = Paths::UNKNOWN;
+        let mut paths = PathStats::UNKNOWN;
         (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
         assert_eq!(paths.timeout(), Some(Duration::from_millis(20)));
     }
 
     #[test]
     fn unverified_members_count_as_silent_while_most_are() {
-        let mut paths = Paths::UNKNOWN;
-        let until = |paths: &mut Paths, answered, are_silent| {
+        let mut paths = PathStats::UNKNOWN;
+        let until = |paths: &mut PathStats, answered, are_silent| {
             (1..).find(|_| {
                 paths.on_unverified(answered);
                 paths.unverified_are_silent() == are_silent

@@ -139,7 +139,7 @@ impl<A: Address> Membership<A> {
     /// Drops a member from a full table for a live newcomer.
     fn make_room(&mut self, protocols: &mut Protocols<'_, A>, newcomer: &NodeId) {
         if self.state.table.records.is_full()
-            && let Some((id, was_shown)) = self.state.table.drop_least(newcomer)
+            && let Some((id, was_shown)) = self.state.table.evict_for(newcomer)
         {
             self.state.stats.members.dropped += 1;
             self.detector.on_dropped(&self.state.cx(), id);

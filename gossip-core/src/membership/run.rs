@@ -94,7 +94,7 @@ impl<A: Address> Membership<A> {
     }
 
     fn ping(&mut self, to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8>) {
-        self.state.table.focus_on(&to);
+        self.state.table.cache_slot(&to);
         if let Some(slot) = self.state.table.get(&to) {
             let target_tag = self.state.table.target_tag(&to, slot.member.incarnation());
             let address = slot.member.claim.address.clone();

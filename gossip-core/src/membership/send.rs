@@ -34,7 +34,8 @@ impl<A: Address> Context<'_, A> {
                 let max_len =
                     reply.take_bytes(reserve.map(|bytes| bytes + self.transport.overhead));
                 let (to, member) = (source.address.clone(), source.member);
-                let out = Outgoing { to, member, max_len, answered: Some(source.form), draft };
+                let out =
+                    Outgoing { to, member, max_len, answered: Some(source.protection), draft };
                 self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out);
             }
             Via::Request => reply.push(draft),

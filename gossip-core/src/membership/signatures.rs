@@ -69,7 +69,7 @@ impl<A: Address> Membership<A> {
                 let is_founded = !verified.accusers.as_slice().is_empty()
                 // A member that this node has never known as live hears of it, and refutes.
                 || is_gone && received.level >= Level::Dead
-                || id == self.local_id() && self.refutes_unfounded();
+                || id == self.local_id() && self.should_refute_unsigned();
                 self.state.stats.proofs.unfounded += u64::from(!is_founded);
                 if !is_founded && received.level >= Level::Dead {
                     self.detector.on_unsigned_death(&mut self.state.cx(), id);
@@ -103,12 +103,12 @@ impl<A: Address> Membership<A> {
         proof: &RecordProof<'_>,
     ) -> Accusation {
         let Accusation { incarnation, level, ref accusers } = *received;
-        let mut verified = Accusation::nobodys(incarnation, level);
+        let mut verified = Accusation::anonymous(incarnation, level);
         let stats = &mut self.state.stats.proofs;
         let table = &mut self.state.table;
         let Some(proofs) = &mut table.proofs else { return verified };
         for (&short, signature) in accusers.as_slice().iter().zip(proof.accusers) {
-            let mut is_verified = proofs.accuses(id, incarnation, short);
+            let mut is_verified = proofs.has_accuser_signature(id, incarnation, short);
             if !is_verified {
                 let mut known = table.records.all_by_short(short).map(|slot| slot.member.id);
                 let Some(first) = known.next() else { continue };
@@ -129,11 +129,11 @@ impl<A: Address> Membership<A> {
     }
 
     /// Returns whether this node refutes an accusation that nobody has signed.
-    fn refutes_unfounded(&mut self) -> bool {
+    fn should_refute_unsigned(&mut self) -> bool {
         let (is_up, now) =
             (self.state.table.local().member.claim.phase == Phase::Up, self.state.now);
         let proofs = self.state.table.proofs.as_mut();
-        is_up && proofs.is_some_and(|proofs| proofs.refutes_unfounded(now))
+        is_up && proofs.is_some_and(|proofs| proofs.should_refute_unsigned(now))
     }
 
     /// Returns what counts of a message about this node's claim, which has no signature. For a greater claim
@@ -152,7 +152,7 @@ impl<A: Address> Membership<A> {
             return None;
         }
         let is_present = standing.accused.is_some() && standing.incarnation == ours;
-        let accused = standing.accused.filter(|_| !is_present || self.refutes_unfounded());
+        let accused = standing.accused.filter(|_| !is_present || self.should_refute_unsigned());
         Some(Standing { accused, ..standing })
     }
 
@@ -180,8 +180,9 @@ impl<A: Address> Membership<A> {
             stats.missing += 1;
             return false;
         };
-        let is_valid = key
-            .is_some_and(|key| proofs.is_signed_by(&key, statement, fields, &digest, &signature));
+        let is_valid = key.is_some_and(|key| {
+            proofs.verify_and_keep(&key, statement, fields, &digest, &signature)
+        });
         *if is_valid { &mut stats.valid } else { &mut stats.forged } += 1;
         is_valid
     }
@@ -191,7 +192,9 @@ impl<A: Address> Membership<A> {
         let own = self.state.table.local().short;
         let Some(proofs) = &mut self.state.table.proofs else { return };
         let incarnation = accusation.incarnation;
-        if accusation.accusers.as_slice() == [own] && !proofs.accuses(id, incarnation, own) {
+        if accusation.accusers.as_slice() == [own]
+            && !proofs.has_accuser_signature(id, incarnation, own)
+        {
             let signature = proofs.sign(Statement::Accusation, &(id, incarnation), &[]);
             proofs.add_accuser(id, incarnation, own, signature);
         }

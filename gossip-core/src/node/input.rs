@@ -50,7 +50,7 @@ impl<A: Address> Node<A> {
         let state = &mut self.base.state;
         state.stats.traffic.datagrams_received += 1;
         state.stats.traffic.datagram_bytes_received += len as u64;
-        state.table.focus_on_sender(opened.content.sender);
+        state.table.cache_sender_slot(opened.content.sender);
         let mut source = Source::new(&state.table, &from, &opened.content, Via::Datagram);
         let mut reply = Reply::new(&source, len, Vec::new());
         if !source.is_verified
@@ -101,7 +101,13 @@ impl<A: Address> Node<A> {
         let mut answer = Reply::new(&source, 0, core::mem::take(&mut self.reply_drafts));
         self.receive(&opened, &mut source, &mut answer);
         let (mut drafts, channel) = (answer.drafts, Channel::Reply(opened.content.tag));
-        self.write_frame(reply, (&from, source.member), Some(source.form), channel, &mut drafts);
+        self.write_frame(
+            reply,
+            (&from, source.member),
+            Some(source.protection),
+            channel,
+            &mut drafts,
+        );
         drafts.clear();
         self.reply_drafts = drafts;
         self.run_effects();
@@ -261,7 +267,7 @@ impl<A: Address> Node<A> {
             if let Ok((set, RepairMessage::SyncEnd(message))) = RepairMessage::read(kind, body) {
                 end = request.compares(set).then_some(message);
             } else if let Ok(DetectorMessage::Ack(ack)) = DetectorMessage::read(kind, body)
-                && request.is_taken_by(ack.nonce)
+                && request.is_acked_by(ack.nonce)
             {
                 is_acked = true;
             } else if kind != KEY_WANT || !request.is_push() {

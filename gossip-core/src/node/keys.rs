@@ -8,7 +8,7 @@ use super::Node;
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::ensure_key;
 use crate::keys::convergence::Barrier;
-use crate::keys::store::{Held, Holder, Scope, Store};
+use crate::keys::store::{Scope, Store, StoredKey, WriterId};
 use crate::membership::Membership;
 use crate::{Address, CommandError, Instant, NodeId, Status};
 
@@ -45,13 +45,13 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns the value of a key of a member.
     #[must_use]
     pub fn get(self, owner: &NodeId, key: &[u8]) -> Option<Value<'a>> {
-        self.find(Holder::Owner(*owner), key)
+        self.find(WriterId::Owner(*owner), key)
     }
 
     /// Returns the value of a shared key.
     #[must_use]
     pub fn get_shared(self, key: &[u8]) -> Option<Value<'a>> {
-        self.find(self.store()?.holder(Scope::Shared), key)
+        self.find(self.store()?.writer_id(Scope::Shared), key)
     }
 
     /// Iterates over the keys of a member, in an order that is equal on all nodes.
@@ -128,13 +128,13 @@ impl<'a, A: Address> Keys<'a, A> {
         self.0.attached.keys.get().map(ReplicatedKeys::store)
     }
 
-    fn find(self, holder: Holder, key: &[u8]) -> Option<Value<'a>> {
+    fn find(self, writer_id: WriterId, key: &[u8]) -> Option<Value<'a>> {
         ensure_key(key).ok()?;
         let store = self.store()?;
-        store.get(holder, key).map(|held| self.value(store, held))
+        store.get(writer_id, key).map(|held| self.value(store, held))
     }
 
-    fn value(self, store: &Store, held: &'a Held) -> Value<'a> {
+    fn value(self, store: &Store, held: &'a StoredKey) -> Value<'a> {
         let owner = store.owner(held);
         let member = owner.and_then(|owner| self.0.member(&owner));
         Value {

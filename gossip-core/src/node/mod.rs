@@ -92,7 +92,7 @@ impl<A: Address> Node<A> {
         let Some(deadline) = self.next_deadline.filter(|deadline| *deadline < now) else { return };
         // A pause counts once.
         let late = now.saturating_duration_since(deadline.max(before));
-        if late >= self.base.tolerance() {
+        if late >= self.base.pause_threshold() {
             self.base.postpone(&mut self.attached.all(), late);
             self.run_effects();
         }

@@ -18,7 +18,7 @@ use crate::replica::Set;
 use crate::transport::draft::{Content, RepairDraft, RumorDraft};
 use crate::util::hash::HashKey;
 use crate::wire::kind::{DIGESTS, JOIN, PING, RECORD, SYNC};
-use crate::wire::{CHECK, Channel, ENVELOPE, Envelope, Items, Protection, Writer};
+use crate::wire::{CHECKSUM, Channel, ENVELOPE, Envelope, Items, Protection, Writer};
 use crate::{
     Config, Delivery, Epoch, Event, Incarnation, JoinError, JoinEvent, LocalEvent, MessageEvent,
     NodeId, Reject, Status,
@@ -255,7 +255,7 @@ fn differences_of_one_datagram_are_answered_together() {
         node.base.state.transport.outbox.control.iter().map(|out| counted(&out.draft)).collect();
     assert_eq!(outbox, [("descend", 256), ("want", 18), ("records", 9), ("records", 1)]);
     let sizes: Vec<usize> = drain(&mut node, at(2)).iter().map(|(_, bytes)| *bytes).collect();
-    let question = ENVELOPE + 3 + 4 * 18 + CHECK;
+    let question = ENVELOPE + 3 + 4 * 18 + CHECKSUM;
     assert!(sizes.contains(&question), "no padding: {sizes:?}");
 }
 
@@ -505,7 +505,7 @@ fn death_of(node: &Node<u32>) -> Vec<u8> {
 
 /// Returns the accusation of an incarnation by two members.
 fn accused_by(incarnation: Incarnation, level: Level, members: [u32; 2]) -> Accusation {
-    let mut accusation = Accusation::nobodys(incarnation, level);
+    let mut accusation = Accusation::anonymous(incarnation, level);
     for member in members {
         let by = HashKey::of_cluster("test").short(&id(member));
         accusation.merge(&Accusation::new(incarnation, level, by));

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::Node;
 use crate::member::ranking::Scores;
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips::between;
+use crate::member::zone::rtts::between;
 use crate::{Address, Member, NodeId, Status};
 
 /// RTTs between members, by their zones.
@@ -30,8 +30,9 @@ impl<A: Address> Node<A> {
             [_, true] => self.base.detector().rtt(one),
             _ => None,
         };
-        measured
-            .or_else(|| self.zone_rtt(members.map(|member| self.base.state.table.label(member))))
+        measured.or_else(|| {
+            self.zone_rtt(members.map(|member| self.base.state.table.zone_from_tag(member)))
+        })
     }
 
     /// Returns the members that are up and fit, the nearest first: this node, the others of its zone, those of its
@@ -47,12 +48,12 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
-        let (own, here) = (self.local().id, self.base.state.table.label(self.local()));
+        let (own, here) = (self.local().id, self.base.state.table.zone_from_tag(self.local()));
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();
         members.sort_by_cached_key(|member| {
-            let zone = self.base.state.table.label(member);
+            let zone = self.base.state.table.zone_from_tag(member);
             let shares = |is_same: bool| is_same && here != Zone::NONE;
             let group =
                 [member.id == own, shares(zone == here), shares(zone.region() == here.region())];

@@ -182,7 +182,7 @@ impl<E: Entry> Records<E> {
         self.overflowing = false;
     }
 
-    /// Inserts a record, and returns its slot. [`recount`](Self::recount) must follow.
+    /// Inserts a record, and returns its slot. [`update_share`](Self::update_share) must follow.
     pub(crate) fn insert(&mut self, entry: E) -> u32 {
         let short = entry.short();
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -199,7 +199,7 @@ impl<E: Entry> Records<E> {
 
     /// Updates a record's share of the fingerprint, and its name: `version` is that of a visible
     /// record.
-    pub(crate) fn recount(&mut self, slot: u32, share: u64, version: Option<u16>) {
+    pub(crate) fn update_share(&mut self, slot: u32, share: u64, version: Option<u16>) {
         let short = self.slot(slot).short();
         let advert = version.map(|version| Advert { short, version });
         self.adverts[slot as usize] = advert.map(Advert::to_bytes);

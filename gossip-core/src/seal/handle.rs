@@ -15,7 +15,7 @@ use crate::membership::effect::Effect;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::transport::source::{Reply, Source};
 use crate::wire::kind::KEY_SHARE;
-use crate::wire::{CHECK, Protection, ReadError, SEAL, Writer};
+use crate::wire::{CHECKSUM, Protection, ReadError, SEAL, Writer};
 use crate::{Address, Event, Instant, Member, NodeId};
 
 /// A key of this node's keyring, and its use.
@@ -41,7 +41,7 @@ impl Seal {
             last_used: entry.last_used,
             missing: self.members_lacking(base, entry.key.id()).map(Member::id).collect(),
         };
-        self.keys().iter().enumerate().map(status).collect()
+        self.secrets().iter().enumerate().map(status).collect()
     }
 
     /// Returns the mode: [`SealMode::Plain`] without any.
@@ -55,7 +55,7 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_known = self.keys().iter().any(|entry| entry.key.id() == id);
+        let is_known = self.secrets().iter().any(|entry| entry.key.id() == id);
         if is_known
             && !force
             && let Some((members, first)) = count_members(self.members_lacking(base, id))
@@ -71,7 +71,7 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_spare = self.keys().iter().skip(1).any(|entry| entry.key.id() == id);
+        let is_spare = self.secrets().iter().skip(1).any(|entry| entry.key.id() == id);
         if is_spare
             && !force
             && let Some((members, first)) = count_members(
@@ -108,7 +108,7 @@ impl Seal {
     /// needed.
     pub(crate) fn on_keyring_changed<A: Address>(&mut self, base: &mut Membership<A>) {
         base.state.transport.overhead =
-            if self.effective_mode() == SealMode::Plain { 0 } else { SEAL - CHECK };
+            if self.effective_mode() == SealMode::Plain { 0 } else { SEAL - CHECKSUM };
         self.rotation.announces |= !self.is_off() && self.needs_negotiation();
         if self.rotation.announces && base.state.table.local().member.has_keys() {
             base.cx().push(Effect::Annotate {
@@ -156,7 +156,7 @@ impl Seal {
         member: &Member<A>,
         besides: Option<SealKeyId>,
     ) -> bool {
-        let mut others = self.keys().iter().map(|entry| entry.key.id());
+        let mut others = self.secrets().iter().map(|entry| entry.key.id());
         others.any(|id| Some(id) != besides && self.accepts(base, member, id))
     }
 
@@ -195,7 +195,7 @@ impl Seal {
         source: &Source<'_, A>,
     ) {
         let Message::KeyShare(share) = message;
-        let is_sealed = matches!(source.form, Protection::Sealed(_));
+        let is_sealed = matches!(source.protection, Protection::Sealed(_));
         let Some(key) = share.key().filter(|_| is_sealed && source.member.is_some()) else {
             return;
         };

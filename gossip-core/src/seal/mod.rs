@@ -25,7 +25,7 @@ use hashbrown::HashMap;
 use key::SealKey;
 use ring::{KeyRing, MAX_KEYS, SealError, SealMode};
 use rotation::Rotation;
-pub(crate) use session::Origin;
+pub(crate) use session::NonceParts;
 use session::Session;
 use window::Windows;
 
@@ -33,7 +33,7 @@ use crate::id::{SealKeyId, ShortId};
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::{
-    Channel, ENVELOPE, Protection, SEAL_MARKS, SEAL_TAG, SealMarks, SealTag, Unsealed,
+    Channel, ENVELOPE, Protection, SEAL_HEADER, SEAL_TAG, SealHeader, SealTag, Unsealed,
 };
 use crate::{Instant, Reject};
 
@@ -41,7 +41,7 @@ use crate::{Instant, Reject};
 const NONCE: usize = 24;
 
 /// Bytes before the encrypted messages: the envelope, the key id and the nonce.
-const HEAD: usize = ENVELOPE + SEAL_MARKS;
+const HEAD: usize = ENVELOPE + SEAL_HEADER;
 
 /// Number of removed keys that a node remembers, so that it does not learn them again.
 const MAX_REMOVED: usize = 32;
@@ -150,7 +150,7 @@ impl Seal {
     }
 
     /// Returns the keys, the primary one first.
-    pub(crate) fn keys(&self) -> &[KeyringEntry] {
+    pub(crate) fn secrets(&self) -> &[KeyringEntry] {
         &self.secrets
     }
 
@@ -205,7 +205,7 @@ impl Seal {
         let (text, tag) = rest.split_last_chunk_mut::<SEAL_TAG>().ok_or(Reject::TooShort)?;
         let Header { sender, key: id, nonce } = Header::read(head, cluster)?;
         let index = self.position(id).ok_or(Reject::UnknownKey(id))?;
-        let origin = Origin::read(&nonce);
+        let origin = NonceParts::read(&nonce);
         let is_for_us = origin.target == generation_tag || matches!(channel, Channel::Reply(_));
         if origin.is_frame == channel.is_datagram() {
             return Err(Reject::Forged(id));
@@ -226,10 +226,16 @@ impl Seal {
                 self.record_peer_key(sender, id);
             }
         }
-        Ok(Unsealed { sender, messages: text, form: Protection::Sealed(id), is_for_us, tag: *tag })
+        Ok(Unsealed {
+            sender,
+            messages: text,
+            protection: Protection::Sealed(id),
+            is_for_us,
+            tag: *tag,
+        })
     }
 
-    fn is_new(&self, channel: Channel, origin: &Origin) -> bool {
+    fn is_new(&self, channel: Channel, origin: &NonceParts) -> bool {
         match channel {
             Channel::Datagram => self.datagrams.is_new(origin.session, origin.number),
             Channel::Request => self.requests.is_new(origin.session, origin.number),
@@ -238,7 +244,7 @@ impl Seal {
         }
     }
 
-    fn mark_seen(&mut self, now: Instant, channel: Channel, origin: &Origin) {
+    fn mark_seen(&mut self, now: Instant, channel: Channel, origin: &NonceParts) {
         match channel {
             Channel::Datagram => self.datagrams.mark(now, origin.session, origin.number),
             Channel::Request => self.requests.mark(now, origin.session, origin.number),
@@ -259,11 +265,11 @@ impl Seal {
     }
 
     /// Returns the key id and nonce of the next datagram or frame, or `None` if it is sent in plaintext.
-    pub(crate) fn marks(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealMarks> {
+    pub(crate) fn marks(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealHeader> {
         let id = self.choose_key(receiver, channel)?;
         let generation_tag = receiver.member.map_or(0, |(_, generation_tag)| generation_tag);
         let nonce = self.session.next(generation_tag, receiver.place, !channel.is_datagram());
-        let mut marks = [0; SEAL_MARKS];
+        let mut marks = [0; SEAL_HEADER];
         marks[..4].copy_from_slice(&id.0);
         marks[4..].copy_from_slice(&nonce);
         Some(marks)

@@ -65,7 +65,7 @@ impl Session {
 
 /// The parts of a received nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Origin {
+pub(crate) struct NonceParts {
     /// The generation of the receiver.
     pub(super) target: u32,
     /// The session of the sender: a part of it, which is enough to tell sessions apart.
@@ -74,7 +74,7 @@ pub(crate) struct Origin {
     pub(super) is_frame: bool,
 }
 
-impl Origin {
+impl NonceParts {
     /// Reads the nonce of an encrypted packet.
     pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
         bytes.get(..HEAD)?.last_chunk().map(Self::read)
@@ -116,7 +116,7 @@ mod tests {
     fn each_receiver_gets_its_own_session() {
         let mut session = Session::new(&[7; 32], b"node");
         let mut session_for = |generation_tag, selector| {
-            Origin::read(&session.next(generation_tag, selector, false)).session
+            NonceParts::read(&session.next(generation_tag, selector, false)).session
         };
         let first = session_for(1, 2);
         assert_eq!(session_for(1, 2), first);
@@ -130,7 +130,7 @@ mod tests {
     fn sessions_that_follow_each_other_differ() {
         let mut session = Session::new(&[7; 32], b"node");
         session.datagrams = FRAME - 3;
-        let [last, next] = [(); 2].map(|()| Origin::read(&session.next(5, 2, false)));
+        let [last, next] = [(); 2].map(|()| NonceParts::read(&session.next(5, 2, false)));
         assert_eq!((last.number, last.target, last.is_frame), (FRAME - 2, 5, false));
         assert_eq!((next.number, next.target), (1, 5));
         assert_ne!(next.session, last.session);

@@ -102,7 +102,7 @@ impl<const WORDS: usize> Windows<WORDS> {
     }
 
     /// Returns whether a number that passes as new in this session of a peer is certainly no replay.
-    pub(crate) fn is_reliable(&self, peer: u64, session: u64) -> bool {
+    pub(crate) fn is_replay_safe(&self, peer: u64, session: u64) -> bool {
         self.forgotten_until.is_none() || self.pinned.get(&peer) == Some(&session)
     }
 
@@ -114,7 +114,7 @@ impl<const WORDS: usize> Windows<WORDS> {
     /// Keeps the window of a session, in place of the peer's former one. `number` has just come, and is certainly no
     /// replay. Earlier numbers are refused from now on if they may have been forgotten.
     pub(crate) fn pin(&mut self, peer: u64, session: u64, number: u64) {
-        if !self.is_reliable(peer, session)
+        if !self.is_replay_safe(peer, session)
             && let Some(window) = self.windows.get_mut(&session)
         {
             window.floor = number;
@@ -207,16 +207,16 @@ mod tests {
             windows.mark(at(session), session, 7);
             for forgotten in (0..session).filter(|known| windows.is_new(*known, 7)) {
                 assert!(!windows.remembers_since(at(forgotten)));
-                assert!(!windows.is_reliable(1, forgotten));
+                assert!(!windows.is_replay_safe(1, forgotten));
             }
             assert!(windows.remembers_since(at(session.saturating_sub(40))));
         }
         windows.mark(at(300), 0, 9);
         windows.pin(1, 0, 9);
         (300..600).for_each(|session| windows.mark(at(session), session, 7));
-        assert!(windows.is_reliable(1, 0));
+        assert!(windows.is_replay_safe(1, 0));
         assert_eq!([7, 9, 10].map(|number| windows.is_new(0, number)), [false, false, true]);
         windows.unpin(1);
-        assert!(!windows.is_reliable(1, 0));
+        assert!(!windows.is_replay_safe(1, 0));
     }
 }

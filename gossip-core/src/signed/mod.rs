@@ -198,11 +198,11 @@ impl Proofs {
     ) -> bool {
         let Some(member) = self.members.get(by) else { return false };
         let key = member.key;
-        self.is_signed_by(&key, statement, fields, &digest(data), signature)
+        self.verify_and_keep(&key, statement, fields, &digest(data), signature)
     }
 
     /// Like [`is_signed_with`](Self::is_signed_with), but keeps the signature as the last one.
-    pub(crate) fn is_signed_by(
+    pub(crate) fn verify_and_keep(
         &mut self,
         key: &PublicKey,
         statement: Statement,
@@ -235,12 +235,17 @@ impl Proofs {
     }
 
     /// Returns the signature that was checked last.
-    pub(crate) fn checked(&self) -> &Signature {
+    pub(crate) fn last_signature(&self) -> &Signature {
         &self.checked
     }
 
     /// Returns whether this node holds the signature of an accuser of this incarnation.
-    pub(crate) fn accuses(&self, id: &NodeId, incarnation: Incarnation, accuser: ShortId) -> bool {
+    pub(crate) fn has_accuser_signature(
+        &self,
+        id: &NodeId,
+        incarnation: Incarnation,
+        accuser: ShortId,
+    ) -> bool {
         let accused = self.members.get(id).and_then(|member| member.accused.as_deref());
         accused
             .filter(|accused| accused.incarnation == incarnation)
@@ -271,7 +276,7 @@ impl Proofs {
 
     /// Returns whether this node refutes an accusation that nobody has signed. It refutes one in a while,
     /// since somebody may have told a newcomer that this node is dead.
-    pub(crate) fn refutes_unfounded(&mut self, now: Instant) -> bool {
+    pub(crate) fn should_refute_unsigned(&mut self, now: Instant) -> bool {
         let is_recent = |at| now.saturating_duration_since(at) < UNSIGNED_REFUTATION_INTERVAL;
         let refutes = !self.refuted.is_some_and(is_recent);
         if refutes {
@@ -281,7 +286,7 @@ impl Proofs {
     }
 
     /// Returns whether this node has known a member for a time.
-    pub(crate) fn has_known(&self, id: &NodeId, now: Instant, time: Duration) -> bool {
+    pub(crate) fn has_known_for(&self, id: &NodeId, now: Instant, time: Duration) -> bool {
         let member = self.members.get(id);
         member.is_some_and(|member| now.saturating_duration_since(member.since) >= time)
     }
@@ -304,7 +309,7 @@ impl Proofs {
     }
 
     /// Returns the proof that follows the record of a member with these accusers.
-    pub(crate) fn behind(&self, id: &NodeId, accusers: &[ShortId]) -> Vec<u8> {
+    pub(crate) fn proof_bytes(&self, id: &NodeId, accusers: &[ShortId]) -> Vec<u8> {
         let Some(member) = self.members.get(id) else { return Vec::new() };
         let certificate = member.certificate.as_deref();
         let mut bytes = RecordProof::write(&member.signature, &member.key, certificate);
@@ -317,7 +322,7 @@ impl Proofs {
     }
 
     /// Returns the proof that follows the record of a member that goes without its metadata.
-    pub(crate) fn behind_bare(&self, id: &NodeId, meta: &[u8]) -> Vec<u8> {
+    pub(crate) fn bare_proof_bytes(&self, id: &NodeId, meta: &[u8]) -> Vec<u8> {
         let signature = self.members.get(id).map(|member| &member.signature);
         signature.map_or(Vec::new(), |signature| RecordProof::write_bare(signature, &digest(meta)))
     }

@@ -72,7 +72,7 @@ fn changed_certificate_replaces_none() {
             let proof = RecordProof::read(&proof).unwrap();
             let heard = known.check_claim(Instant::ORIGIN, id, &number, &[], &proof);
             assert_eq!(heard, Ok(()), "{number}");
-            RecordProof::read(&known.behind(&id, &[])).unwrap().certificate()
+            RecordProof::read(&known.proof_bytes(&id, &[])).unwrap().certificate()
         };
         assert_eq!(hear(1, Some(&certificate)), Some(certificate));
         assert_eq!(hear(2, Some(&Certificate([9; 64]))), Some(certificate));
@@ -89,7 +89,8 @@ fn accusers_with_smallest_short_ids_are_kept() {
         known.add_accuser(&id, incarnation, ShortId(short), [short as u8; 64]);
     }
     let kept = |known: &Proofs, incarnation| {
-        let held = (0..10).filter(|short| known.accuses(&id, incarnation, ShortId(*short)));
+        let held =
+            (0..10).filter(|short| known.has_accuser_signature(&id, incarnation, ShortId(*short)));
         held.collect::<Vec<_>>()
     };
     assert_eq!(kept(&known, incarnation), [1, 3, 5, 7]);
@@ -112,7 +113,7 @@ fn vector_signed_record() {
     let claim = (incarnation, phase, versions, address);
     known.sign_claim(Instant::ORIGIN, &claim, b"zone=b");
     let cluster = HashKey::of_signed_cluster("vectors");
-    let proof = known.behind(&id, &[]);
+    let proof = known.proof_bytes(&id, &[]);
     let record = (0u8, 0u8, id, claim, crate::wire::Bytes(b"zone=b"), false, Rest(&proof));
     let vector = include_str!("../../tests/vectors/signed_record.hex");
     check_written(vector, cluster.mark(), cluster.short(&id), |writer| {

@@ -6,7 +6,7 @@ use core::fmt::{self, Debug, Display};
 use super::subtree::Name;
 use super::token::AddressHash;
 use crate::NodeId;
-use crate::journal::kept::KEPT;
+use crate::journal::kept::KEPT_OVERHEAD;
 use crate::util::event_queue::Queued;
 use crate::util::text::Bytes;
 
@@ -137,7 +137,7 @@ pub enum Parting {
 }
 
 impl<A> Queued for Event<A> {
-    const MIN_BROADCAST: usize = KEPT;
+    const MIN_BROADCAST: usize = KEPT_OVERHEAD;
 
     fn lagged(lost: u64) -> Self {
         Self::Lagged { lost }

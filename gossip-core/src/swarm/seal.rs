@@ -101,7 +101,10 @@ impl<A: Address> Swarm<A> {
                 announced: None,
                 is_manual: false,
                 // Members announce no keys, so each is taken to have the primary one.
-                answered: seal.keys().first().map(|primary| Protection::Sealed(primary.key.id())),
+                answered: seal
+                    .secrets()
+                    .first()
+                    .map(|primary| Protection::Sealed(primary.key.id())),
             };
             seal.marks(receiver, Channel::Datagram)
         });

@@ -120,7 +120,7 @@ impl<A: Address> Protocol<A> for Topics {
     }
 
     fn flush(&mut self, base: &mut Membership<A>) {
-        if self.broadcast.is_awake() || self.queries.is_awake() {
+        if self.broadcast.is_dirty() || self.queries.is_dirty() {
             self.exchange_questions(base);
             self.broadcast.cache_timeout();
             self.queries.cache_timeout();

@@ -104,7 +104,7 @@ impl InFlight {
     }
 
     /// Returns whether an ack with this nonce acknowledges the payload of this request.
-    pub(crate) fn is_taken_by(&self, nonce: u32) -> bool {
+    pub(crate) fn is_acked_by(&self, nonce: u32) -> bool {
         matches!(self.kind, RequestKind::Payload { target_tag, .. } if target_tag == nonce)
     }
 }

@@ -55,7 +55,7 @@ pub(crate) struct Source<'a, A> {
     pub(crate) was_refused: bool,
     pub(crate) was_live_refused: bool,
     /// The protection of the datagram or frame. The answer has the same, or a better one that both know.
-    pub(crate) form: Protection,
+    pub(crate) protection: Protection,
     /// Whether it was made for this generation of this node, or is not encrypted.
     pub(crate) is_for_us: bool,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Source<'a, A> {
 impl<'a, A: Address> Source<'a, A> {
     /// Returns the source of bytes from `address`.
     pub(crate) fn new(table: &Table<A>, address: &'a A, content: &Unsealed<'_>, via: Via) -> Self {
-        let &Unsealed { sender, form, is_for_us, .. } = content;
+        let &Unsealed { sender, protection, is_for_us, .. } = content;
         let slot = table.sender(sender, address).filter(|_| sender != table.local().short);
         let is_here = |slot: &Slot<A>| slot.is_verified() && slot.member.claim.address == *address;
         Self {
@@ -77,7 +77,7 @@ impl<'a, A: Address> Source<'a, A> {
             has_forged: false,
             was_refused: false,
             was_live_refused: false,
-            form,
+            protection,
             is_for_us,
         }
     }

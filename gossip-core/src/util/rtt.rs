@@ -5,31 +5,31 @@ use core::time::Duration;
 /// Smoothed RTT and its variation, as in TCP (RFC 6298), in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rtt {
-    smooth: u64,
+    smoothed: u64,
     variation: u64,
 }
 
 impl Rtt {
-    pub(crate) const UNKNOWN: Self = Self { smooth: 0, variation: 0 };
+    pub(crate) const UNKNOWN: Self = Self { smoothed: 0, variation: 0 };
 
     pub(crate) fn sample(&mut self, rtt: Duration) {
         let rtt = rtt.as_nanos() as u64;
         if *self == Self::UNKNOWN {
-            *self = Self { smooth: rtt, variation: rtt / 2 };
+            *self = Self { smoothed: rtt, variation: rtt / 2 };
         } else {
-            self.variation = (self.variation * 3 + self.smooth.abs_diff(rtt)) / 4;
-            self.smooth = (self.smooth * 7 + rtt) / 8;
+            self.variation = (self.variation * 3 + self.smoothed.abs_diff(rtt)) / 4;
+            self.smoothed = (self.smoothed * 7 + rtt) / 8;
         }
     }
 
     /// Returns the smoothed time, if one was measured.
-    pub(crate) fn smooth(&self) -> Option<Duration> {
-        (*self != Self::UNKNOWN).then_some(Duration::from_nanos(self.smooth))
+    pub(crate) fn smoothed(&self) -> Option<Duration> {
+        (*self != Self::UNKNOWN).then_some(Duration::from_nanos(self.smoothed))
     }
 
     /// Returns the longest time that an ack should take, if one was measured.
     pub(crate) fn timeout(&self) -> Option<Duration> {
-        (*self != Self::UNKNOWN).then(|| Duration::from_nanos(self.smooth + self.variation * 4))
+        (*self != Self::UNKNOWN).then(|| Duration::from_nanos(self.smoothed + self.variation * 4))
     }
 }
 
@@ -41,15 +41,15 @@ impl PackedRtt {
     const NANOS: u64 = 100_000;
 
     pub(crate) fn get(self) -> Rtt {
-        let [smooth, variation] = self.0.map(|units| u64::from(units) * Self::NANOS);
-        Rtt { smooth, variation }
+        let [smoothed, variation] = self.0.map(|units| u64::from(units) * Self::NANOS);
+        Rtt { smoothed, variation }
     }
 
     pub(crate) fn sample(&mut self, sample: Duration) {
         let mut rtt = self.get();
         rtt.sample(sample);
         let units = |nanos: u64| ((nanos + Self::NANOS / 2) / Self::NANOS).clamp(1, 0xffff) as u16;
-        self.0 = [units(rtt.smooth), units(rtt.variation)];
+        self.0 = [units(rtt.smoothed), units(rtt.variation)];
     }
 }
 
@@ -68,6 +68,6 @@ mod tests {
         assert_eq!(rtt.timeout().map(|time| time.as_millis()), Some(8));
         rtt.sample(millis(16));
         assert_eq!(rtt.timeout().map(|time| time.as_millis()), Some(17));
-        assert_eq!(rtt.smooth(), Some(millis(9)));
+        assert_eq!(rtt.smoothed(), Some(millis(9)));
     }
 }

@@ -1,6 +1,6 @@
 //! The envelope, and the framing of the messages in it.
 
-use super::{CHECK, ENVELOPE, SEAL_MARKS, SEAL_TAG, SEALED, VERSION};
+use super::{CHECKSUM, ENVELOPE, SEAL_HEADER, SEAL_TAG, SEALED, VERSION};
 use crate::Reject;
 use crate::id::{SealKeyId, ShortId};
 use crate::util::hash::ClusterMark;
@@ -9,7 +9,7 @@ use crate::util::hash::ClusterMark;
 const FRAMING: Reject = Reject::Malformed { kind: 0xff };
 
 /// The encryption header: the key id and the nonce, which follow the envelope.
-pub(crate) type SealMarks = [u8; SEAL_MARKS];
+pub(crate) type SealHeader = [u8; SEAL_HEADER];
 
 /// The header and trailer of a datagram or frame.
 #[derive(Clone, Copy, Debug)]
@@ -17,7 +17,7 @@ pub(crate) enum Envelope {
     /// The tag of the cluster, and a keyed check at the end.
     Check(ClusterMark),
     /// The tag of the cluster, the encryption header, and room for the authentication tag at the end.
-    Seal { cluster: [u8; 4], marks: SealMarks },
+    Seal { cluster: [u8; 4], marks: SealHeader },
 }
 
 impl From<ClusterMark> for Envelope {
@@ -37,7 +37,7 @@ impl Envelope {
         space[1..5].copy_from_slice(&cluster);
         space[5..ENVELOPE].copy_from_slice(&own.0.to_le_bytes());
         if let Self::Seal { marks, .. } = self {
-            space[ENVELOPE..ENVELOPE + SEAL_MARKS].copy_from_slice(marks);
+            space[ENVELOPE..ENVELOPE + SEAL_HEADER].copy_from_slice(marks);
         }
         self.header_len()
     }
@@ -46,14 +46,14 @@ impl Envelope {
     pub(super) const fn header_len(&self) -> usize {
         match self {
             Self::Check(_) => ENVELOPE,
-            Self::Seal { .. } => ENVELOPE + SEAL_MARKS,
+            Self::Seal { .. } => ENVELOPE + SEAL_HEADER,
         }
     }
 
     /// Returns the number of bytes behind the messages.
     pub(super) const fn trailer_len(&self) -> usize {
         match self {
-            Self::Check(_) => CHECK,
+            Self::Check(_) => CHECKSUM,
             Self::Seal { .. } => SEAL_TAG,
         }
     }
@@ -61,7 +61,7 @@ impl Envelope {
 
 /// Opens an envelope with a check. Returns the sender's short id and the messages.
 pub(crate) fn open(bytes: &[u8], mark: ClusterMark) -> Result<(ShortId, &[u8]), Reject> {
-    let (checked, check) = bytes.split_last_chunk::<CHECK>().ok_or(Reject::TooShort)?;
+    let (checked, check) = bytes.split_last_chunk::<CHECKSUM>().ok_or(Reject::TooShort)?;
     let (envelope, messages) = checked.split_at_checked(ENVELOPE).ok_or(Reject::TooShort)?;
     let [head, a, b, c, d, e, f, g, h] = *envelope else { return Err(Reject::TooShort) };
     if head >> 4 != VERSION {
@@ -125,7 +125,7 @@ pub(crate) enum Protection {
 pub(crate) struct Unsealed<'b> {
     pub(crate) sender: ShortId,
     pub(crate) messages: &'b [u8],
-    pub(crate) form: Protection,
+    pub(crate) protection: Protection,
     /// Whether it was made for this generation of this node, or is not encrypted.
     pub(crate) is_for_us: bool,
     pub(crate) tag: SealTag,
@@ -134,6 +134,12 @@ pub(crate) struct Unsealed<'b> {
 impl<'b> Unsealed<'b> {
     /// Returns the content of unencrypted bytes.
     pub(crate) fn plain(sender: ShortId, messages: &'b [u8]) -> Self {
-        Self { sender, messages, form: Protection::Plain, is_for_us: true, tag: [0; SEAL_TAG] }
+        Self {
+            sender,
+            messages,
+            protection: Protection::Plain,
+            is_for_us: true,
+            tag: [0; SEAL_TAG],
+        }
     }
 }

@@ -34,12 +34,12 @@ impl Sequence {
 
 /// A place in a history: a sequence, and a version of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct HistoryPosition {
     pub(crate) of: Sequence,
     pub(crate) version: u64,
 }
 
-impl Place {
+impl HistoryPosition {
     pub(crate) const FIRST: Self = Self {
         of: Sequence { is_shared: false, writer: ShortId(0), generation_tag: 0 },
         version: 1,

@@ -11,7 +11,7 @@ pub(crate) mod vector;
 mod writer;
 
 pub(crate) use envelope::{
-    Channel, Envelope, Protection, SealMarks, SealTag, Unsealed, frames, open,
+    Channel, Envelope, Protection, SealHeader, SealTag, Unsealed, frames, open,
 };
 pub(crate) use items::{Bytes, Items, Rest, serialize_bytes};
 pub(crate) use reader::{ReadError, Reader, take};
@@ -27,16 +27,16 @@ pub(crate) const ENVELOPE: usize = 9;
 pub(crate) const SEALED: u8 = VERSION << 4 | 1;
 
 /// Bytes of the encryption header, key id and nonce, which follow the envelope.
-pub(crate) const SEAL_MARKS: usize = 28;
+pub(crate) const SEAL_HEADER: usize = 28;
 
 /// Bytes of the authentication tag, at the end.
 pub(crate) const SEAL_TAG: usize = 16;
 
 /// Bytes reserved for encryption in every datagram and frame.
-pub(crate) const SEAL: usize = SEAL_MARKS + SEAL_TAG;
+pub(crate) const SEAL: usize = SEAL_HEADER + SEAL_TAG;
 
 /// Bytes of the check at the end of a datagram or frame. It uses a part of the reserve for encryption.
-pub(crate) const CHECK: usize = 4;
+pub(crate) const CHECKSUM: usize = 4;
 
 /// Bytes of a kind and of the longest length of a message in a datagram.
 pub(crate) const HEADER: usize = 4;

@@ -65,9 +65,9 @@ impl<'a> Message<'a> {
 pub(crate) struct Head<'a> {
     #[serde(borrow)]
     pub(crate) author: AuthorRef<'a>,
-    pub(crate) last: Aged,
+    pub(crate) last: AgedSequence,
     /// The last number that the sender has dropped, or that is too old for the receiver. Zeros if there is none.
-    pub(crate) old: Aged,
+    pub(crate) old: AgedSequence,
     /// Whether the sender has dropped `old`. If not, it only exceeds a request's maximum age, which may be stale.
     pub(crate) is_dropped: bool,
     /// Where members sign: the copy of the last message, with the digest of its payload in place of the payload.
@@ -91,7 +91,7 @@ impl<'a> Head<'a> {
 
 /// A sequence number with the surplus up to it, and the milliseconds that have passed at least since it was published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Aged {
+pub(crate) struct AgedSequence {
     pub(crate) sequence: u64,
     pub(crate) surplus: u64,
     pub(crate) age: u64,

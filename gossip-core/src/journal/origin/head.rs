@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 
 use super::Origin;
 use crate::Instant;
-use crate::journal::kept::{DatedSequence, Kept};
+use crate::journal::kept::{DatedSequence, KeptMessage};
 
 /// A head that a peer has reported, while this member lacks its message.
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ impl Origin {
     pub(crate) fn last_too_old(&self, now: Instant, max_age: u32) -> DatedSequence {
         let mut old = self.last_evicted;
         let kept = self.kept.range(0..self.count_too_old(now, max_age)).next_back();
-        old.raise(kept.map(Kept::dated).unwrap_or_default());
+        old.raise(kept.map(KeptMessage::dated).unwrap_or_default());
         if old.sequence > self.head.sequence { self.head } else { old }
     }
 }

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use super::{Origin, Waiting, sequence_of};
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
 
@@ -28,7 +28,7 @@ impl Origin {
     /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
     /// around these are neighbours.
     fn may_lack_fragments(&self, waiting: Waiting, lost: Span) -> bool {
-        let index = |kept: &Kept| kept.fragment.map(|fragment| fragment.index);
+        let index = |kept: &KeptMessage| kept.fragment.map(|fragment| fragment.index);
         let before =
             self.fragments_of(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
         let behind =
@@ -53,9 +53,12 @@ impl Origin {
             .range(0..from)
             .rev()
             .take(MAX_FRAGMENT_DISTANCE)
-            .find_map(Kept::base_and_fragment);
-        let behind =
-            self.kept.tail(from).take(MAX_FRAGMENT_DISTANCE).find_map(Kept::base_and_fragment);
+            .find_map(KeptMessage::base_and_fragment);
+        let behind = self
+            .kept
+            .tail(from)
+            .take(MAX_FRAGMENT_DISTANCE)
+            .find_map(KeptMessage::base_and_fragment);
         let dropped =
             self.dropped_fragments.iter().copied().rfind(|part| sequence_of(part) < lost.first);
         let before = before.into_iter().chain(dropped).max_by_key(sequence_of);

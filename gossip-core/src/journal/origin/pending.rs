@@ -4,9 +4,9 @@ use core::num::NonZeroU32;
 
 use smallvec::SmallVec;
 
-use super::{Origin, Whole};
+use super::{CompleteMessage, Origin};
 use crate::Instant;
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 
 impl Origin {
     /// Returns the queue index of a message that waits with all of its fragments.
@@ -24,32 +24,36 @@ impl Origin {
         let sender = NonZeroU32::MIN | sender;
         if let Ok(position) = self.queue_index(base) {
             let waiting = &mut self.waiting[position];
-            waiting.is_fragmented |=
+            waiting.has_several_senders |=
                 waiting.sender.replace(sender).is_some_and(|last| last != sender);
         }
     }
 
     /// Returns whether several peers have sent the fragments of a message.
-    pub(crate) fn is_fragmented(&self, base: u64) -> bool {
-        self.queue_index(base).is_ok_and(|position| self.waiting[position].is_fragmented)
+    pub(crate) fn has_several_senders(&self, base: u64) -> bool {
+        self.queue_index(base).is_ok_and(|position| self.waiting[position].has_several_senders)
     }
 
     /// Returns a complete message that waits for validation.
-    pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<Whole> {
+    pub(crate) fn pending(&self, now: Instant, base: u64) -> Option<CompleteMessage> {
         let waiting = self.waiting[self.complete_queue_index(base)?];
         waiting.is_held.then(|| self.reassemble(now, waiting))
     }
 
     /// Applies the validation result to a pending message, and returns its sequence numbers. A message that is not
     /// accepted keeps its place in the order, as if it was delivered.
-    pub(crate) fn judge(&mut self, base: u64, is_accepted: bool) -> Option<SmallVec<[u64; 1]>> {
+    pub(crate) fn apply_verdict(
+        &mut self,
+        base: u64,
+        is_accepted: bool,
+    ) -> Option<SmallVec<[u64; 1]>> {
         let position =
             self.complete_queue_index(base).filter(|&position| self.waiting[position].is_held)?;
         let waiting = &mut self.waiting[position];
         (waiting.is_held, waiting.is_delivered) = (false, !is_accepted);
         self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
         let last = self.fragments_of(self.waiting[position]).next_back().filter(|_| is_accepted);
-        self.raise_head(last.map(Kept::dated).unwrap_or_default());
+        self.raise_head(last.map(KeptMessage::dated).unwrap_or_default());
         Some(self.fragments_of(self.waiting[position]).map(|kept| kept.sequence).collect())
     }
 }

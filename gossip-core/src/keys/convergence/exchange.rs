@@ -11,7 +11,7 @@ use core::time::Duration;
 use crate::keys::context::StoreContext;
 use crate::keys::message::HistoryPage;
 use crate::transport::draft::KeysDraft;
-use crate::wire::keys::Place;
+use crate::wire::keys::HistoryPosition;
 use crate::{Address, Instant, NodeId};
 
 /// Number of requests for one page before a node gives up on the peer.
@@ -58,7 +58,7 @@ enum Stage {
 pub(super) struct Exchange {
     stage: Stage,
     /// Where the next page begins, or `None` after the last one.
-    place: Option<Place>,
+    place: Option<HistoryPosition>,
     /// The pages that wait for a sweep, and the number of all pages so far.
     pages: Vec<Box<[u8]>>,
     count: u32,
@@ -105,7 +105,7 @@ impl Exchange {
         if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.supports_histories())
             && let Some(source) = source_of(cx, with)
         {
-            (self.place, self.count) = (Some(Place::FIRST), 0);
+            (self.place, self.count) = (Some(HistoryPosition::FIRST), 0);
             self.request_page(cx, source, 0);
         }
     }
@@ -113,7 +113,10 @@ impl Exchange {
     fn request_page<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
         let timeout = cx.now + cx.config.detector.probe_timeout;
         self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
-        cx.send(source.0, KeysDraft::Question { from: self.place.unwrap_or(Place::FIRST) });
+        cx.send(
+            source.0,
+            KeysDraft::HistoryRequest { from: self.place.unwrap_or(HistoryPosition::FIRST) },
+        );
     }
 
     /// Handles a page, which this node has learnt already if its sender's keys are `equal`.

@@ -5,7 +5,7 @@ use super::{Barrier, Freshness, Handover, busy};
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
 use crate::keys::message::{HistoryPage, KeyRecord};
-use crate::keys::store::Holder;
+use crate::keys::store::WriterId;
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::repair::message::Message as RepairMessage;
@@ -172,11 +172,11 @@ impl ReplicatedKeys {
         &mut self,
         base: &mut Membership<A>,
         from: Option<NodeId>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
         let sweep = self.convergence.sweep_with(from);
-        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, holder, record)) {
+        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, writer_id, record)) {
             self.on_sweep_progress(base);
         }
     }

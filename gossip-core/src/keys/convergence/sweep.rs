@@ -15,8 +15,8 @@ use smallvec::SmallVec;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::context::StoreContext;
 use crate::keys::message::KeyRecord;
-use crate::keys::store::{Holder, Scope, Store};
-use crate::membership::repair::encode::LISTED;
+use crate::keys::store::{Scope, Store, WriterId};
+use crate::membership::repair::encode::LIST_THRESHOLD;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
 use crate::transport::draft::{Content, RepairDraft, RumorDraft};
@@ -34,7 +34,7 @@ const MAX_PARTS: usize = 1_024;
 const MAX_KEYS: usize = 256;
 
 /// Number of keys of this node below a prefix from which a sweep splits it, although the peer has few.
-const MAX_LISTED: usize = 4 * LISTED;
+const MAX_LISTED: usize = 4 * LIST_THRESHOLD;
 
 /// Number of keys whose versions a sweep requests again after a timeout.
 const MAX_RECHECKED: usize = 16;
@@ -158,7 +158,7 @@ impl Sweep {
         list: Sync<'_>,
     ) -> Option<bool> {
         let prefix = Prefix::of_range(list.first, list.last)?;
-        if list.iter().nth(LISTED).is_some() {
+        if list.iter().nth(LIST_THRESHOLD).is_some() {
             return None;
         }
         if let Ok(index) = self.find(list.first)
@@ -208,14 +208,14 @@ impl Sweep {
     pub(super) fn on_record(
         &mut self,
         store: &Store,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> bool {
-        let short = store.short(holder, record.key);
+        let short = store.short(writer_id, record.key);
         let Ok(index) = self.find(short) else { return false };
         let peer_has_it = Some(version(record)) >= self.keys[index].to_push;
         let node_has_it =
-            store.knows(holder, record) || store.has_expired(record) || store.has_seen(record);
+            store.knows(writer_id, record) || store.has_expired(record) || store.has_seen(record);
         let is_done = peer_has_it && node_has_it && store.records.count_by_short(short) <= 1;
         if is_done {
             self.keys.remove(index);
@@ -258,7 +258,9 @@ impl Sweep {
         let store = cx.store;
         let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
         let must_push = match store.owner(store.records.slot(slot)) {
-            Some(owner) => Holder::Owner(owner) == store.holder(Scope::Own) && !self.is_handover,
+            Some(owner) => {
+                WriterId::Owner(owner) == store.writer_id(Scope::Own) && !self.is_handover
+            }
             None => true,
         };
         let is_refused = record.deleted && store.is_tombstone_expiring(&record);

@@ -11,7 +11,7 @@ use crate::membership::repair::message::{Digests, Sync};
 use crate::membership::testing::id;
 use crate::replica::Prefix;
 use crate::wire::Items;
-use crate::wire::keys::Place;
+use crate::wire::keys::HistoryPosition;
 
 /// Returns a node that has asked its only peer for its history.
 fn asking(config: Config) -> (World, Convergence) {
@@ -22,7 +22,7 @@ fn asking(config: Config) -> (World, Convergence) {
     (world, convergence)
 }
 
-fn page(place: Option<Place>, extracts: &[u8]) -> HistoryPage<'_> {
+fn page(place: Option<HistoryPosition>, extracts: &[u8]) -> HistoryPage<'_> {
     HistoryPage { keys: 0, digest: 0, is_answer: true, place, extracts }
 }
 
@@ -41,7 +41,7 @@ fn history_without_a_last_page_is_given_up() {
     let (mut world, mut convergence) = asking(Config::lan().with(|config| config.keys.max = 1_000));
     let history = &mut convergence.history;
     let pages = (2..1_000).position(|version| {
-        let next = Place { version, ..Place::FIRST };
+        let next = HistoryPosition { version, ..HistoryPosition::FIRST };
         history.on_page(&mut world.cx(), id(1), &page(Some(next), &[]), true);
         !history.is_first()
     });

@@ -24,7 +24,7 @@ const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED | QUARANTINED;
 
 /// A key with its value, or the tombstone of a key. It is packed, because a store holds very many.
 #[derive(Clone, Debug)]
-pub(crate) struct Held {
+pub(crate) struct StoredKey {
     /// The length of the key, the key, the value, and the signature of the owner if there is one.
     data: Box<[u8]>,
     share: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Held {
     short: ShortId,
 }
 
-impl Held {
+impl StoredKey {
     pub(super) fn new(short: ShortId, record: &KeyRecord<'_>, writer: u32) -> Self {
         let writer = writer | if record.writer.is_shared() { SHARED } else { 0 };
         let mut held = Self { data: Box::default(), share: 0, stamp: 0, writer, short };
@@ -154,7 +154,7 @@ impl Held {
     }
 }
 
-impl Entry for Held {
+impl Entry for StoredKey {
     fn short(&self) -> ShortId {
         self.short
     }

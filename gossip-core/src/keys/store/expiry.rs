@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use super::merge::KeyName;
-use super::{Holder, Store, Timing};
+use super::{Store, Timing, WriterId};
 use crate::keys::message::KeyRecord;
 use crate::replica::Entry;
 use crate::wire::NOT_A_RUMOR;
@@ -13,20 +13,20 @@ use crate::{Instant, NodeId};
 impl Store {
     /// Removes all keys of an owner, unless they are of this generation. Returns whether there were any.
     pub(crate) fn void(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
-        let holder = Holder::Owner(owner);
-        let Some(writer) = self.writers.find(holder) else { return false };
+        let writer_id = WriterId::Owner(owner);
+        let Some(writer) = self.writers.find(writer_id) else { return false };
         if Some(self.writers.get(writer).generation_tag) == generation_tag {
             return false;
         }
-        while let Some(slot) = self.first_of(holder) {
+        while let Some(slot) = self.first_of(writer_id) {
             self.remove(slot);
         }
         true
     }
 
     /// Returns the slot of a record of an owner.
-    fn first_of(&self, holder: Holder) -> Option<u32> {
-        let writer = self.writers.find(holder)?;
+    fn first_of(&self, writer_id: WriterId) -> Option<u32> {
+        let writer = self.writers.find(writer_id)?;
         self.writers.keys(writer).chain(self.writers.removed(writer)).next()
     }
 

@@ -17,7 +17,7 @@ use crate::id::ShortId;
 use crate::util::hash::HashKey;
 use crate::util::oldest::nth_time;
 use crate::wire::Reader;
-use crate::wire::keys::{Place, Sequence};
+use crate::wire::keys::{HistoryPosition, Sequence};
 
 /// How much of a sequence a page contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -233,16 +233,16 @@ impl History {
     /// the time of its last version and its number of gaps. Returns the next place, if there is one.
     pub(crate) fn write(
         &self,
-        place: Place,
+        place: HistoryPosition,
         extent_of: impl Fn(&Sequence, Instant, usize) -> Extent,
         room: usize,
         bytes: &mut Vec<u8>,
-    ) -> Option<Place> {
+    ) -> Option<HistoryPosition> {
         let end = bytes.len() + room;
         for (index, (&of, entry)) in self.entries.range(place.of..).enumerate() {
             let first = if of == place.of { place.version } else { 1 };
             if index == MAX_SCANNED {
-                return Some(Place { of, version: first });
+                return Some(HistoryPosition { of, version: first });
             }
             let extent = extent_of(&of, entry.at, entry.seen.gaps());
             let gap =
@@ -253,7 +253,7 @@ impl History {
             }
             let room = end.saturating_sub(bytes.len() + Extract::HEAD);
             if room < Extract::RANGE {
-                return Some(Place { of, version: first });
+                return Some(HistoryPosition { of, version: first });
             }
             let mut missing =
                 entry.seen.missing_from(first).take_while(|gap| gap.first <= last_version);
@@ -262,7 +262,7 @@ impl History {
             let last = rest.map_or(last_version, |rest| rest.first - 1);
             Extract::write(of, Range { first, last }, &listed, bytes);
             if let Some(rest) = rest {
-                return Some(Place { of, version: rest.first });
+                return Some(HistoryPosition { of, version: rest.first });
             }
         }
         None
@@ -361,7 +361,7 @@ fn hash(cluster: HashKey, of: Sequence, seen: &Seen) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use crate::wire::keys::Place;
+    use crate::wire::keys::HistoryPosition;
     use proptest::prelude::*;
 
     use super::*;
@@ -394,7 +394,7 @@ mod tests {
 
     /// Lets a history learn another in pages of `room` bytes.
     fn copy_history(from: &History, to: &mut History, room: usize) {
-        let mut place = Some(Place::FIRST);
+        let mut place = Some(HistoryPosition::FIRST);
         while let Some(next) = place {
             let mut page = Vec::new();
             place = from.write(next, |_, _, _| Extent::All, room, &mut page);
@@ -433,7 +433,7 @@ mod tests {
         #[test]
         fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut page = Vec::new();
-            history(&[(1, 1), (1, 4), (2, 3)]).write(Place::FIRST, |_, _, _| Extent::All, 1_000, &mut page);
+            history(&[(1, 1), (1, 4), (2, 3)]).write(HistoryPosition::FIRST, |_, _, _| Extent::All, 1_000, &mut page);
             let index = flip.index(page.len());
             page[index] = page[index].wrapping_add(bytes.len() as u8);
             bytes.truncate(100);

@@ -3,13 +3,13 @@
 use alloc::boxed::Box;
 use core::cmp::Ordering;
 
-use super::entry::Held;
+use super::entry::StoredKey;
 use super::history::Extract;
 use super::reserved::is_reserved;
 use super::usage::Usage;
-use super::{Holder, Store, millis};
+use super::{Store, WriterId, millis};
 use crate::id::ShortId;
-use crate::keys::message::{KeyRecord, More, Value};
+use crate::keys::message::{ExtraTtl, KeyRecord, Value};
 use crate::replica::Entry;
 use crate::{Instant, NodeId};
 
@@ -66,7 +66,7 @@ impl Store {
     pub(crate) fn merge(
         &mut self,
         now: Instant,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         if record.stamp == 0 || record.writer.is_shared() && !self.clock.observe(now, record.stamp)
@@ -76,7 +76,7 @@ impl Store {
         if record.writer.is_shared() {
             self.detect_rollback(record);
         }
-        let slot = self.find(holder, record.key);
+        let slot = self.find(writer_id, record.key);
         if let Some(slot) = slot {
             match self.order(slot, record) {
                 Ordering::Greater => {
@@ -94,9 +94,9 @@ impl Store {
             }
         }
         if self.is_zombie(slot, record) {
-            return self.merge_zombie(now, slot, holder, record);
+            return self.merge_zombie(now, slot, writer_id, record);
         }
-        self.put(now, holder, record)
+        self.put(now, writer_id, record)
     }
 
     /// Takes a new name if others know a write of this node that it does not know itself: its memory was restored
@@ -109,8 +109,8 @@ impl Store {
     }
 
     /// Returns whether the store holds this version of a key, or a greater one.
-    pub(crate) fn knows(&self, holder: Holder, record: &KeyRecord<'_>) -> bool {
-        self.find(holder, record.key).is_some_and(|slot| self.order(slot, record).is_ge())
+    pub(crate) fn knows(&self, writer_id: WriterId, record: &KeyRecord<'_>) -> bool {
+        self.find(writer_id, record.key).is_some_and(|slot| self.order(slot, record).is_ge())
     }
 
     /// Compares the version in a slot with that of a record of the same key.
@@ -151,14 +151,14 @@ impl Store {
         &mut self,
         now: Instant,
         slot: Option<u32>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let has_value = slot.is_some_and(|slot| self.records.slot(slot).is_set());
         match record.deleted {
             // All nodes hold the same tombstones, but none begins anew with one that it has just dropped.
             true if has_value || !self.is_tombstone_expiring(record) => {
-                self.put(now, holder, record)
+                self.put(now, writer_id, record)
             }
             true => KeyMerge::Known,
             false if self.expires_soon(record) => KeyMerge::Refused(Refusal::Expired),
@@ -184,27 +184,32 @@ impl Store {
     pub(crate) fn remove_again(
         &mut self,
         now: Instant,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let value = Value::Whole(&[]);
-        let (ttl, more) = (None, More(0));
-        self.put(now, holder, &KeyRecord { age: 0, deleted: true, ttl, more, value, ..*record })
+        let (ttl, more) = (None, ExtraTtl(0));
+        self.put(now, writer_id, &KeyRecord { age: 0, deleted: true, ttl, more, value, ..*record })
     }
 
     /// Puts a record with a new version into its place.
-    pub(crate) fn put(&mut self, now: Instant, holder: Holder, record: &KeyRecord<'_>) -> KeyMerge {
-        let slot = self.find(holder, record.key);
+    pub(crate) fn put(
+        &mut self,
+        now: Instant,
+        writer_id: WriterId,
+        record: &KeyRecord<'_>,
+    ) -> KeyMerge {
+        let slot = self.find(writer_id, record.key);
         let is_whole = matches!(record.value, Value::Whole(_));
         let merge = match slot {
             None if self.has_expired(record) => KeyMerge::Refused(Refusal::Expired),
-            _ => match self.make_room(now, slot, holder, record) {
+            _ => match self.make_room(now, slot, writer_id, record) {
                 Err(refusal) => return KeyMerge::Refused(refusal),
                 Ok(_) if !is_whole => {
-                    return KeyMerge::NeedsValue { short: self.short(holder, record.key) };
+                    return KeyMerge::NeedsValue { short: self.short(writer_id, record.key) };
                 }
                 Ok(evicted) => {
-                    KeyMerge::Changed(self.write_record(now, slot, holder, record, evicted))
+                    KeyMerge::Changed(self.write_record(now, slot, writer_id, record, evicted))
                 }
             },
         };
@@ -220,10 +225,10 @@ impl Store {
         &mut self,
         now: Instant,
         slot: Option<u32>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> Result<Option<KeyName>, Refusal> {
-        let short = self.short(holder, record.key);
+        let short = self.short(writer_id, record.key);
         if slot.is_none() && self.records.count_by_short(short) >= MAX_SAME_SHORT {
             return Err(Refusal::Quota);
         }
@@ -236,12 +241,12 @@ impl Store {
             return Ok(None);
         }
         // First the owner's own quota: a full store compares no keys any more.
-        let last = match holder {
-            Holder::Owner(_) => {
-                let usage = self.writers.usage(holder) - before + after;
-                self.make_room_of_owner(holder, short, usage)?
+        let last = match writer_id {
+            WriterId::Owner(_) => {
+                let usage = self.writers.usage(writer_id) - before + after;
+                self.make_room_of_owner(writer_id, short, usage)?
             }
-            Holder::Last(_) => None,
+            WriterId::Last(_) => None,
         };
         let has_room = (self.usage - before + after).fits(self.limits_of_others.store);
         if last.is_none() && !has_room {
@@ -256,7 +261,7 @@ impl Store {
     /// keys all nodes keep the same: those with the smallest short ids. Returns the slot of the one to drop.
     fn make_room_of_owner(
         &self,
-        holder: Holder,
+        writer_id: WriterId,
         short: ShortId,
         usage: Usage,
     ) -> Result<Option<u32>, Refusal> {
@@ -267,7 +272,7 @@ impl Store {
         if usage.keys <= limit.keys {
             return Ok(None);
         }
-        let last = self.writers.find(holder).and_then(|writer| self.writers.last_key(writer));
+        let last = self.writers.find(writer_id).and_then(|writer| self.writers.last_key(writer));
         let greater = last.filter(|&last| self.records.slot(last).short() > short);
         greater.map(Some).ok_or(Refusal::Quota)
     }
@@ -286,7 +291,7 @@ impl Store {
         &mut self,
         now: Instant,
         slot: Option<u32>,
-        holder: Holder,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
         evicted: Option<KeyName>,
     ) -> KeyChange {
@@ -303,7 +308,7 @@ impl Store {
         if let Some(slot) = slot {
             self.remove_usage(slot);
         }
-        let writer = self.writers.get_or_insert(holder, record.writer);
+        let writer = self.writers.get_or_insert(writer_id, record.writer);
         let slot = match slot {
             Some(slot) => {
                 let held = self.records.slot_mut(slot);
@@ -312,8 +317,8 @@ impl Store {
                 slot
             }
             None => {
-                let short = self.short(holder, record.key);
-                self.records.insert(Held::new(short, record, writer))
+                let short = self.short(writer_id, record.key);
+                self.records.insert(StoredKey::new(short, record, writer))
             }
         };
         self.add_usage(slot);
@@ -366,12 +371,12 @@ impl Store {
     pub(super) fn recount(&mut self, slot: u32) {
         let held = self.records.slot(slot);
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
-        let holder = match self.writers.get(held.writer()).holder {
-            Holder::Owner(id) => id.0,
-            Holder::Last(short) => u128::from(short.0).to_le_bytes(),
+        let writer_id = match self.writers.get(held.writer()).writer_id {
+            WriterId::Owner(id) => id.0,
+            WriterId::Last(short) => u128::from(short.0).to_le_bytes(),
         };
         let [key, value] = [held.key(), held.value()].map(|bytes| self.cluster.hash(bytes));
-        let whole = (holder, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
+        let whole = (writer_id, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
         let mut bytes = [0; 64];
         let Ok(bytes) = postcard::to_slice(&whole, &mut bytes) else {
             unreachable!("these are at most 54 bytes")
@@ -380,6 +385,6 @@ impl Store {
         if held.is_shared() {
             self.shared = self.shared.wrapping_sub(held.share()).wrapping_add(share);
         }
-        self.records.recount(slot, share, (share != 0).then_some((share >> 48) as u16));
+        self.records.update_share(slot, share, (share != 0).then_some((share >> 48) as u16));
     }
 }

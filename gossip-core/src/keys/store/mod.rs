@@ -28,17 +28,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use clock::Clock;
-pub(crate) use entry::Held;
+pub(crate) use entry::StoredKey;
 use history::History;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use quarantine::Quarantine;
 pub(crate) use saved::{Saved, read_saved};
 use sequence::KeyWriter;
 use usage::{Limits, Usage};
-pub(crate) use writers::Holder;
+pub(crate) use writers::WriterId;
 use writers::Writers;
 
-use super::message::{KeyRecord, More, Value};
+use super::message::{ExtraTtl, KeyRecord, Value};
 use crate::id::ShortId;
 use crate::replica::{Records, View};
 use crate::util::deadline::Deadlines;
@@ -86,7 +86,7 @@ impl Timing {
 /// The keys that this node holds.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
-    pub(crate) records: Records<Held>,
+    pub(crate) records: Records<StoredKey>,
     writers: Writers,
     pub(crate) history: History,
     /// Keys with a TTL, and tombstones.
@@ -153,48 +153,48 @@ impl Store {
     }
 
     /// Returns the slot of a key. For a shared key, any last writer matches.
-    pub(crate) fn find(&self, holder: Holder, key: &[u8]) -> Option<u32> {
-        let is_match = |held: &Held| {
-            let fits = match holder {
-                Holder::Owner(_) => {
-                    !held.is_shared() && self.writers.get(held.writer()).holder == holder
+    pub(crate) fn find(&self, writer_id: WriterId, key: &[u8]) -> Option<u32> {
+        let is_match = |held: &StoredKey| {
+            let fits = match writer_id {
+                WriterId::Owner(_) => {
+                    !held.is_shared() && self.writers.get(held.writer()).writer_id == writer_id
                 }
-                Holder::Last(_) => held.is_shared(),
+                WriterId::Last(_) => held.is_shared(),
             };
             fits && held.key() == key
         };
-        self.records.find(self.short(holder, key), is_match)
+        self.records.find(self.short(writer_id, key), is_match)
     }
 
     /// Returns a key that the application sees.
-    pub(crate) fn get(&self, holder: Holder, key: &[u8]) -> Option<&Held> {
-        let slot = self.find(holder, key)?;
+    pub(crate) fn get(&self, writer_id: WriterId, key: &[u8]) -> Option<&StoredKey> {
+        let slot = self.find(writer_id, key)?;
         Some(self.records.slot(slot)).filter(|held| held.is_shown())
     }
 
     /// Returns the value of a key, also of one that the application does not see.
-    pub(crate) fn value_of(&self, holder: Holder, key: &[u8]) -> Option<&[u8]> {
-        let held = self.records.slot(self.find(holder, key)?);
+    pub(crate) fn value_of(&self, writer_id: WriterId, key: &[u8]) -> Option<&[u8]> {
+        let held = self.records.slot(self.find(writer_id, key)?);
         held.is_set().then(|| held.value())
     }
 
     /// Returns all keys that the application sees.
-    pub(crate) fn shown(&self) -> impl Iterator<Item = &Held> {
+    pub(crate) fn shown(&self) -> impl Iterator<Item = &StoredKey> {
         self.records.all().filter(|held| held.is_shown())
     }
 
     /// Returns those of an owner, in the order of their short ids.
-    pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &Held> {
-        let writer = self.writers.find(Holder::Owner(owner));
+    pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &StoredKey> {
+        let writer = self.writers.find(WriterId::Owner(owner));
         let slots = writer.into_iter().flat_map(|writer| self.writers.keys(writer));
         slots.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown())
     }
 
     /// Returns the owner of a key, or `None` if it is shared.
-    pub(crate) fn owner(&self, held: &Held) -> Option<NodeId> {
-        match self.writers.get(held.writer()).holder {
-            Holder::Owner(id) => Some(id),
-            Holder::Last(_) => None,
+    pub(crate) fn owner(&self, held: &StoredKey) -> Option<NodeId> {
+        match self.writers.get(held.writer()).writer_id {
+            WriterId::Owner(id) => Some(id),
+            WriterId::Last(_) => None,
         }
     }
 
@@ -207,11 +207,11 @@ impl Store {
         Some(KeyRecord {
             round,
             age,
-            writer: match writer.holder {
-                Holder::Owner(_) => {
+            writer: match writer.writer_id {
+                WriterId::Owner(_) => {
                     KeyWriter::Owner { short: writer.short, generation_tag: writer.generation_tag }
                 }
-                Holder::Last(short) => KeyWriter::Last { short, counts: writer.counts },
+                WriterId::Last(short) => KeyWriter::Last { short, counts: writer.counts },
             },
             stamp: held.stamp,
             deleted: held.is_deleted(),
@@ -227,21 +227,21 @@ impl Store {
     }
 
     /// Returns how much longer a key lives than its TTL and its age imply, if that was longer than 2^32 ms.
-    fn more(&self, slot: u32, age: u32, now: Instant) -> More {
+    fn more(&self, slot: u32, age: u32, now: Instant) -> ExtraTtl {
         match self.expiring.entry(&slot) {
             Some((end, &Timing { ttl: Some(u32::MAX), .. })) => {
                 let nominal_end = now + Duration::from_millis((u32::MAX - age).into());
-                More(end.saturating_duration_since(nominal_end).as_millis() as u64)
+                ExtraTtl(end.saturating_duration_since(nominal_end).as_millis() as u64)
             }
-            _ => More(0),
+            _ => ExtraTtl(0),
         }
     }
 
     /// Returns the short id of a key: a hash of its owner, if it has one, and the key.
-    pub(crate) fn short(&self, holder: Holder, key: &[u8]) -> ShortId {
+    pub(crate) fn short(&self, writer_id: WriterId, key: &[u8]) -> ShortId {
         const PREFIX: usize = 17;
         let mut bytes = [0; PREFIX + MAX_KEY];
-        if let Holder::Owner(id) = holder {
+        if let WriterId::Owner(id) = writer_id {
             bytes[0] = 1;
             bytes[1..PREFIX].copy_from_slice(&id.0);
         }

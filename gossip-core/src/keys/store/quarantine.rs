@@ -15,7 +15,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Held, Holder, Store};
+use super::{Store, StoredKey, WriterId};
 use crate::Instant;
 use crate::keys::message::KeyRecord;
 use crate::wire::NOT_A_RUMOR;
@@ -51,7 +51,7 @@ impl Store {
 
     /// Hides a key from peers if the store has this version of it. Returns whether it has.
     pub(crate) fn put_in_quarantine(&mut self, now: Instant, record: &KeyRecord<'_>) -> bool {
-        let slot = self.find(Holder::Last(record.writer.short()), record.key);
+        let slot = self.find(WriterId::Last(record.writer.short()), record.key);
         let Some(slot) = slot.filter(|&slot| !record.deleted && self.order(slot, record).is_eq())
         else {
             return false;
@@ -73,6 +73,8 @@ impl Store {
 
     pub(crate) fn quarantined_slots(&self) -> Vec<u32> {
         let slots = 0..self.records.slots() as u32;
-        slots.filter(|&slot| self.records.get(slot).is_some_and(Held::is_quarantined)).collect()
+        slots
+            .filter(|&slot| self.records.get(slot).is_some_and(StoredKey::is_quarantined))
+            .collect()
     }
 }

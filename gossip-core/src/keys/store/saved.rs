@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::history::{Extent, Extract};
-use super::{Held, Store, millis};
+use super::{Store, StoredKey, millis};
 use crate::Instant;
-use crate::keys::message::{KeyRecord, More, Value};
-use crate::wire::keys::{Place, Sequence};
+use crate::keys::message::{ExtraTtl, KeyRecord, Value};
+use crate::wire::keys::{HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader};
 
 /// Bytes of the length before an entry.
@@ -49,7 +49,7 @@ impl Store {
                 return Some(slot + 1);
             }
             let slot = slot as u32;
-            if self.records.get(slot).is_some_and(Held::is_shared)
+            if self.records.get(slot).is_some_and(StoredKey::is_shared)
                 && let Some(record) = self.record(slot, NOT_A_RUMOR, now)
             {
                 append(bytes, &record);
@@ -66,7 +66,7 @@ impl Store {
         bytes.resize(start, 0);
         let extent_of =
             |of: &Sequence, _, _| if of.is_shared { Extent::All } else { Extent::Nothing };
-        let mut place = Some(Place::FIRST);
+        let mut place = Some(HistoryPosition::FIRST);
         while let Some(next) = place {
             place = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
         }
@@ -122,7 +122,7 @@ pub(crate) fn with_added_age(record: KeyRecord<'_>, away: Duration) -> KeyRecord
     let age = away.saturating_add(Duration::from_millis(record.age.into()));
     // An age beyond 32 bits shortens the part of the TTL that is beyond them.
     let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
-    KeyRecord { age: millis(age), more: More(record.more.0.saturating_sub(excess)), ..record }
+    KeyRecord { age: millis(age), more: ExtraTtl(record.more.0.saturating_sub(excess)), ..record }
 }
 
 #[cfg(test)]
@@ -143,7 +143,7 @@ mod tests {
             stamp: u64::MAX,
             deleted: false,
             ttl: Some(u32::MAX),
-            more: More(u64::MAX),
+            more: ExtraTtl(u64::MAX),
             key,
             value: Value::Whole(&[7; 300]),
         }
@@ -166,9 +166,9 @@ mod tests {
             let record = with_added_age(record(b"a"), away);
             (record.age, record.more)
         };
-        assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, More(u64::MAX)));
-        assert_eq!(after(Duration::from_secs(7)), (u32::MAX, More(u64::MAX - 2_000)));
-        assert_eq!(after(Duration::MAX), (u32::MAX, More(0)));
+        assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, ExtraTtl(u64::MAX)));
+        assert_eq!(after(Duration::from_secs(7)), (u32::MAX, ExtraTtl(u64::MAX - 2_000)));
+        assert_eq!(after(Duration::MAX), (u32::MAX, ExtraTtl(0)));
         let tombstone = KeyRecord { deleted: true, ..record(b"a") };
         assert_eq!(with_added_age(tombstone, Duration::MAX), tombstone);
     }

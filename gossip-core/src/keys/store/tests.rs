@@ -37,10 +37,10 @@ struct Update {
 }
 
 impl Update {
-    fn holder(&self) -> Holder {
+    fn writer_id(&self) -> WriterId {
         match self.owner {
-            Some(owner) => Holder::Owner(NodeId::from_u128(owner)),
-            None => Holder::Last(CLUSTER.short(&NodeId::from_u128(self.writer))),
+            Some(owner) => WriterId::Owner(NodeId::from_u128(owner)),
+            None => WriterId::Last(CLUSTER.short(&NodeId::from_u128(self.writer))),
         }
     }
 
@@ -63,11 +63,11 @@ impl Update {
             stamp: self.stamp << 8 | u64::from(self.key),
             deleted: self.deleted,
             ttl: self.ttl.filter(|_| !self.deleted),
-            more: More(0),
+            more: ExtraTtl(0),
             key: &[self.key],
             value: Value::Whole(if self.deleted { &[] } else { &self.value }),
         };
-        store.merge(NOW, self.holder(), &record)
+        store.merge(NOW, self.writer_id(), &record)
     }
 }
 
@@ -91,7 +91,7 @@ type Content = (Option<NodeId>, Vec<u8>, u64, bool, Vec<u8>);
 
 /// Returns all that becomes equal on all nodes, in order.
 fn contents(store: &Store) -> Vec<Content> {
-    let item = |held: &Held| {
+    let item = |held: &StoredKey| {
         let owner = store.owner(held);
         (owner, held.key().into(), held.stamp, held.is_deleted(), held.value().into())
     };
@@ -103,7 +103,7 @@ fn contents(store: &Store) -> Vec<Content> {
 /// Checks that the sums of the store are those of its records.
 fn check_sums(store: &Store) {
     let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
-    let all: Vec<&Held> = slots.collect();
+    let all: Vec<&StoredKey> = slots.collect();
     assert_eq!(store.bytes, all.iter().map(|held| held.len()).sum::<usize>());
     let shares = all.iter().fold(0u64, |sum, held| sum.wrapping_add(held.share()));
     assert_eq!(store.records.fingerprint(), shares);
@@ -215,21 +215,21 @@ fn owner_supersedes_what_it_did_not_write() {
         stamp,
         deleted: false,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key,
         value: Value::Whole(b"forged"),
     };
     let is_changed = |merge| matches!(merge, KeyMerge::Changed(_));
     assert!(is_changed(store.refute(NOW, &forged(b"a", 9))));
-    let held = store.get(store.holder(Scope::Own), b"a").unwrap();
+    let held = store.get(store.writer_id(Scope::Own), b"a").unwrap();
     assert_eq!((held.value(), held.stamp), (&b"mine"[..], 10));
     assert!(is_changed(store.refute(NOW, &forged(b"b", 20))));
-    let slot = store.find(store.holder(Scope::Own), b"b").unwrap();
+    let slot = store.find(store.writer_id(Scope::Own), b"b").unwrap();
     assert!(store.records.slot(slot).is_deleted());
     assert!(store.records.slot(slot).stamp > 20);
     assert_eq!(store.refute(NOW, &forged(b"b", 20)), KeyMerge::Known, "it is older");
     store.set(NOW, Scope::Own, b"c", b"mine", None).unwrap();
-    let held = store.get(store.holder(Scope::Own), b"c").unwrap();
+    let held = store.get(store.writer_id(Scope::Own), b"c").unwrap();
     assert_eq!(held.stamp, 22, "no two keys have the same version");
     store.set(NOW, Scope::Own, b"d", b"mine", Some(1)).unwrap();
     store.expire(NOW + Duration::from_millis(1)).unwrap();
@@ -246,7 +246,7 @@ fn owner_supersedes_what_it_did_not_write() {
     assert_eq!(store.refute(NOW, &late(false)), KeyMerge::Refused(Refusal::Expired));
     let tombstone = KeyRecord { age: 1, ..late(true) };
     assert!(is_changed(store.refute(NOW, &tombstone)), "it is kept as it is");
-    let slot = store.find(store.holder(Scope::Own), b"e").unwrap();
+    let slot = store.find(store.writer_id(Scope::Own), b"e").unwrap();
     assert_eq!(store.records.slot(slot).stamp, 9);
     let refused = KeyMerge::Refused(Refusal::Implausible);
     assert_eq!(store.refute(NOW, &forged(b"a", u64::MAX - 1)), refused, "only a new life helps");
@@ -269,7 +269,7 @@ fn new_generation_needs_no_tombstones() {
     assert!(store.begin_generation(2));
     assert_eq!(store.records.len(), 1);
     check_sums(&store);
-    let slot = store.find(store.holder(Scope::Own), b"a").unwrap();
+    let slot = store.find(store.writer_id(Scope::Own), b"a").unwrap();
     let record = store.record(slot, 0, NOW).unwrap();
     assert_eq!(record.writer, KeyWriter::Owner { short: store_short(), generation_tag: 2 });
 }
@@ -285,17 +285,17 @@ fn record_without_value_and_with_another_ttl_changes_nothing() {
         stamp: 1,
         deleted: false,
         ttl: Some(1_000),
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(b"1"),
     };
-    store.merge(NOW, Holder::Owner(id), &record);
+    store.merge(NOW, WriterId::Owner(id), &record);
     let end = store.next_expiry();
     let other = KeyRecord { ttl: None, value: Value::Absent(1), ..record };
-    assert_eq!(store.merge(NOW, Holder::Owner(id), &other), KeyMerge::Known);
+    assert_eq!(store.merge(NOW, WriterId::Owner(id), &other), KeyMerge::Known);
     assert_eq!(store.next_expiry(), end);
     let later = KeyRecord { ttl: Some(2_000), ..other };
-    let needed = store.merge(NOW, Holder::Owner(id), &later);
+    let needed = store.merge(NOW, WriterId::Owner(id), &later);
     assert!(matches!(needed, KeyMerge::NeedsValue { .. }), "{needed:?}");
     assert_eq!(store.next_expiry(), end);
 }
@@ -330,11 +330,11 @@ fn no_peer_expires_a_tombstone_at_once() {
         stamp: 1,
         deleted: true,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(&[]),
     };
-    assert!(matches!(store.merge(NOW, Holder::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    assert!(matches!(store.merge(NOW, WriterId::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
     assert_eq!(store.next_expiry(), Some(NOW + Duration::from_secs(60)), "others hear of it first");
 }
 
@@ -354,7 +354,7 @@ fn writes_go_on_when_the_wall_clock_goes_back() {
     store.set(NOW, Scope::Shared, b"a", b"1", None).unwrap();
     store.clock.set(WallTime::at(NOW, 1_000_000));
     assert!(store.set(NOW, Scope::Shared, b"a", b"2", None).unwrap().is_some());
-    assert_eq!(store.get(store.holder(Scope::Shared), b"a").unwrap().value(), b"2");
+    assert_eq!(store.get(store.writer_id(Scope::Shared), b"a").unwrap().value(), b"2");
 }
 
 #[test]
@@ -362,7 +362,7 @@ fn record_needs_little_memory_beside_its_content() {
     // The index has a load of at least 7/16, with one byte per place.
     let (index, order, advert, listed) = (4 + 3, 4, 7, 4);
     let version = size_of::<u64>();
-    let bytes = size_of::<Option<Held>>() - version + index + order + advert + listed;
+    let bytes = size_of::<Option<StoredKey>>() - version + index + order + advert + listed;
     assert!(bytes <= 64, "{bytes}");
 }
 
@@ -388,8 +388,8 @@ fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
 fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
     let merge = |&slot: &u32| {
         let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();
-        let holder = Holder::Last(record.writer.short());
-        matches!(to.merge(NOW, holder, &record), KeyMerge::Changed(_))
+        let writer_id = WriterId::Last(record.writer.short());
+        matches!(to.merge(NOW, writer_id, &record), KeyMerge::Changed(_))
     };
     slots.iter().map(merge).collect()
 }
@@ -415,11 +415,11 @@ fn write_beyond_the_last_stamp_hides_no_later_one() {
         stamp: (1 << 63) - (1 << 30),
         deleted: false,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(b"forged"),
     };
-    assert!(matches!(here.merge(NOW, Holder::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    assert!(matches!(here.merge(NOW, WriterId::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
     let slots = [b"a", b"b", b"c"].map(|key| written(&mut here, key, b"1"));
     assert_eq!(replicate(&here, &mut there, &slots), [true; 3]);
 }
@@ -433,10 +433,10 @@ fn writer_of_minor_version_0_loses_no_key() {
     for (key, stamp) in writes.into_iter().rev() {
         let writer = KeyWriter::Last { short: ShortId(1), counts: false };
         let value = Value::Whole(b"1");
-        let (round, more) = (NOT_A_RUMOR, More(0));
+        let (round, more) = (NOT_A_RUMOR, ExtraTtl(0));
         let record =
             KeyRecord { round, age: 0, writer, stamp, deleted: false, ttl: None, more, key, value };
-        let merged = store.merge(NOW, Holder::Last(ShortId(1)), &record);
+        let merged = store.merge(NOW, WriterId::Last(ShortId(1)), &record);
         assert!(matches!(merged, KeyMerge::Changed(_)), "{merged:?}");
     }
 }

@@ -8,10 +8,10 @@ use super::merge::{KeyChange, KeyMerge, Refusal};
 use super::reserved::is_reserved;
 use super::sequence::KeyWriter;
 use super::usage::Usage;
-use super::{Holder, OwnWriter, Scope, Store};
+use super::{OwnWriter, Scope, Store, WriterId};
 use crate::Instant;
 use crate::id::ShortId;
-use crate::keys::message::{KeyRecord, More, Value};
+use crate::keys::message::{ExtraTtl, KeyRecord, Value};
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Sequence;
 
@@ -20,10 +20,10 @@ const MAX_FORGED: u64 = 1 << 63;
 
 impl Store {
     /// Returns the holder that stands for this node in a scope.
-    pub(crate) fn holder(&self, scope: Scope) -> Holder {
+    pub(crate) fn writer_id(&self, scope: Scope) -> WriterId {
         match scope {
-            Scope::Own => Holder::Owner(self.own.id),
-            Scope::Shared => Holder::Last(self.own.name),
+            Scope::Own => WriterId::Owner(self.own.id),
+            Scope::Shared => WriterId::Last(self.own.name),
         }
     }
 
@@ -59,7 +59,7 @@ impl Store {
         value: &[u8],
         ttl: Option<u64>,
     ) -> Result<Option<KeyChange>, Refusal> {
-        let slot = self.find(self.holder(scope), key);
+        let slot = self.find(self.writer_id(scope), key);
         let is_same = slot.is_some_and(|slot| {
             let held = self.records.slot(slot);
             held.is_set() && held.value() == value && self.expiring.get(&slot).is_none()
@@ -91,7 +91,7 @@ impl Store {
             return Err(Refusal::Full);
         }
         let (usage, before) = match scope {
-            Scope::Own => (self.writers.usage(self.holder(scope)), before),
+            Scope::Own => (self.writers.usage(self.writer_id(scope)), before),
             // A key counts for the member that created it, even if another writes it again.
             Scope::Shared if before == Usage::default() || self.is_created(slot) => {
                 (self.created, before)
@@ -113,7 +113,7 @@ impl Store {
         scope: Scope,
         key: &[u8],
     ) -> Result<Option<KeyChange>, Refusal> {
-        match self.value_of(self.holder(scope), key) {
+        match self.value_of(self.writer_id(scope), key) {
             Some(_) => self.write(now, scope, key, None, None),
             None => Ok(None),
         }
@@ -152,8 +152,8 @@ impl Store {
         value: Option<&[u8]>,
         ttl: Option<u64>,
     ) -> Result<Option<KeyChange>, Refusal> {
-        let holder = self.holder(scope);
-        let held = self.find(holder, key).map_or(0, |slot| self.records.slot(slot).stamp);
+        let writer_id = self.writer_id(scope);
+        let held = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
         let stamp = match scope {
             Scope::Own => self.next_own_version(held),
             Scope::Shared => self.clock.tick(now, held),
@@ -162,7 +162,7 @@ impl Store {
         if scope == Scope::Shared && self.clock.needs_new_name(stamp) {
             self.rotate_writer_name(stamp);
         }
-        match self.put(now, holder, &record) {
+        match self.put(now, writer_id, &record) {
             KeyMerge::Changed(change) => Ok(Some(change)),
             KeyMerge::Refused(refusal) => Err(refusal),
             KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => Ok(None),
@@ -184,7 +184,7 @@ impl Store {
         ttl: Option<u64>,
     ) -> KeyRecord<'a> {
         let short = ttl.map(|ttl| u32::try_from(ttl).unwrap_or(u32::MAX));
-        let more = More(ttl.zip(short).map_or(0, |(ttl, short)| ttl - u64::from(short)));
+        let more = ExtraTtl(ttl.zip(short).map_or(0, |(ttl, short)| ttl - u64::from(short)));
         KeyRecord {
             round: NOT_A_RUMOR,
             age: 0,
@@ -209,8 +209,8 @@ impl Store {
     ///
     /// It refuses a record that it cannot supersede. Only a new generation of this node voids that.
     pub(crate) fn refute(&mut self, now: Instant, record: &KeyRecord<'_>) -> KeyMerge {
-        let holder = self.holder(Scope::Own);
-        let slot = self.find(holder, record.key);
+        let writer_id = self.writer_id(Scope::Own);
+        let slot = self.find(writer_id, record.key);
         if slot.is_some_and(|slot| self.order(slot, record) != Ordering::Less) {
             return KeyMerge::Known;
         }
@@ -223,7 +223,7 @@ impl Store {
         if record.deleted {
             // Others remember a tombstone for longer, or it is forged and does no harm. Superseding it would keep it
             // indefinitely.
-            let adopted = self.put(now, holder, record);
+            let adopted = self.put(now, writer_id, record);
             let is_changed = matches!(adopted, KeyMerge::Changed(_));
             return if is_changed { adopted } else { KeyMerge::Known };
         }
@@ -232,7 +232,7 @@ impl Store {
         }
         let stamp = self.next_own_version(record.stamp);
         let tombstone = self.own_record(Scope::Own, stamp, record.key, None, None);
-        self.put(now, holder, &tombstone)
+        self.put(now, writer_id, &tombstone)
     }
 
     /// Writes the value of an own key again, with a greater version.
@@ -254,8 +254,8 @@ impl Store {
             return false;
         }
         self.own.generation_tag = generation_tag;
-        let holder = self.holder(Scope::Own);
-        let Some(writer) = self.writers.find(holder) else { return false };
+        let writer_id = self.writer_id(Scope::Own);
+        let Some(writer) = self.writers.find(writer_id) else { return false };
         self.writers.set_generation(writer, generation_tag);
         let tombstones: Vec<u32> = self.writers.removed(writer).collect();
         for slot in tombstones {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use hashbrown::HashMap;
 
-use super::Held;
+use super::StoredKey;
 use super::sequence::KeyWriter;
 use super::usage::Usage;
 use crate::NodeId;
@@ -15,7 +15,7 @@ use crate::util::hash::HashKey;
 
 /// The owner of owned keys, or the last writer of shared ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Holder {
+pub(crate) enum WriterId {
     Owner(NodeId),
     Last(ShortId),
 }
@@ -23,7 +23,7 @@ pub(crate) enum Holder {
 /// A writer and its keys.
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
-    pub(super) holder: Holder,
+    pub(super) writer_id: WriterId,
     /// The short id of an owner, or the name of a writer of shared keys.
     pub(super) short: ShortId,
     /// The tag of an owner's generation.
@@ -44,7 +44,7 @@ pub(crate) struct Writer {
 pub(crate) struct Writers {
     all: Vec<Option<Writer>>,
     free: Vec<u32>,
-    index: HashMap<Holder, u32, HashKey>,
+    index: HashMap<WriterId, u32, HashKey>,
 }
 
 impl Writers {
@@ -52,8 +52,8 @@ impl Writers {
         Self { all: Vec::new(), free: Vec::new(), index: HashMap::with_hasher(secret) }
     }
 
-    pub(super) fn find(&self, holder: Holder) -> Option<u32> {
-        self.index.get(&holder).copied()
+    pub(super) fn find(&self, writer_id: WriterId) -> Option<u32> {
+        self.index.get(&writer_id).copied()
     }
 
     pub(super) fn get(&self, writer: u32) -> &Writer {
@@ -86,13 +86,13 @@ impl Writers {
     }
 
     /// Returns the keys of an owner and their bytes, or nothing for the writer of shared keys.
-    pub(super) fn usage(&self, holder: Holder) -> Usage {
-        self.find(holder).map_or(Usage::default(), |writer| self.get(writer).usage)
+    pub(super) fn usage(&self, writer_id: WriterId) -> Usage {
+        self.find(writer_id).map_or(Usage::default(), |writer| self.get(writer).usage)
     }
 
     /// Returns the writer, known or new. A new one must get a record.
-    pub(super) fn get_or_insert(&mut self, holder: Holder, writer: KeyWriter) -> u32 {
-        if let Some(known) = self.find(holder) {
+    pub(super) fn get_or_insert(&mut self, writer_id: WriterId, writer: KeyWriter) -> u32 {
+        if let Some(known) = self.find(writer_id) {
             // A member of minor version 0 passes records on without this fact.
             self.get_mut(known).counts |= writer.counts();
             return known;
@@ -102,18 +102,18 @@ impl Writers {
         let (short, generation_tag, counts) =
             (writer.short(), writer.generation(), writer.counts());
         let writer =
-            Writer { holder, short, generation_tag, counts, records: 0, keys, removed, usage };
+            Writer { writer_id, short, generation_tag, counts, records: 0, keys, removed, usage };
         let index = self.free.pop().unwrap_or_else(|| {
             self.all.push(None);
             (self.all.len() - 1) as u32
         });
         self.all[index as usize] = Some(writer);
-        self.index.insert(holder, index);
+        self.index.insert(writer_id, index);
         index
     }
 
     /// Adds a record to those of its writer.
-    pub(super) fn add(&mut self, slot: u32, held: &Held) {
+    pub(super) fn add(&mut self, slot: u32, held: &StoredKey) {
         let writer = self.get_mut(held.writer());
         writer.records += 1;
         if !held.is_shared() {
@@ -127,7 +127,7 @@ impl Writers {
     }
 
     /// Removes a record. A writer without records is dropped.
-    pub(super) fn remove(&mut self, slot: u32, held: &Held) {
+    pub(super) fn remove(&mut self, slot: u32, held: &StoredKey) {
         let index = held.writer();
         let writer = self.get_mut(index);
         writer.records -= 1;
@@ -140,8 +140,8 @@ impl Writers {
             }
         }
         if writer.records == 0 {
-            let holder = writer.holder;
-            self.index.remove(&holder);
+            let writer_id = writer.writer_id;
+            self.index.remove(&writer_id);
             self.all[index as usize] = None;
             self.free.push(index);
         }

@@ -1,10 +1,10 @@
 //! The part of a node in a survey, and the check of zones against measured RTTs.
 
 use crate::keys::ReplicatedKeys;
-use crate::keys::store::Holder;
+use crate::keys::store::WriterId;
 use crate::keys::store::reserved::ZONE_RTTS;
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips::{between, surveyor};
+use crate::member::zone::rtts::{between, surveyor};
 use crate::membership::Membership;
 use crate::{Address, DetectorEvent, Event, NodeId, Scope};
 
@@ -20,7 +20,8 @@ impl ReplicatedKeys {
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
         let (now, cx) = (base.state.now, &mut base.cx());
         let written = if is_on && surveyor == Some(own) {
-            let published = self.store.value_of(Holder::Owner(own), ZONE_RTTS).unwrap_or_default();
+            let published =
+                self.store.value_of(WriterId::Owner(own), ZONE_RTTS).unwrap_or_default();
             let Some(value) = self.survey.advance(cx, published) else { return };
             if self.max_value(base, ZONE_RTTS.len()).is_none_or(|limit| value.len() > limit) {
                 return;

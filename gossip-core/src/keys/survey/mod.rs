@@ -14,7 +14,7 @@ use core::time::Duration;
 use agreement::Agreement;
 
 use crate::member::zone::label::{Region, Zone};
-use crate::member::zone::round_trips::{OWN_ZONE, read};
+use crate::member::zone::rtts::{OWN_ZONE, read};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::util::rng::Rng;

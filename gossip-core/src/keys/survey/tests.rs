@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::agreement::Agreement;
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips::read;
+use crate::member::zone::rtts::read;
 use crate::member::{Claim, Level};
 use crate::membership::testing::{World, id, tagged};
 use crate::util::hash::HashKey;
@@ -89,7 +89,7 @@ proptest! {
         for (number, (index, change)) in (1..).zip(changes) {
             match ["", "a/1", "a/2", "b"].get(change) {
                 Some(path) => learn(&mut world, index, &tagged(index, number, [("zone", *path)])),
-                None if change == 5 => _ = world.table.drop_least(&id(index)),
+                None if change == 5 => _ = world.table.evict_for(&id(index)),
                 None if world.table.get(&id(index)).is_some() => world.accuse(index, Level::Dead, 1),
                 None => {}
             }
@@ -98,7 +98,7 @@ proptest! {
                 members.numbers(0).map(|slot| (*zone, table.records.slot(slot).short))
             });
             let live = table.live().chain([table.local()]).filter(|_| table.zones.is_used());
-            let mut live: Vec<_> = live.map(|slot| (table.label(&slot.member), slot.short)).collect();
+            let mut live: Vec<_> = live.map(|slot| (table.zone_from_tag(&slot.member), slot.short)).collect();
             live.sort_unstable();
             prop_assert_eq!(listed.collect::<Vec<_>>(), live);
         }

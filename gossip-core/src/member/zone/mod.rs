@@ -5,4 +5,4 @@
 
 pub(crate) mod index;
 pub(crate) mod label;
-pub(crate) mod round_trips;
+pub(crate) mod rtts;

@@ -172,7 +172,7 @@ impl<A: Address> OwnClaim<A> {
         // The sender returns its whole record for this node's own. It has the address of another generation.
         incarnation != ours
             || accused.is_some_and(|level| {
-                let accusation = Accusation::nobodys(incarnation, level);
+                let accusation = Accusation::anonymous(incarnation, level);
                 self.on_accusation(state, &accusation, condition)
             })
     }

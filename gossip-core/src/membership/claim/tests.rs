@@ -221,7 +221,7 @@ fn implausible_standing_changes_nothing() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
-    let incarnation = Incarnation { epoch: Epoch::on_wire((1 << 48) - 1).unwrap(), ..before };
+    let incarnation = Incarnation { epoch: Epoch::from_wire((1 << 48) - 1).unwrap(), ..before };
     let left = Standing { incarnation, left: true, accused: None };
     assert!(!claim.on_standing(&mut world, left, HEALTHY));
     assert_eq!((own(&world), world.stats.members.implausible), (before, 1));

@@ -83,7 +83,7 @@ fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> boo
         let lasts = min_suspicion_timeout(cx);
         let counts = |short: &&ShortId| {
             let slot = cx.table.by_short(**short).filter(|slot| slot.member.status().is_live());
-            slot.is_some_and(|slot| proofs.has_known(&slot.member.id, cx.now, lasts))
+            slot.is_some_and(|slot| proofs.has_known_for(&slot.member.id, cx.now, lasts))
         };
         let accusers = accusation.accusers.as_slice().iter().filter(counts).count();
         return accusers >= ACCUSERS_NEEDED.min(cx.table.live().len());

@@ -96,7 +96,7 @@ impl FailureDetector {
 
     /// Returns the RTT to a member, if this node watches it and has measured one.
     pub(crate) fn rtt(&self, id: &NodeId) -> Option<Duration> {
-        self.schedule.target(*id).rtt.smooth()
+        self.schedule.target(*id).rtt.smoothed()
     }
 
     /// Returns whether no member answers this node.

@@ -11,7 +11,7 @@ use super::target::ProbeTarget;
 use super::timing::{Timing, expected_ack_time};
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips;
+use crate::member::zone::rtts;
 use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
@@ -76,7 +76,7 @@ impl Probe {
             relays: self.relays,
             nacks: self.nacks,
             by_request: cx.config.requests.enabled,
-            rtt: self.target.rtt.smooth(),
+            rtt: self.target.rtt.smoothed(),
             zone_answered: self.zone_answered,
         }
     }
@@ -359,6 +359,6 @@ impl FailureDetector {
 /// Returns the time in which a member in the zone of a target usually answers.
 fn zone_ack_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
     let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
-    let published = round_trips::between(cx.table, zones);
+    let published = rtts::between(cx.table, zones);
     published.map_or(expected_ack_time(cx, target.rtt), |rtt| rtt * 5 / 4)
 }

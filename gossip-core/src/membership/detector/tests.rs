@@ -523,6 +523,6 @@ fn pings(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
     move |effect| matches!(effect, Effect::Ping { to, .. } if *to == target)
 }
 
-fn accuses(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
+fn has_accuser_signature(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
     move |effect| matches!(effect, Effect::Accuse { id, .. } if *id == target)
 }

@@ -69,8 +69,8 @@ pub(super) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
 /// Returns the time in which an ack usually comes: a quarter more than the RTT, which is that of all members together
 /// if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
 pub(super) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    let smooth = rtt.smooth().or(cx.paths.rtt().smooth()).filter(|_| cx.rules.adapts_to_rtt);
-    (smooth.unwrap_or_default() * 5 / 4).min(cx.config.detector.probe_timeout * 2)
+    let smoothed = rtt.smoothed().or(cx.paths.rtt().smoothed()).filter(|_| cx.rules.adapts_to_rtt);
+    (smoothed.unwrap_or_default() * 5 / 4).min(cx.config.detector.probe_timeout * 2)
 }
 
 /// Returns the probe timeout, or the [`expected_ack_time`] where that is longer.

@@ -1,6 +1,6 @@
 //! The search for differing records: down the table, prefix by prefix, to the records themselves.
 
-use super::encode::LISTED;
+use super::encode::LIST_THRESHOLD;
 use super::message::{Digests, Roots, Sync};
 use crate::id::ShortIds;
 use crate::replica::{Prefix, Prefixes, View};
@@ -60,7 +60,7 @@ impl Difference {
                 (Some(_), None) => unreachable!("the guard above takes it"),
             }
         }
-        if is_equal && sync.iter().nth(LISTED).is_none() {
+        if is_equal && sync.iter().nth(LIST_THRESHOLD).is_none() {
             self.unexplained.extend(sync.iter().map(|(short, _)| short));
         }
         self.records.len() - before

@@ -12,10 +12,10 @@ use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 /// Number of records below a prefix up to which repair lists them instead of their digests.
 /// Sixteen versions of eight bytes take the place of two lists of digests and save half a round
 /// trip.
-pub(crate) const LISTED: usize = 16;
+pub(crate) const LIST_THRESHOLD: usize = 16;
 
 /// Length of a request whose answer may have sixteen full lists.
-const PADDED_LEN: usize = 16 * (HEADER + 12 + 8 * LISTED) / AMPLIFICATION + 64;
+const PADDED_LEN: usize = 16 * (HEADER + 12 + 8 * LIST_THRESHOLD) / AMPLIFICATION + 64;
 
 /// Number of items in a page. The reply to a page can be several times as long.
 const PAGE_ITEMS: usize = 4_096;
@@ -82,7 +82,7 @@ fn write_descent(
     scratch: &mut Vec<u8>,
 ) -> bool {
     while let Some(&prefix) = prefixes.last() {
-        let written = if view.count(prefix) <= LISTED {
+        let written = if view.count(prefix) <= LIST_THRESHOLD {
             write_list(set, view, writer, prefix, scratch)
         } else {
             write_digests(set, view, writer, prefix, 0)

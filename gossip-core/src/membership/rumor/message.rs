@@ -22,7 +22,7 @@ impl<'a> Message<'a> {
 }
 
 /// Appends as many adverts, given as bytes, as fit.
-pub(crate) fn write_names(writer: &mut Writer<'_>, set: Set, adverts: &[u8]) {
+pub(crate) fn write_advert_list(writer: &mut Writer<'_>, set: Set, adverts: &[u8]) {
     let room = writer.room().saturating_sub(HEADER + 2) / Advert::SIZE * Advert::SIZE;
     let fitting = &adverts[..adverts.len().min(room)];
     if !fitting.is_empty() {

@@ -22,7 +22,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use message::write_names;
+use message::write_advert_list;
 use smallvec::SmallVec;
 
 use super::context::Context;
@@ -380,7 +380,7 @@ impl Rumors {
         for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {
             scratch.extend_from_slice(&advert.to_bytes());
         }
-        write_names(writer, self.set, scratch);
+        write_advert_list(writer, self.set, scratch);
     }
 
     /// Handles adverts and returns the records to request from the sender now. If this node has

@@ -12,17 +12,17 @@ use crate::congestion::Load;
 use crate::id::ShortId;
 use crate::journal::author::Author;
 use crate::journal::heads::hash;
-use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
 use crate::journal::message::{
     Ask, Asks, CopyAck, Fragment, Have, Message as BroadcastMessage, MessageCopy, OriginName, Part,
     Range, Span, StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::keys::message::{
-    HistoryPage, KeyRecord, Message as StoreMessage, More, Piece, Value, WallClock,
+    ExtraTtl, HistoryPage, KeyRecord, Message as StoreMessage, Piece, Value, WallClock,
 };
 use crate::keys::store::history::{Extent, History};
 use crate::keys::store::sequence::KeyWriter;
-use crate::keys::store::{Holder, KeyMerge, OwnWriter, Store};
+use crate::keys::store::{KeyMerge, OwnWriter, Store, WriterId};
 use crate::member::message::{Message as MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
 use crate::membership::claim::message::{Message as ClaimMessage, Standing};
@@ -32,12 +32,12 @@ use crate::membership::detector::message::{
 use crate::membership::direct::message::{Message as DirectMessage, Payload};
 use crate::membership::join::message::{Join, Message as JoinMessage, Welcome};
 use crate::membership::repair::message::{Digests, Message as RepairMessage, Roots, Sync, SyncEnd};
-use crate::membership::rumor::message::{Message as RumorMessage, write_names};
+use crate::membership::rumor::message::{Message as RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::{KeyShare, Message as SealMessage};
 use crate::topics::query::message::{Answer, Message as QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
-use crate::wire::keys::{ClockReading, PieceWant, Place};
+use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
 use crate::wire::kind::{
     ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, INDIRECT_ACK, JOIN, KEY,
     KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING, PING_REQUEST, QUESTION, RECEIVED,
@@ -45,7 +45,7 @@ use crate::wire::kind::{
     WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
-use crate::wire::{Bytes, CHECK, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
+use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
 use crate::{Config, Epoch, Incarnation, Instant, MAX_META, NodeId, Order, SealKey, Suite, Topic};
 
 /// A kind that no module owns.
@@ -145,7 +145,7 @@ fn check_put<T: serde::Serialize>(
 #[test]
 fn vector_padding() {
     let vector = include_str!("../../../tests/vectors/padding.hex");
-    check_vector(vector, |writer| writer.pad(16 + CHECK), &[Message::Padding]);
+    check_vector(vector, |writer| writer.pad(16 + CHECKSUM), &[Message::Padding]);
 }
 
 fn ping() -> Ping {
@@ -157,7 +157,7 @@ fn ping() -> Ping {
 fn vector_ping() {
     let vector = include_str!("../../../tests/vectors/ping.hex");
     check_put(vector, PING, &ping(), Message::Detector(DetectorMessage::Ping(ping())));
-    assert_eq!(parse(vector).len(), 24 + CHECK);
+    assert_eq!(parse(vector).len(), 24 + CHECKSUM);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn vector_ack() {
     let vector = include_str!("../../../tests/vectors/ack.hex");
     let ack = Ack { nonce: NONCE, digest: DIGEST, acquainted: true, appointment: 8_000, keys: 0 };
     check_put(vector, ACK, &ack, Message::Detector(DetectorMessage::Ack(ack)));
-    assert_eq!(parse(vector).len(), 22 + CHECK);
+    assert_eq!(parse(vector).len(), 22 + CHECKSUM);
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn vector_adverts() {
     let first = Advert { short: key().short(&ALICE), version: 0xb2b1 };
     let second = Advert { short: key().short(&BOB), version: 0xb4b3 };
     let names = [first.to_bytes(), second.to_bytes()].concat();
-    let write = |writer: &mut Writer<'_>| write_names(writer, Set::Members, &names);
+    let write = |writer: &mut Writer<'_>| write_advert_list(writer, Set::Members, &names);
     check_vector(
         vector,
         write,
@@ -268,8 +268,8 @@ fn vector_join() {
     let write = |writer: &mut Writer<'_>| {
         assert!(put_record(writer, &alice()));
         assert!(writer.put(JOIN, &join));
-        writer.pad(96 + CHECK);
-        assert_eq!(writer.len(), 96 + CHECK);
+        writer.pad(96 + CHECKSUM);
+        assert_eq!(writer.len(), 96 + CHECKSUM);
     };
     let messages = [
         Message::Member(MemberMessage::Record(alice())),
@@ -413,8 +413,8 @@ fn vectors_of_heads() {
     check(include_str!("../../../tests/vectors/heads_buckets.hex"), buckets);
     let Incarnation { epoch, nonce, .. } = incarnation(0);
     let author = Author { id: BOB, epoch: epoch.get(), nonce, credentials: &[][..] };
-    let last = Aged { sequence: 300, surplus: 0, age: 1_500 };
-    let old = Aged { sequence: 259, surplus: 0, age: 31_000 };
+    let last = AgedSequence { sequence: 300, surplus: 0, age: 1_500 };
+    let old = AgedSequence { sequence: 259, surplus: 0, age: 31_000 };
     let head = JournalMessage::Head(Head { author, last, old, is_dropped: true, proof: &[] });
     check(include_str!("../../../tests/vectors/heads.hex"), head);
     let next = JournalMessage::Next { origin, sequence: 300 };
@@ -425,8 +425,8 @@ fn vectors_of_heads() {
 fn vector_stability_check() {
     let vector = include_str!("../../../tests/vectors/stability_check.hex");
     let range = Range { first: ShortId(0x4443_4241), last: ShortId(0x4847_4645) };
-    let excused = Items(b"IJKL");
-    let question = StabilityCheck { origin: copy().origin, high: 300, range, wait: 4_000, excused };
+    let exempt = Items(b"IJKL");
+    let question = StabilityCheck { origin: copy().origin, high: 300, range, wait: 4_000, exempt };
     let message = BroadcastMessage::StabilityCheck(question);
     check_put(vector, STABILITY_CHECK, &question, Message::Broadcast(message));
 }
@@ -481,7 +481,7 @@ fn vector_several_messages() {
     let write = |writer: &mut Writer<'_>| {
         assert!(writer.put(PING, &ping()));
         assert!(put_record(writer, &alice()));
-        write_names(writer, Set::Members, &name);
+        write_advert_list(writer, Set::Members, &name);
     };
     let messages = [
         Message::Detector(DetectorMessage::Ping(ping())),
@@ -630,7 +630,7 @@ fn every_message<'a>(
         stamp: u64::from(nonce),
         deleted: flag,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"key",
         value: if flag { Value::Whole(&[]) } else { Value::Absent(digest) },
     };
@@ -723,7 +723,8 @@ fn every_message<'a>(
             keys: u64::from(nonce),
             digest: u64::from(digest),
             is_answer: flag,
-            place: flag.then_some(Place { of: shared.writer.sequence(), version: sequence }),
+            place: flag
+                .then_some(HistoryPosition { of: shared.writer.sequence(), version: sequence }),
             extracts: bytes,
         })),
         Message::Store(StoreMessage::Clock(WallClock {
@@ -744,8 +745,8 @@ fn every_message<'a>(
         })),
         Message::Broadcast(BroadcastMessage::Heads(JournalMessage::Head(Head {
             author: Author { id, epoch: sequence, nonce, credentials: &[] },
-            last: Aged { sequence, surplus: digest.into(), age: target_tag.into() },
-            old: Aged::default(),
+            last: AgedSequence { sequence, surplus: digest.into(), age: target_tag.into() },
+            old: AgedSequence::default(),
             is_dropped: flag,
             proof: &[],
         }))),
@@ -754,7 +755,7 @@ fn every_message<'a>(
             high: sequence,
             range: Range { first: short, last: short },
             wait: digest,
-            excused: Items(bytes),
+            exempt: Items(bytes),
         })),
         Message::Broadcast(BroadcastMessage::StabilityAnswer(StabilityAnswer {
             origin: whole.origin,

@@ -30,7 +30,7 @@ const ON_CLAIMS: [Attack; 12] = [
     ("a claim at the end of the epochs", |cluster| {
         for phase in [Phase::Up, Phase::Left] {
             let mut last = Claim { phase, ..cluster.claim(VICTIM) };
-            last.incarnation.epoch = Epoch::on_wire((1 << 48) - 1).unwrap();
+            last.incarnation.epoch = Epoch::from_wire((1 << 48) - 1).unwrap();
             cluster.claim_for(VICTIM, &last, 0);
         }
     }),
@@ -149,7 +149,7 @@ fn introduce(cluster: &mut Cluster, number: u32, meta: usize) {
         let mut proofs =
             Proofs::new(identity, HashKey::of_signed_cluster("test"), HashKey::new(1, 2));
         proofs.sign_claim(cluster.now, &claim.signed(), &claim.meta);
-        proofs.behind(&id, &[])
+        proofs.proof_bytes(&id, &[])
     });
     for to in [VICTIM, WITNESS] {
         cluster.lie(to, RECORD, &(0u8, 0u32, id, &claim, None::<Accusation>, Rest(&proof)));

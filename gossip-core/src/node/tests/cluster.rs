@@ -171,7 +171,7 @@ impl Cluster {
             return vec![Vec::new()];
         };
         let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
-        let [truth, own] = [of, LIAR].map(|of| proofs.behind(&self.id(of), &[]));
+        let [truth, own] = [of, LIAR].map(|of| proofs.proof_bytes(&self.id(of), &[]));
         let signed = |key: &[u8]| [&signature, &key[64..]].concat();
         vec![Vec::new(), truth.clone(), signed(&own), signed(&truth)]
     }
@@ -198,11 +198,12 @@ impl Cluster {
     /// Accuses a member, with these accusers and signatures.
     pub(crate) fn accuse(&mut self, accused: usize, level: Level, accusers: &[Accuser]) {
         let claim = self.claim(accused);
-        let mut accusation = Accusation::nobodys(claim.incarnation, level);
+        let mut accusation = Accusation::anonymous(claim.incarnation, level);
         let mut accusers = accusers.to_vec();
         accusers.sort_unstable();
         let proofs = self.nodes[LIAR].base.state.table.proofs.as_deref();
-        let mut proof = proofs.map_or(Vec::new(), |proofs| proofs.behind(&self.id(accused), &[]));
+        let mut proof =
+            proofs.map_or(Vec::new(), |proofs| proofs.proof_bytes(&self.id(accused), &[]));
         for (short, signature) in accusers {
             accusation.merge(&Accusation::new(claim.incarnation, level, short));
             proof.extend(signature);

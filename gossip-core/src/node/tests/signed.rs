@@ -28,7 +28,7 @@ fn claims_for_another_member_are_refused() {
     let mut cluster = Cluster::new();
     let truth = cluster.claim(VICTIM);
     let mut last = truth.clone();
-    last.incarnation.epoch = Epoch::on_wire((1 << 48) - 1).unwrap();
+    last.incarnation.epoch = Epoch::from_wire((1 << 48) - 1).unwrap();
     let mut rival = Claim { address: ELSEWHERE, ..truth.clone() };
     rival.incarnation.nonce = u32::MAX;
     let mut moved = Claim { address: ELSEWHERE, ..truth.clone() };
@@ -149,7 +149,7 @@ fn unsigned_standings_are_refuted_rarely() {
     let before = cluster.claim(VICTIM).incarnation;
     let mut greater = before;
     greater.number += 5;
-    let last = Incarnation { epoch: Epoch::on_wire((1 << 43) + 2).unwrap(), ..before };
+    let last = Incarnation { epoch: Epoch::from_wire((1 << 43) + 2).unwrap(), ..before };
     for (incarnation, left) in [(greater, false), (before, true), (last, true)] {
         cluster.lie(VICTIM, STANDING, &Standing { incarnation, left, accused: None });
     }
@@ -206,7 +206,7 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
     let claim = Claim { phase, ..claim.clone() };
     let proofs = stranger.base.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
-    let proof = [&signature, &proofs.behind(&id, &[])[64..]].concat();
+    let proof = [&signature, &proofs.proof_bytes(&id, &[])[64..]].concat();
     assert!(writer.put(RECORD, &(0u8, age, id, claim, None::<Accusation>, Rest(&proof))));
     id
 }

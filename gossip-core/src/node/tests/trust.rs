@@ -13,7 +13,7 @@ use crate::{Config, Epoch, wire};
 /// Forges the claim of a member to have left, at the end of the numbers of an epoch.
 fn last_words(node: &Node<u32>, member: u32, epoch: u64) -> Vec<u8> {
     let mut last = claim(member, u32::MAX);
-    last.incarnation.epoch = Epoch::on_wire(epoch).unwrap();
+    last.incarnation.epoch = Epoch::from_wire(epoch).unwrap();
     last.incarnation.nonce = u32::MAX;
     last.phase = Phase::Left;
     let record = (255u8, 0u32, id(member), last, None::<Accusation>);
@@ -158,7 +158,7 @@ fn death_without_known_accusers_is_a_suspicion() {
     ];
     for (index, (accusers, status)) in (1..).zip(cases) {
         let accused = claim(index, 0).incarnation;
-        let mut accusation = Accusation::nobodys(accused, Level::Dead);
+        let mut accusation = Accusation::anonymous(accused, Level::Dead);
         accusers
             .iter()
             .for_each(|&by| _ = accusation.merge(&Accusation::new(accused, Level::Dead, by)));

@@ -108,7 +108,7 @@ impl<A: Address> Swarm<A> {
     /// Handles a peer's announcement of a message.
     pub(crate) fn on_have(&mut self, from: Name, level: u8, have: Have) {
         if have.origin != self.name {
-            let request = self.journal.on_name(&mut self.state, have, from, Duration::ZERO);
+            let request = self.journal.on_have(&mut self.state, have, from, Duration::ZERO);
             self.send_repair(from, request);
             self.mark_missing_below(have.origin, level);
         }

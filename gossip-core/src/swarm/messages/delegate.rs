@@ -5,7 +5,7 @@
 use alloc::collections::VecDeque;
 
 use crate::congestion::{Estimate, Loss, Packet, PacketId};
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 use crate::journal::message::Part;
 use crate::swarm::event::{ContactEvent, Event};
 use crate::swarm::output::Draft;
@@ -51,7 +51,7 @@ pub(crate) struct Route {
 pub(crate) type PinnedPeers = VecDeque<(Delegation, Name)>;
 
 /// Returns a copy for one peer alone, without a duty.
-pub(super) fn direct_packet(now: Instant, origin: Name, kept: &Kept) -> Packet<Route> {
+pub(super) fn direct_packet(now: Instant, origin: Name, kept: &KeptMessage) -> Packet<Route> {
     let delegation = Delegation { origin, sequence: kept.sequence, subtree: Subtree::ALL };
     let mut packet = kept.packet(origin, now, Route { delegation, has_used_help: true });
     packet.id.level = LEVELS;
@@ -68,7 +68,7 @@ pub(super) fn estimate<A: Clone>(peer: &Contact<A>) -> Estimate {
 
 impl<A: Address> Swarm<A> {
     /// Returns a kept message, unless it is held back for validation.
-    pub(crate) fn kept(&self, origin: Name, sequence: u64) -> Option<&Kept> {
+    pub(crate) fn kept(&self, origin: Name, sequence: u64) -> Option<&KeptMessage> {
         self.journal.window.get(&origin)?.get(sequence).filter(|kept| !kept.is_held())
     }
 
@@ -272,7 +272,7 @@ impl<A: Address> Swarm<A> {
         let fits = writer
             .put(COPY, &(token, level.unwrap_or(0), author::to_wire(known.author.to_ref()), copy));
         if fits {
-            self.journal.write_comeback(self.state.now, known, sequence, writer);
+            self.journal.write_head_after_idle(self.state.now, known, sequence, writer);
         }
         fits
     }

@@ -7,7 +7,7 @@ use hashbrown::HashMap;
 use super::publish::DATAGRAM_COST;
 use crate::Address;
 use crate::congestion::Pacer;
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 use crate::journal::message::MessageCopy;
 use crate::swarm::Swarm;
 use crate::swarm::subtree::Name;
@@ -49,13 +49,17 @@ impl<A: Address> Swarm<A> {
     ///
     /// All fragments but the last have one size, so any of them shows that. The sum catches close cases and false
     /// sizes.
-    pub(super) fn is_too_large(&self, origin: Name, kept: &Kept) -> bool {
+    pub(super) fn is_too_large(&self, origin: Name, kept: &KeptMessage) -> bool {
         let len = kept.payload.len();
         let least = match kept.fragment {
             Some(it) if it.index + 1 < it.count => len.saturating_mul(it.count as usize - 1) + 1,
             _ => len,
         };
-        let others = self.journal.window.get(&origin).and_then(|it| it.all_but_one(kept.base()));
+        let others = self
+            .journal
+            .window
+            .get(&origin)
+            .and_then(|it| it.len_if_one_fragment_missing(kept.base()));
         least.max(len + others.unwrap_or(0)) > self.state.config.broadcast.max_payload
     }
 }

@@ -31,12 +31,12 @@ impl<A: Address> Swarm<A> {
         {
             return false;
         }
-        let is_fragmented =
-            self.journal.window.get(&origin).is_some_and(|origin| origin.is_fragmented(base));
+        let has_several_senders =
+            self.journal.window.get(&origin).is_some_and(|origin| origin.has_several_senders(base));
         let parts = self
             .journal
             .window
-            .change(&origin, |origin| origin.judge(base, verdict == Verdict::Accept));
+            .change(&origin, |origin| origin.apply_verdict(base, verdict == Verdict::Accept));
         let Some(parts) = parts.flatten() else { return false };
         match verdict {
             Verdict::Accept => {
@@ -48,7 +48,7 @@ impl<A: Address> Swarm<A> {
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
                 // An honest peer may have completed the false fragments of another one.
-                if let Some(source) = source.filter(|_| !is_fragmented) {
+                if let Some(source) = source.filter(|_| !has_several_senders) {
                     self.add_strike(source);
                 }
             }
@@ -60,7 +60,7 @@ impl<A: Address> Swarm<A> {
 
     fn forward_accepted(&mut self, origin: Name, sequence: u64, from: Name) {
         let kept = self.journal.window.get_mut(&origin).and_then(|origin| origin.get_mut(sequence));
-        if let Some(duty) = kept.map(|kept| kept.duty.lift()) {
+        if let Some(duty) = kept.map(|kept| kept.duty.end_hold()) {
             self.perform_duty(origin, sequence, duty);
             self.push_to_leaves(origin, sequence, from);
         }

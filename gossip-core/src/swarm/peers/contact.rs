@@ -80,7 +80,7 @@ impl<A: Clone> Contact<A> {
 
     /// Returns the smoothed RTT, to a tenth of a millisecond.
     pub fn round_trip(&self) -> Duration {
-        self.rtt.get().smooth().unwrap_or_default()
+        self.rtt.get().smoothed().unwrap_or_default()
     }
 
     /// Returns whether it is a [leaf](crate::Swarm::is_leaf), with this member as one of its hubs.

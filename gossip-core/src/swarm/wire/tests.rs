@@ -5,12 +5,12 @@ use core::net::SocketAddr;
 
 use super::*;
 use crate::journal::author::Author;
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 use crate::journal::message::{Ask, Part, Surplus};
 use crate::swarm::author::name;
 use crate::util::hash::HashKey;
 use crate::wire::vector::{check_written, hex, parse};
-use crate::wire::{CHECK, ENVELOPE, Items, frames};
+use crate::wire::{CHECKSUM, ENVELOPE, Items, frames};
 use crate::{Instant, NodeId, Order};
 
 const SWARM: &str = "vectors";
@@ -118,7 +118,8 @@ fn copy(author: &Author) -> MessageCopy<'static> {
 fn check_copy(vector: &str, message: CopyMessage<'_>) {
     let CopyMessage { token, level, author, copy, signature } = message;
     let signature = signature.copied().map(Into::into);
-    let kept = Kept { hops: copy.hops - 1, signature, ..Kept::of(&copy, Instant::ORIGIN) };
+    let kept =
+        KeptMessage { hops: copy.hops - 1, signature, ..KeptMessage::of(&copy, Instant::ORIGIN) };
     let body = (
         token,
         level,
@@ -142,7 +143,7 @@ fn vector_copy() {
 #[test]
 fn vectors_of_signed_copy_and_head() {
     use crate::journal::message::Fragment;
-    use crate::journal::message::heads::{Aged, Head};
+    use crate::journal::message::heads::{AgedSequence, Head};
     use crate::signed::Identity;
     use crate::swarm::{Config, Local, Swarm};
 
@@ -166,10 +167,12 @@ fn vectors_of_signed_copy_and_head() {
         CopyMessage { token: TOKEN, level: 0, author, copy, signature },
     );
 
-    let kept =
-        Kept { signature: signature.copied().map(Into::into), ..Kept::of(&copy, Instant::ORIGIN) };
-    let last = Aged { sequence: 300, surplus: 10, age: 1_500 };
-    let old = Aged { sequence: 259, surplus: 2, age: 31_000 };
+    let kept = KeptMessage {
+        signature: signature.copied().map(Into::into),
+        ..KeptMessage::of(&copy, Instant::ORIGIN)
+    };
+    let last = AgedSequence { sequence: 300, surplus: 10, age: 1_500 };
+    let old = AgedSequence { sequence: 259, surplus: 2, age: 31_000 };
     let head =
         Head { author: author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = JournalMessage::Head(head);
@@ -229,7 +232,7 @@ fn vector_help() {
 #[test]
 fn vector_summary() {
     let mut bits = [0; 2];
-    let (byte, bit) = Summary::place(name(bob().to_ref()), 300, SALT, bits.len()).unwrap();
+    let (byte, bit) = Summary::filter_bit(name(bob().to_ref()), 300, SALT, bits.len()).unwrap();
     bits[byte] = bit;
     let summary = Summary { max_age: 30_000, salt: SALT, bits: &bits };
     check(vector!("summary"), SUMMARY, &summary, Message::Summary(summary));
@@ -239,7 +242,7 @@ fn vector_summary() {
 fn vector_hashes() {
     let keys = [false, true].map(|is_signed| HashKey::of_swarm(SWARM, is_signed));
     let names @ [alice, bob] = [name(alice().to_ref()), name(bob().to_ref())];
-    let (byte, bit) = Summary::place(bob, 300, SALT, 500).unwrap();
+    let (byte, bit) = Summary::filter_bit(bob, 300, SALT, 500).unwrap();
     let computed = (
         keys.map(|key| (key.to_bytes(), key.tag())),
         names,
@@ -264,7 +267,8 @@ fn fields_beyond_their_bounds_are_malformed() {
     ];
     for (field, vector, index, max) in bounds {
         let bytes = parse(vector);
-        let (kind, body) = frames(&bytes[ENVELOPE..bytes.len() - CHECK]).next().unwrap().unwrap();
+        let (kind, body) =
+            frames(&bytes[ENVELOPE..bytes.len() - CHECKSUM]).next().unwrap().unwrap();
         for value in [max, max + 1] {
             let body = [&body[..index], &[value], &body[index + 1..]].concat();
             assert_eq!(Message::<SocketAddr>::read(kind, &body).is_ok(), value == max, "{field}");

@@ -9,7 +9,7 @@
 use super::ring::{Ring, STEP};
 use super::{Broadcast, ring, timeout};
 use crate::congestion::{Cost, Estimate, Loss, Packet};
-use crate::journal::kept::Kept;
+use crate::journal::kept::KeptMessage;
 use crate::journal::message::{OriginName, Part, Span};
 use crate::member::Group;
 use crate::membership::context::Context;
@@ -36,7 +36,7 @@ pub(crate) struct Route {
 pub(super) fn packet(
     now: Instant,
     (origin, name): (NodeId, OriginName),
-    kept: &Kept,
+    kept: &KeptMessage,
     part: Part,
 ) -> Packet<Route> {
     let route = Route { origin, name, sequence: kept.sequence, turn: kept.turn() as u8, part };

@@ -87,7 +87,7 @@ impl Broadcast {
         let Some(kept) = origin.get(sequence) else { return true };
         let fits = writer.put(COPY, &kept.signed_copy(name, now, part));
         if fits {
-            self.journal.write_comeback(now, origin, sequence, writer);
+            self.journal.write_head_after_idle(now, origin, sequence, writer);
         }
         fits
     }

@@ -36,7 +36,7 @@ use crate::events::topic::TopicEvent;
 use crate::journal::author::{Author, AuthorRef, Generation};
 use crate::journal::kept::Duty;
 use crate::journal::message::{CopyAck, MessageCopy, OriginName, Part};
-use crate::journal::origin::Whole;
+use crate::journal::origin::CompleteMessage;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
 use crate::member::Table;
@@ -111,7 +111,7 @@ impl Broadcast {
             cx.stats.broadcast.unknown_origin += 1;
             return Outcome::UnknownOrigin;
         };
-        let mut kept = match self.journal.note(cx, copy, repair::sender(cx.table, from, id)) {
+        let mut kept = match self.journal.note_copy(cx, copy, repair::sender(cx.table, from, id)) {
             Arrival::New(kept) => kept,
             Arrival::Refused => return Outcome::Refused,
             Arrival::Repeated => {
@@ -119,7 +119,7 @@ impl Broadcast {
                 return Outcome::Accepted;
             }
         };
-        kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.checked()));
+        kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.last_signature()));
         let packet = delegate::packet(cx.now, (id, name), &kept, copy.part);
         self.journal.keep(cx, name, kept, from);
         let table = cx.table;
@@ -268,7 +268,7 @@ impl<A: Address> Host for Context<'_, A> {
             .is_some_and(|slot| generation(&slot.member) == author.generation())
     }
 
-    fn deliver(&mut self, author: &Author, whole: Whole) {
+    fn deliver(&mut self, author: &Author, whole: CompleteMessage) {
         self.report(Report::Message(author.id, whole));
     }
 

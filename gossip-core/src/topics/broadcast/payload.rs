@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::{Broadcast, timeout};
 use crate::congestion::{Pacer, Sender};
 use crate::journal::message::{MAX_FRAGMENTS, MessageCopy};
-use crate::journal::numbering::Large;
+use crate::journal::numbering::LargePayload;
 use crate::membership::context::Context;
 use crate::signed::Signature;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
@@ -30,7 +30,7 @@ const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 /// The fragments that leave: one payload after the other.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stream {
-    pub(super) large: Option<Large>,
+    pub(super) large: Option<LargePayload>,
     /// Its rate limit in bytes per second, if it has one.
     pub(super) rate_limit: Option<u32>,
     /// When to look at it again.
@@ -86,7 +86,7 @@ impl Broadcast {
             self.publisher.stream.next_timeout = Some(cx.now + TICK);
         }
         let (now, window) = (cx.now, cx.config.broadcast.window);
-        let may_send = |sender: &Sender<_, _>, large: &Large| {
+        let may_send = |sender: &Sender<_, _>, large: &LargePayload| {
             sender.has_room_for_bulk() || large.deadline(window) <= now
         };
         while self.publisher.unconfirmed_bytes < self.publisher.stream.in_flight_limit
@@ -107,7 +107,11 @@ impl Broadcast {
 
     /// Sends the first fragment of a payload at once, so that no other message takes its number. If many follow
     /// after a pause, they leave a moment later.
-    pub(super) fn begin_payload<A: Address>(&mut self, cx: &mut Context<'_, A>, mut large: Large) {
+    pub(super) fn begin_payload<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        mut large: LargePayload,
+    ) {
         let is_known =
             self.publisher.stream.sent_at.is_some_and(|at| at + STREAM_IDLE_TIMEOUT > cx.now);
         let sends_first_early = !is_known && large.payload.len() > EARLY_FRAGMENT_THRESHOLD;
@@ -142,7 +146,7 @@ impl Broadcast {
         share + if has_turn { large.payload.len() * 2 } else { 0 }
     }
 
-    fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut Large) {
+    fn send_fragment<A: Address>(&mut self, cx: &mut Context<'_, A>, large: &mut LargePayload) {
         let size = fragment_size(cx);
         if let Some(rate) = self.publisher.stream.rate_limit {
             // What became due between two ticks is not forfeited.

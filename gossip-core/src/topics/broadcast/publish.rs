@@ -13,9 +13,9 @@ use super::stability::Check;
 use super::{Broadcast, Outcome, delegate, ring};
 use crate::events::topic::TopicEvent;
 use crate::id::ShortIds;
-use crate::journal::kept::{DatedSequence, Kept, published_at};
+use crate::journal::kept::{DatedSequence, KeptMessage, published_at};
 use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
-use crate::journal::numbering::{Large, MessageHeader, Numbering, Piece};
+use crate::journal::numbering::{LargePayload, MessageHeader, Numbering, Piece};
 use crate::journal::seen::Seen;
 use crate::journal::topic::{Order, Topic};
 use crate::member::Group;
@@ -99,7 +99,7 @@ impl Broadcast {
             return Err(CommandError::TooLarge { limit });
         }
         self.begin_generation(cx);
-        let waits = |large: &Large| is_large || large.header.topic == topic;
+        let waits = |large: &LargePayload| is_large || large.header.topic == topic;
         let count = payload.len().div_ceil(fragment_size(cx));
         if !self.has_room(cx, count) || self.publisher.stream.large.as_ref().is_some_and(waits) {
             self.publisher.is_busy = true;
@@ -111,7 +111,8 @@ impl Broadcast {
         if is_large {
             self.publisher.numbering.has_surplus |= !has_legacy_member;
             self.publisher.stream.rate_limit = rate_limit;
-            let large = Large::new(header, payload, fragment_size(cx), &self.publisher.numbering);
+            let large =
+                LargePayload::new(header, payload, fragment_size(cx), &self.publisher.numbering);
             self.begin_payload(cx, large);
             self.send_fragments(cx);
         } else {
@@ -137,11 +138,14 @@ impl Broadcast {
     }
 
     /// Returns the own messages that some members may lack.
-    fn pending(&self) -> impl DoubleEndedIterator<Item = &Kept> + ExactSizeIterator {
+    fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
         self.own_above(self.publisher.confirmed)
     }
 
-    fn own_above(&self, number: u64) -> impl DoubleEndedIterator<Item = &Kept> + ExactSizeIterator {
+    fn own_above(
+        &self,
+        number: u64,
+    ) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
         let own = self.journal.window.own();
         let places = own.map_or(0..0, |own| own.count_below(number + 1)..own.kept.len());
         places.map(move |place| &own.expect("it has places").kept[place])
@@ -157,7 +161,7 @@ impl Broadcast {
             return;
         };
         let copy = self.publisher.numbering.number((Instant::ORIGIN, cx.now), ours, piece);
-        let mut kept = Kept::of(&copy, cx.now);
+        let mut kept = KeptMessage::of(&copy, cx.now);
         kept.signature = cx
             .table
             .proofs
@@ -189,7 +193,7 @@ impl Broadcast {
     /// Waits no longer for members that lack messages up to a number.
     fn advance_confirmed(&mut self, high: u64) {
         let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
-        self.publisher.unconfirmed_bytes -= confirmed.map(Kept::memory_size).sum::<usize>();
+        self.publisher.unconfirmed_bytes -= confirmed.map(KeptMessage::memory_size).sum::<usize>();
         self.publisher.confirmed = high;
     }
 
@@ -199,7 +203,8 @@ impl Broadcast {
         let own = self.journal.window.own;
         let (window, max) = (cx.config.broadcast.window, cx.config.broadcast.window_bytes);
         let high = self.last_unconfirmed().filter(|_| !self.has_open_check()).unwrap_or(0);
-        let is_old = |kept: &&Kept| kept.received + window <= cx.now && kept.sequence <= high;
+        let is_old =
+            |kept: &&KeptMessage| kept.received + window <= cx.now && kept.sequence <= high;
         if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
             self.advance_confirmed(last);
         }

@@ -52,7 +52,7 @@ impl Broadcast {
         if have.is_valid() {
             let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
             let wait = if is_late { Default::default() } else { cx.reorder_delay() };
-            let request = self.journal.on_name(cx, have, from, wait);
+            let request = self.journal.on_have(cx, have, from, wait);
             send(cx, Some(from), request);
         }
         Outcome::Accepted

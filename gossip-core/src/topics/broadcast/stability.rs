@@ -72,7 +72,7 @@ pub(super) struct Check {
     end: Instant,
     branches: SmallVec<[Branch; PARTS]>,
     /// The members for which nobody waits.
-    excused: ShortIds,
+    exempt: ShortIds,
     /// Those that lacked something when they were waited for no longer.
     late: ShortIds,
     /// Whether this node has everything itself.
@@ -86,10 +86,10 @@ impl Check {
         cx: &Context<'_, A>,
         (high, range): (u64, Range),
         wait: Duration,
-        excused: ShortIds,
+        exempt: ShortIds,
     ) -> Self {
         let table = cx.table;
-        let fits = |id: &NodeId| !excused.contains(&table.short(id));
+        let fits = |id: &NodeId| !exempt.contains(&table.short(id));
         let branch = |part: Ring| {
             let (to, range) = (delegate(cx, part, 0, fits)?, part.range(table)?);
             Some(Branch { range, to, tries: 0, waits: 0, ask_at: cx.now, has_answered: false })
@@ -98,7 +98,7 @@ impl Check {
         let branches = parts.filter_map(branch).collect();
         let (end, late) = (cx.now + wait, ShortIds::new());
         let (parent, has_all, is_over) = (None, false, false);
-        Self { high, range, parent, end, branches, excused, late, has_all, is_over }
+        Self { high, range, parent, end, branches, exempt, late, has_all, is_over }
     }
 
     fn is_about(&self, high: u64, range: Range) -> bool {
@@ -146,7 +146,7 @@ impl Check {
 
     /// Returns whether nothing is left to wait for.
     fn has_ended(&self, now: Instant, own: ShortId) -> bool {
-        let is_ready = self.has_all || self.excused.contains(&own);
+        let is_ready = self.has_all || self.exempt.contains(&own);
         self.end <= now || is_ready && self.branches.iter().all(|branch| branch.has_answered)
     }
 
@@ -159,7 +159,7 @@ impl Check {
             }
             // A late member is asked once, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
-            let is_exempt = branch.tries > 0 && self.excused.contains(&asked);
+            let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
             let is_skipped = is_exempt || branch.tries > 0 && silent.contains(&branch.to);
             let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
             let next = self.next_delegate(cx, branch).filter(|_| !(is_skipped && is_alone));
@@ -186,7 +186,7 @@ impl Check {
         if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < MAX_TRIES {
             return Some(branch.to);
         }
-        let fits = |id: &NodeId| *id != branch.to && !self.excused.contains(&cx.table.short(id));
+        let fits = |id: &NodeId| *id != branch.to && !self.exempt.contains(&cx.table.short(id));
         delegate(cx, Ring::of(cx.table, Span::All(branch.range)), usize::from(branch.tries), fits)
     }
 }
@@ -205,9 +205,9 @@ impl Broadcast {
             if self.publisher.exempt_until <= cx.now {
                 (self.publisher.late, self.publisher.silent) = Default::default();
             }
-            let excused = self.publisher.late.clone();
+            let exempt = self.publisher.late.clone();
             let range = Range::all_but(cx.table.local().short);
-            let check = Check::new(cx, (high, range), max_wait(cx), excused);
+            let check = Check::new(cx, (high, range), max_wait(cx), exempt);
             self.checks.set(own, check.end, Check { has_all: true, ..check });
             self.advance_check(cx, own);
         }
@@ -220,7 +220,7 @@ impl Broadcast {
         from: NodeId,
         request: StabilityCheck<'_>,
     ) {
-        let StabilityCheck { origin, high, range, wait, excused } = request;
+        let StabilityCheck { origin, high, range, wait, exempt } = request;
         let is_known = self.publisher_of(cx.table, origin).is_some();
         if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
             return;
@@ -233,9 +233,9 @@ impl Broadcast {
             cx.send(from, BroadcastDraft::StabilityAnswer { origin });
             return;
         }
-        let excused = excused.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
+        let exempt = exempt.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
         let wait = Duration::from_millis(wait.into()).min(max_wait(cx));
-        let check = Check::new(cx, (high, range), wait, excused);
+        let check = Check::new(cx, (high, range), wait, exempt);
         self.checks.set(origin, check.end, Check { parent: Some(from), ..check });
         self.advance_check(cx, origin);
     }
@@ -255,7 +255,7 @@ impl Broadcast {
             .get_mut(&origin)
             .filter(|check| check.high == answer.high && !check.is_over);
         let Some(check) = open else { return };
-        let is_exempt = check.excused.contains(&cx.table.short(&from));
+        let is_exempt = check.exempt.contains(&cx.table.short(&from));
         let asked = check.branches.iter_mut().find(|branch| branch.to == from);
         let Some(branch) = asked else { return };
         if branch.has_answered && !answer.is_waiting && answer.late.iter().next().is_none() {
@@ -357,10 +357,10 @@ impl Broadcast {
         // The answers of the part have to come back in time.
         let end = check.end.saturating_sub(timeout::for_any_member(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
-        let excused = id_bytes(&check.excused, writer);
+        let exempt = id_bytes(&check.exempt, writer);
         writer.put(
             STABILITY_CHECK,
-            &StabilityCheck { origin, high, range, wait, excused: Items(&excused) },
+            &StabilityCheck { origin, high, range, wait, exempt: Items(&exempt) },
         );
     }
 

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 
 use super::*;
 use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::heads::{Aged, Head};
+use crate::journal::message::heads::{AgedSequence, Head};
 use crate::journal::message::{Fragment, Have, Span, Surplus};
 use crate::journal::topic::Order;
 use crate::membership::effect::Effect;
@@ -113,7 +113,8 @@ impl Bench {
         last: (u64, u64),
         old: (u64, u64),
     ) {
-        let [last, old] = [last, old].map(|(sequence, age)| Aged { sequence, surplus: 0, age });
+        let [last, old] =
+            [last, old].map(|(sequence, age)| AgedSequence { sequence, surplus: 0, age });
         let name = name_of(&self.world.table, author).unwrap();
         let head = Head { author, last, old, is_dropped: true, proof: &[] };
         self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));

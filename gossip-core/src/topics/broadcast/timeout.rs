@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use crate::member::zone::label::Zone;
-use crate::member::zone::round_trips;
+use crate::member::zone::rtts;
 use crate::membership::context::Context;
 use crate::membership::detector::timing::ack_timeout;
 use crate::util::rtt::Rtt;
@@ -20,11 +20,11 @@ pub(super) fn for_any_member<A>(cx: &Context<'_, A>) -> Duration {
 /// Returns the time to wait for one member, which depends on its zone.
 pub(super) fn for_member<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Duration {
     let Some(zones) = zone_pair(cx, to) else { return for_any_member(cx) };
-    let near = cx.paths.near_timeout();
+    let near = cx.paths.zone_timeout();
     if zones[0] == zones[1] && near.is_some() {
         return bounded(cx, near);
     }
-    let Some(rtt) = round_trips::between(cx.table, zones) else { return for_any_member(cx) };
+    let Some(rtt) = rtts::between(cx.table, zones) else { return for_any_member(cx) };
     let timeout = cx.config.detector.probe_timeout;
     // The queues of busy members show nearby.
     bounded(cx, near.or(Some(Duration::ZERO))) + cx.paths.backed_off(rtt * 3 / 2).min(2 * timeout)
@@ -33,7 +33,7 @@ pub(super) fn for_member<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Durati
 /// Notes the RTT of a copy.
 pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Duration) {
     match zone_pair(cx, from) {
-        Some([own, other]) if own == other => cx.paths.on_near_answer(rtt),
+        Some([own, other]) if own == other => cx.paths.on_zone_answer(rtt),
         _ => cx.paths.on_answer(rtt),
     }
 }

@@ -115,9 +115,9 @@ impl OpenQuery {
     pub(super) fn send_cancellation<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
         let is_broadcast = self.plan.is_broadcast
             && self.pending > MAX_UNICAST_TARGETS
-            && cx.table.live().all(remembers_questions);
+            && cx.table.live().all(remembers_queries);
         if !is_broadcast {
-            self.ask_each(cx, remembers_questions);
+            self.ask_each(cx, remembers_queries);
         }
         is_broadcast.then_some(self.id)
     }
@@ -146,7 +146,7 @@ impl OpenQuery {
         self.retry_interval = (2 * self.retry_interval).min(MAX_RETRY_INTERVAL);
         self.schedule_retry(cx.now, self.retry_interval);
         let is_young = cx.now < self.started + LEGACY_RETENTION;
-        self.ask_each(cx, |slot| is_young || remembers_questions(slot));
+        self.ask_each(cx, |slot| is_young || remembers_queries(slot));
     }
 
     /// Sets the time of the next retry: before the end, so that the last answers arrive, too.
@@ -195,6 +195,6 @@ impl OpenQuery {
     }
 }
 
-fn remembers_questions<A>(slot: &Slot<A>) -> bool {
-    slot.member.claim.remembers_questions()
+fn remembers_queries<A>(slot: &Slot<A>) -> bool {
+    slot.member.claim.remembers_queries()
 }

@@ -2,18 +2,18 @@
 
 use alloc::vec::Vec;
 
-use crate::wire::keys::{PieceWant, Place};
+use crate::wire::keys::{HistoryPosition, PieceWant};
 
 /// A message about histories, clocks or large values, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeysDraft {
     /// A request for the history of the receiver.
-    Question {
-        from: Place,
+    HistoryRequest {
+        from: HistoryPosition,
     },
     /// A page of this node's history, and what the receiver has in common with this node.
     Page {
-        from: Place,
+        from: HistoryPosition,
         has_same_history: bool,
         has_same_keys: bool,
     },
@@ -22,7 +22,7 @@ pub(crate) enum KeysDraft {
         asks: bool,
     },
     /// The record of a key that has expired here, with its signature, for the owner.
-    Ended(Vec<u8>),
+    Expired(Vec<u8>),
     WantPieces(PieceWant),
     /// The `next` pieces of a value, and how many are left to send.
     Pieces {

@@ -14,7 +14,7 @@ pub(crate) use topics::{BroadcastDraft, QueryDraft};
 use crate::id::ShortId;
 use crate::replica::Set;
 use crate::signed::CLAIM_PROOF;
-use crate::wire::{CHECK, ENVELOPE};
+use crate::wire::{CHECKSUM, ENVELOPE};
 
 /// A message of any module, not yet written. It is encoded when its datagram or frame leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl Draft {
         let proof = if is_signed { CLAIM_PROOF } else { 0 };
         match self {
             Self::Detector(DetectorDraft::Ack { .. }) => Some(2 * ENVELOPE + 120 + proof),
-            Self::Detector(DetectorDraft::Ping { .. }) => Some(ENVELOPE + 19 + CHECK),
+            Self::Detector(DetectorDraft::Ping { .. }) => Some(ENVELOPE + 19 + CHECKSUM),
             Self::Rumor(draft) => draft.reserve(is_signed),
             Self::Claim(_) => Some(ENVELOPE + 140 + proof),
             Self::Broadcast(draft) => draft.reserve(),

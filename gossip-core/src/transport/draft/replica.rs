@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use crate::id::{ShortId, ShortIds};
 use crate::replica::{Prefix, Prefixes, Set};
 use crate::signed::CLAIM_PROOF;
-use crate::wire::{CHECK, ENVELOPE, HEADER};
+use crate::wire::{CHECKSUM, ENVELOPE, HEADER};
 
 /// A message about records, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,9 +47,9 @@ impl RumorDraft {
     pub(crate) fn reserve(&self, is_signed: bool) -> Option<usize> {
         match self {
             Self::Want { items, padded: true, .. } => {
-                Some(CHECK + HEADER + 3 + padded_want(items.len(), is_signed))
+                Some(CHECKSUM + HEADER + 3 + padded_want(items.len(), is_signed))
             }
-            Self::Want { items, .. } => Some(ENVELOPE + CHECK + HEADER + 3 + items.len() * 4),
+            Self::Want { items, .. } => Some(ENVELOPE + CHECKSUM + HEADER + 3 + items.len() * 4),
             _ => None,
         }
     }

@@ -3,7 +3,7 @@
 use crate::QuestionId;
 use crate::journal::draft::Draft as JournalDraft;
 use crate::journal::message::{CopyAck, CopyAcks, OriginName, Part, Range};
-use crate::wire::{CHECK, ENVELOPE, HEADER};
+use crate::wire::{CHECKSUM, ENVELOPE, HEADER};
 
 /// Number of acks from which on a draft takes no further ones.
 const MAX_COPY_ACKS: usize = 128;
@@ -77,7 +77,7 @@ impl BroadcastDraft {
     pub(crate) fn reserve(&self) -> Option<usize> {
         match self {
             Self::Received(copy_acks) => {
-                Some(ENVELOPE + CHECK + HEADER + 3 + CopyAck::SIZE * copy_acks.len())
+                Some(ENVELOPE + CHECKSUM + HEADER + 3 + CopyAck::SIZE * copy_acks.len())
             }
             _ => None,
         }

@@ -75,7 +75,7 @@ fn blocked_datagrams_postpone_second_opinion() {
         let sent = next(&mut world, &mut detector);
         all_answer_but(&mut world, &mut detector, target, &sent);
         begun = begun.or(sent.iter().any(pings(target)).then_some(world.now));
-        if sent.iter().any(accuses(target)) {
+        if sent.iter().any(has_accuser_signature(target)) {
             break;
         }
     }
@@ -96,7 +96,7 @@ fn swim_suspicion_expires_while_datagrams_are_blocked() {
     assert_eq!(detector.next_timeout(&world), Some(end));
     world.now = end;
     detector.on_timeout(&mut world);
-    assert!(world.effects().iter().any(accuses(id(7))));
+    assert!(world.effects().iter().any(has_accuser_signature(id(7))));
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn reconnected_accuser_pings_before_it_announces() {
         loop {
             let sent = next(&mut world, &mut detector);
             all_answer_but(&mut world, &mut detector, target, &sent);
-            if sent.iter().any(accuses(target)) {
+            if sent.iter().any(has_accuser_signature(target)) {
                 break;
             }
             pinged_at = pinged_at.or(sent.iter().any(pings(target)).then_some(world.now));
@@ -223,7 +223,10 @@ fn isolated_accuser_becomes_bystander_when_others_accuse() {
             waits = !sent.iter().any(pings(target));
         }
         accuse(&mut world, &mut detector, index, 78);
-        assert!(!world.effects().iter().any(accuses(target)), "its own evidence does not count");
+        assert!(
+            !world.effects().iter().any(has_accuser_signature(target)),
+            "its own evidence does not count"
+        );
         let first = loop {
             let sent = next(&mut world, &mut detector);
             (1..=4).for_each(|other| detector.on_heard(&mut world.cx(), id(other)));

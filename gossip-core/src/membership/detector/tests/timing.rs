@@ -33,7 +33,7 @@ fn only_the_ack_of_the_first_ping_is_an_rtt_sample() {
         world.now = Instant::ORIGIN + Duration::from_millis(400);
         let (target, nonce) = target_of(&pings[answered]);
         assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(target));
-        assert_eq!(world.paths.rtt().smooth(), measured.map(Duration::from_millis));
+        assert_eq!(world.paths.rtt().smoothed(), measured.map(Duration::from_millis));
     }
 }
 

@@ -11,7 +11,7 @@ fn owned_key() -> KeyRecord<'static> {
         stamp: 300,
         deleted: false,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"service/web",
         value: Value::Whole(b"up"),
     }
@@ -60,7 +60,7 @@ fn vector_key_shared_without_value() {
 #[test]
 fn vector_key_signed_for_months() {
     let vector = include_str!("../../../../tests/vectors/key_signed_for_months.hex");
-    let record = KeyRecord { ttl: Some(u32::MAX), more: More(1_000), ..owned_key() };
+    let record = KeyRecord { ttl: Some(u32::MAX), more: ExtraTtl(1_000), ..owned_key() };
     let body = (record, Rest(&[0x99; 64]), record.more);
     check_put(vector, KEY, &body, Message::Store(StoreMessage::Key(record)));
 }
@@ -85,7 +85,7 @@ fn vector_key_history() {
         history.add(Instant::ORIGIN, writer, (1_700_000_000_000 + millis) << 16 | write);
     }
     let mut extracts = Vec::new();
-    let place = history.write(Place::FIRST, |_, _, _| Extent::All, 1_000, &mut extracts);
+    let place = history.write(HistoryPosition::FIRST, |_, _, _| Extent::All, 1_000, &mut extracts);
     let keys = 0xe8e7_e6e5_e4e3_e2e1;
     let digest = 0xd8d7_d6d5_d4d3_d2d1;
     let page = HistoryPage { keys, digest, is_answer: true, place, extracts: &extracts };
@@ -122,7 +122,7 @@ fn vector_key_piece() {
 fn vector_key_adverts() {
     let vector = include_str!("../../../../tests/vectors/key_adverts.hex");
     let names = KEY_SHORTS.map(|short| Advert { short, version: 0xb2b1 }.to_bytes()).concat();
-    let write = |writer: &mut Writer<'_>| write_names(writer, Set::Keys, &names);
+    let write = |writer: &mut Writer<'_>| write_advert_list(writer, Set::Keys, &names);
     check_vector(vector, write, &[Message::Rumor(RumorMessage::Adverts(Set::Keys, Items(&names)))]);
 }
 
@@ -186,11 +186,11 @@ fn vector_key_hashes() {
     let mut shares = Vec::new();
     let shared = KeyRecord { value: Value::Whole(b"{}"), ..key_without_value() };
     let records = [
-        (Holder::Owner(BOB), owned_key()),
-        (Holder::Owner(BOB), KeyRecord { stamp: 301, ..tombstone() }),
+        (WriterId::Owner(BOB), owned_key()),
+        (WriterId::Owner(BOB), KeyRecord { stamp: 301, ..tombstone() }),
     ];
-    for (holder, record) in records.into_iter().chain([(Holder::Last(bob), shared)]) {
-        let merged = store.merge(Instant::ORIGIN, holder, &record);
+    for (writer_id, record) in records.into_iter().chain([(WriterId::Last(bob), shared)]) {
+        let merged = store.merge(Instant::ORIGIN, writer_id, &record);
         let KeyMerge::Changed(change) = merged else { panic!("{merged:?}") };
         let held = store.records.slot(change.slot);
         shares.push((held.short(), held.share()));

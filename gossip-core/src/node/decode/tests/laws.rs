@@ -101,7 +101,7 @@ fn check_laws(writer: &mut Writer<'_>, steps: &[Step], most: usize) -> usize {
                 assert_eq!(writer.put(WANT, &&bytes[..size]), fits);
                 assert_eq!(writer.len(), if fits { before + message } else { before });
             }
-            Step::Adverts(size) => write_names(writer, Set::Members, &bytes[..size / 6 * 6]),
+            Step::Adverts(size) => write_advert_list(writer, Set::Members, &bytes[..size / 6 * 6]),
             Step::Pad(size) => {
                 writer.pad(size);
                 let missing = size.saturating_sub(before).min(room);
@@ -190,7 +190,7 @@ proptest! {
         budget in prop_oneof![256..1_300usize, 16_000..40_000usize],
     ) {
         let mut buf = [0; 40_000];
-        let most = budget - SEAL + CHECK;
+        let most = budget - SEAL + CHECKSUM;
         let mut writer = Writer::datagram(&mut buf, budget, STAMP, SENDER);
         let count = check_laws(&mut writer, &steps, most);
         let (len, _) = writer.finish();
@@ -208,7 +208,7 @@ proptest! {
     ) {
         let mut frame = std::vec![9; 50_000];
         let mut writer = Writer::frame(&mut frame, limit, STAMP, SENDER);
-        let count = check_laws(&mut writer, &steps, limit - SEAL + CHECK);
+        let count = check_laws(&mut writer, &steps, limit - SEAL + CHECKSUM);
         let (len, _) = writer.finish();
         prop_assert_eq!(frame.len(), len);
         let body = open(&frame, STAMP).unwrap().1;
@@ -248,7 +248,7 @@ fn record_out_of_bounds_is_refused() {
     let changed = |place: usize, bytes: &[u8]| {
         let mut changed = buf;
         changed[place..place + bytes.len()].copy_from_slice(bytes);
-        check::<SocketAddr>(&changed[ENVELOPE..len - CHECK], |_| false)
+        check::<SocketAddr>(&changed[ENVELOPE..len - CHECKSUM], |_| false)
     };
     // The epoch follows envelope, header, round, age and id.
     let epoch = ENVELOPE + 2 + 1 + 3 + 16;
@@ -274,7 +274,7 @@ fn range_of_a_copy_that_is_not_pushed_is_refused() {
     let flags = ENVELOPE + 2;
     assert_eq!(buf[flags], 1 | 4 | 8);
     buf[flags] = 1 | 8;
-    let checked = check::<SocketAddr>(&buf[ENVELOPE..len - CHECK], |_| false);
+    let checked = check::<SocketAddr>(&buf[ENVELOPE..len - CHECKSUM], |_| false);
     assert_eq!(checked, Err(Reject::Malformed { kind: COPY }));
 }
 
@@ -295,5 +295,5 @@ fn largest_record_fits_its_reserve() {
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, SENDER);
     assert!(put(&mut writer, &Message::Member(MemberMessage::Record(record))));
     // Kind and length; the address; the metadata; and the rest.
-    assert_eq!(writer.len() - ENVELOPE - CHECK, 3 + 20 + MAX_META + 78);
+    assert_eq!(writer.len() - ENVELOPE - CHECKSUM, 3 + 20 + MAX_META + 78);
 }

@@ -20,7 +20,7 @@ fn newcomer_learns_members_with_changed_certificates() {
         cluster.nodes[victim].set_meta(cluster.now, b"new").unwrap();
         let (id, claim) = (cluster.id(victim), cluster.claim(victim));
         let proof =
-            cluster.nodes[victim].base.state.table.proofs.as_ref().unwrap().behind(&id, &[]);
+            cluster.nodes[victim].base.state.table.proofs.as_ref().unwrap().proof_bytes(&id, &[]);
         let wrong = [&proof[..97], &[7; 64]].concat();
         let missing = [&proof[..64], &[0], &proof[65..97]].concat();
         let lie = if victim % 2 == 0 { wrong } else { missing };

@@ -1,9 +1,9 @@
 //! Keys and messages of a liar in the name of another member.
 
 use super::*;
-use crate::journal::message::heads::{Aged, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
 use crate::journal::message::{MessageCopy, OriginName};
-use crate::keys::message::{KeyRecord, More, Value as KeyValue};
+use crate::keys::message::{ExtraTtl, KeyRecord, Value as KeyValue};
 use crate::keys::store::sequence::KeyWriter;
 use crate::wire::kind::{COPY, HEADS, KEY};
 use crate::{Event, Order, Scope, Topic, TopicEvent, wire};
@@ -24,7 +24,7 @@ fn keys_of_another_member_are_refused() {
         stamp: 1 << 62,
         deleted: false,
         ttl: None,
-        more: More(0),
+        more: ExtraTtl(0),
         key: b"role",
         value: KeyValue::Whole(b"standby"),
     };
@@ -109,12 +109,12 @@ fn head_takes_the_signature_of_its_origin() {
     };
     let (victim, mut forged) = (own(VICTIM), own(LIAR).get(1).unwrap().clone());
     forged.sequence = 100;
-    let last = Aged { sequence: 100, surplus: 0, age: 0 };
+    let last = AgedSequence { sequence: 100, surplus: 0, age: 0 };
     for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {
         let head = Head {
             author: victim.author.to_ref(),
             last,
-            old: Aged::default(),
+            old: AgedSequence::default(),
             is_dropped: true,
             proof,
         };

@@ -3,7 +3,7 @@
 use super::*;
 use crate::Scope;
 use crate::keys::message::KeyRecord;
-use crate::keys::store::Holder;
+use crate::keys::store::WriterId;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::kind::KEY;
 
@@ -12,7 +12,7 @@ fn recorded(cluster: &mut Cluster, ttl: Option<Duration>) -> Vec<u8> {
     cluster.nodes[VICTIM].set_key(cluster.now, Scope::Own, b"lease", b"mine", ttl).unwrap();
     cluster.run_for(500);
     let store = cluster.nodes[LIAR].store();
-    let slot = store.find(Holder::Owner(cluster.id(VICTIM)), b"lease").unwrap();
+    let slot = store.find(WriterId::Owner(cluster.id(VICTIM)), b"lease").unwrap();
     let record = KeyRecord { age: 0, ..store.record(slot, NOT_A_RUMOR, cluster.now).unwrap() };
     let signature = Rest(store.records.slot(slot).signature());
     postcard::to_extend(&(record, signature), Vec::new()).unwrap()

@@ -16,7 +16,7 @@ fn altered(cluster: &Cluster, of: usize, rng: &mut Rng) -> Claim<u32, Meta> {
         0 => *number += rng.below(9) as u32,
         1 => *number = u32::MAX,
         2 => *nonce = rng.next_u32(),
-        3 => *epoch = Epoch::on_wire(rng.next_u64() >> rng.below(20) >> 16).unwrap(),
+        3 => *epoch = Epoch::from_wire(rng.next_u64() >> rng.below(20) >> 16).unwrap(),
         4 => *epoch = epoch.next().unwrap(),
         _ => {}
     }
@@ -39,7 +39,7 @@ fn accusation(
     rng: &mut Rng,
 ) -> (Accusation, Vec<u8>) {
     let level = [Level::Suspect, Level::Dead, Level::Forgotten][rng.below(3)];
-    let mut accusation = Accusation::nobodys(accused, level);
+    let mut accusation = Accusation::anonymous(accused, level);
     for node in cluster.nodes.iter().filter(|_| rng.below(2) == 0) {
         accusation.merge(&Accusation::new(accused, level, node.own_id()));
     }

@@ -86,7 +86,7 @@ fn signature_and_hashes_do_not_depend_on_the_form_of_a_record() {
     cluster.nodes[VICTIM].set_meta(cluster.now, b"new").unwrap();
     let (victim, claim) = (cluster.id(VICTIM), cluster.claim(VICTIM));
     let proof =
-        cluster.nodes[VICTIM].base.state.table.proofs.as_ref().unwrap().behind(&victim, &[]);
+        cluster.nodes[VICTIM].base.state.table.proofs.as_ref().unwrap().proof_bytes(&victim, &[]);
     let head = (0u8, 0u32, victim, claim.incarnation, claim.phase, claim.versions);
     // The address of the victim is 0, and the rest has an unknown form.
     let (addresses, meta) = (Bytes(&[0, 0xe1, 0xe2]), Bytes(&claim.meta));

@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::Scope;
-use crate::keys::message::{KeyRecord, More, Value};
-use crate::keys::store::Holder;
+use crate::keys::message::{ExtraTtl, KeyRecord, Value};
+use crate::keys::store::WriterId;
 use crate::keys::store::history::Extent;
 use crate::membership::effect::Effect;
 use crate::wire::NOT_A_RUMOR;
-use crate::wire::keys::Place;
+use crate::wire::keys::HistoryPosition;
 use crate::wire::kind::KEY;
 
 const LEASE: &[u8] = b"lease";
@@ -28,7 +28,7 @@ fn leased() -> Cluster {
 /// Sends the witness a changed record of the lease, with the true signature.
 fn tamper(cluster: &mut Cluster, change: impl Fn(KeyRecord<'_>) -> KeyRecord<'_>) {
     let store = cluster.nodes[VICTIM].store();
-    let slot = store.find(Holder::Owner(cluster.id(VICTIM)), LEASE).unwrap();
+    let slot = store.find(WriterId::Owner(cluster.id(VICTIM)), LEASE).unwrap();
     let record = change(store.record(slot, NOT_A_RUMOR, cluster.now).unwrap());
     let signature = Rest(store.records.slot(slot).signature());
     let body = postcard::to_extend(&(record, signature, record.more), Vec::new()).unwrap();
@@ -50,7 +50,7 @@ fn crash_unheard_by_witness(cluster: &mut Cluster) {
 fn liar_does_not_extend_a_ttl() {
     let mut cluster = Cluster::new();
     set(&mut cluster, LEASE, b"mine", Some(TTL));
-    tamper(&mut cluster, |record| KeyRecord { more: More(86_400_000), ..record });
+    tamper(&mut cluster, |record| KeyRecord { more: ExtraTtl(86_400_000), ..record });
     assert!(shown(&cluster, LEASE).is_some());
     cluster.down.push(VICTIM);
     cluster.run_for(11_000);
@@ -101,13 +101,13 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     crash_unheard_by_witness(&mut cluster);
     let mut extracts = Vec::new();
     cluster.nodes[LIAR].store().history.write(
-        Place::FIRST,
+        HistoryPosition::FIRST,
         |_, _, _| Extent::All,
         1_000,
         &mut extracts,
     );
     let victim = cluster.id(VICTIM);
-    let dead = Accusation::nobodys(cluster.claim(VICTIM).incarnation, Level::Dead);
+    let dead = Accusation::anonymous(cluster.claim(VICTIM).incarnation, Level::Dead);
     cluster.nodes[WITNESS].run(Effect::Accuse { id: victim, accusation: dead.clone() });
     cluster.nodes[WITNESS].run_effects();
     assert_eq!(cluster.status(VICTIM), Status::Dead);

@@ -31,7 +31,7 @@ fn answer(bench: &mut Bench, from: NodeId, high: u64, is_waiting: bool) {
 /// Asks the node whether a part of the ring has the messages of member 1.
 fn ask(bench: &mut Bench, high: u64, range: Range) {
     let origin = bench.name(1);
-    let question = StabilityCheck { origin, high, range, wait: 5_000, excused: Items(&[]) };
+    let question = StabilityCheck { origin, high, range, wait: 5_000, exempt: Items(&[]) };
     bench.broadcast.on_stability_check(&mut bench.world.cx(), id(2), question);
 }
 
