@@ -61,12 +61,12 @@ impl Add<Duration> for Instant {
     }
 }
 
-/// Returns the earliest of some times. Written without branches, since every input calls it.
+/// Returns the earliest of some times. One that has saturated counts as none, since it never comes. Written without
+/// branches, since every input calls it.
 pub(crate) fn earliest<const N: usize>(times: [Option<Instant>; N]) -> Option<Instant> {
-    let [any, first] = times.iter().fold([0, u64::MAX], |[any, first], time| {
-        [any | u64::from(time.is_some()), first.min(time.map_or(u64::MAX, |time| time.0))]
-    });
-    (any != 0).then_some(Instant(first))
+    let first =
+        times.iter().fold(u64::MAX, |first, time| first.min(time.map_or(u64::MAX, |time| time.0)));
+    (first != u64::MAX).then_some(Instant(first))
 }
 
 /// Returns the whole microseconds in `duration`, saturating after 584,000 years.

@@ -146,6 +146,10 @@ impl<A: PartialEq, T> Background<A, T> {
         self.deadline_reported |= self.next_send().is_some_and(|at| at <= now);
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.waiting == 0
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.destinations.iter().flat_map(|it| &it.waiting).map(|(datagram, _)| datagram)
     }

@@ -1,5 +1,6 @@
 //! The messages of membership: which part reads, handles and writes each.
 
+use super::context::State;
 use super::protocol::Protocols;
 use super::rumor::Rumors;
 use super::{Membership, claim, detector, direct, join, repair, rumor};
@@ -12,7 +13,7 @@ use crate::wire::kind::{
     group,
 };
 use crate::wire::{ReadError, Writer};
-use crate::{Address, NodeId, Status, member};
+use crate::{Address, Incarnation, NodeId, Status, member};
 
 /// A message of membership.
 enum Message<'a, A> {
@@ -98,8 +99,19 @@ impl<A: Address> Membership<A> {
 
     /// Corrects a sender whose own claim is behind this node's record of it. The record comes before all other answers,
     /// since little may fit.
+    #[inline]
     pub(crate) fn correct_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
-        let Some((id, incarnation, phase)) = reply.sender_claim.take() else { return };
+        if let Some(shown) = reply.sender_claim.take() {
+            self.correct(shown, source, reply);
+        }
+    }
+
+    fn correct(
+        &mut self,
+        (id, incarnation, phase): (NodeId, Incarnation, Phase),
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         let Some(slot) = self.state.table.get(&id) else { return };
         let known = (slot.member.incarnation(), slot.member.claim.phase);
         let is_gone = match slot.member.status() {
@@ -121,8 +133,10 @@ impl<A: Address> Membership<A> {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        let cx = &mut self.state.cx();
-        self.replication.finish_reply(cx, cx.table, source, reply);
+        if !self.replication.difference.is_empty() {
+            let cx = &mut self.state.cx();
+            self.replication.finish_reply(cx, cx.table, source, reply);
+        }
         if reply.involves_protocols {
             protocols
                 .iter_mut()
@@ -150,14 +164,22 @@ impl<A: Address> Membership<A> {
         draft: &mut Draft,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let replica = self.shared_replica(protocols, to).map(|(view, _)| view);
+        let replica = self.shared_replica(protocols, to);
+        let has_rumors = !self.replication.rumors.is_idle()
+            || replica.is_some_and(|(_, rumors)| !rumors.is_idle());
+        let replica = replica.map(|(view, _)| view);
         let cx = &mut self.state.cx();
         match draft {
             Draft::Detector(draft) => {
                 draft.write(cx, replica, writer);
                 let is_ping = matches!(draft, DetectorDraft::Ping { .. });
                 if is_ping || matches!(draft, DetectorDraft::Ack { .. }) {
-                    self.piggyback(protocols, to, is_ping, writer);
+                    protocols
+                        .iter_mut()
+                        .for_each(|protocol| protocol.piggyback(self, to, is_ping, writer));
+                    if has_rumors && to.is_some_and(|to| self.state.table.is_verified(&to)) {
+                        self.write_adverts(protocols, to, writer);
+                    }
                 }
             }
             Draft::Join(draft) => draft.write(cx, replica, &mut self.seeds.rng, to, writer),
@@ -170,6 +192,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns the records that a protocol replicates and their rumours, unless a member is known to have no such
     /// records.
+    #[inline]
     pub(super) fn shared_replica<'p>(
         &self,
         protocols: &'p Protocols<'_, A>,
@@ -181,27 +204,18 @@ impl<A: Address> Membership<A> {
         protocols.replica().filter(|(view, _)| !is_outside(*view))
     }
 
-    /// Adds to a ping or ack what the protocols have for the receiver and, if its address is verified, the adverts of
-    /// old rumours.
-    fn piggyback(
+    /// Adds the adverts of old rumours to a ping or ack.
+    fn write_adverts(
         &mut self,
-        protocols: &mut Protocols<'_, A>,
+        protocols: &Protocols<'_, A>,
         to: Option<NodeId>,
-        is_ping: bool,
         writer: &mut Writer<'_>,
     ) {
-        protocols.iter_mut().for_each(|protocol| protocol.piggyback(self, to, is_ping, writer));
-        let table = &self.state.table;
-        for (view, rumors) in [
-            Some((table as View<'_>, &self.replication.rumors)),
-            self.shared_replica(protocols, to),
-        ]
-        .into_iter()
-        .flatten()
-        {
-            if !rumors.is_idle() && to.is_some_and(|to| table.is_verified(&to)) {
-                rumors.write_adverts(view, writer, &mut self.state.transport.scratch);
-            }
+        let replica = self.shared_replica(protocols, to);
+        let State { table, transport, .. } = &mut self.state;
+        self.replication.rumors.write_adverts(table, writer, &mut transport.scratch);
+        if let Some((view, rumors)) = replica {
+            rumors.write_adverts(view, writer, &mut transport.scratch);
         }
     }
 }

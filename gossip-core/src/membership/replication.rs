@@ -146,9 +146,6 @@ impl Replication {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if self.difference.is_empty() {
-            return;
-        }
         let set = view.set();
         let Difference { prefixes, mut records, mut wants, mut unexplained } =
             core::mem::take(&mut self.difference);

@@ -21,6 +21,7 @@ mod zones;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use attached::{Attachments, ProtocolId};
 pub use builder::NodeBuilder;
@@ -93,9 +94,14 @@ impl<A: Address> Node<A> {
         // A pause counts once.
         let late = now.saturating_duration_since(deadline.max(before));
         if late >= self.base.pause_threshold() {
-            self.base.postpone(&mut self.attached.all(), late);
-            self.run_effects();
+            self.on_pause(late);
         }
+    }
+
+    #[cold]
+    fn on_pause(&mut self, pause: Duration) {
+        self.base.postpone(&mut self.attached.all(), pause);
+        self.run_effects();
     }
 
     /// Runs the queued effects and computes the next deadline. Every input and command ends with it.

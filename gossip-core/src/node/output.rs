@@ -24,8 +24,9 @@ impl<A: Address> Node<A> {
         if buf.len() < self.config().datagram_budget {
             return None;
         }
-        let paced = self.base.state.transport.outbox.background.next_send();
-        let sent = self.write_datagram(buf);
+        let outbox = &self.base.state.transport.outbox;
+        let paced = outbox.background.next_send();
+        let sent = if outbox.is_drained() { None } else { self.write_datagram(buf) };
         if self.base.on_drained()
             || self.base.state.transport.outbox.background.next_send() != paced
         {
@@ -82,6 +83,7 @@ impl<A: Address> Node<A> {
     }
 
     /// Writes the next datagram. Returns its destination and length.
+    #[inline(never)]
     fn write_datagram(&mut self, buf: &mut [u8]) -> Option<(A, usize)> {
         loop {
             let state = &mut self.base.state;

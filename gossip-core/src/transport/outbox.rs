@@ -89,6 +89,11 @@ impl<A: Address> Outbox<A> {
         (!self.is_empty()).then(|| now.saturating_duration_since(self.last_drained))
     }
 
+    /// Returns whether no datagram waits, not even for the rate limit.
+    pub(crate) fn is_drained(&self) -> bool {
+        self.is_empty() && self.background.is_empty()
+    }
+
     fn is_empty(&self) -> bool {
         self.control.is_empty() && self.broadcasts.is_empty()
     }

@@ -18,7 +18,7 @@ use crate::membership::effect::Effect;
 use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
-use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status};
+use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, Member, NodeId, Status};
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one is an RTT
 /// sample, however late it comes.
@@ -89,13 +89,13 @@ impl FailureDetector {
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
     ) -> Option<u32> {
-        let slot = cx.table.get(&target.id);
-        let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+        let member = cx.table.get(&target.id).map(|slot| &slot.member);
+        let is_suspect = member.is_some_and(|member| member.status() == Status::Suspect);
         let timing = self.timing(cx, target);
         // Nobody expects a suspect to answer the first ping.
         let timing = if is_suspect { timing } else { timing.extend_for_rtt(cx, target.rtt) };
         cx.stats.detector.probes += 1;
-        self.start_probe(cx, target, timing, cx.rules.rounds)
+        Some(self.start_probe(cx, target, member?, timing, cx.rules.rounds))
     }
 
     /// Begins one more ping to a suspect, which fails after `length`. Returns its nonce.
@@ -105,7 +105,8 @@ impl FailureDetector {
         target: ProbeTarget,
         length: Duration,
     ) -> Option<u32> {
-        self.start_probe(cx, target, Timing::one_ping(length), 0)
+        let member = &cx.table.get(&target.id)?.member;
+        Some(self.start_probe(cx, target, member, Timing::one_ping(length), 0))
     }
 
     /// Returns the timing of a full probe of a suspect.
@@ -117,10 +118,10 @@ impl FailureDetector {
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
+        member: &Member<A>,
         timing: Timing,
         rounds: u8,
-    ) -> Option<u32> {
-        let member = &cx.table.get(&target.id)?.member;
+    ) -> u32 {
         let is_suspect = member.status() == Status::Suspect;
         let nonce = self.rng.next_u32();
         let probe = Probe {
@@ -146,7 +147,7 @@ impl FailureDetector {
         } else {
             self.ping(cx, nonce, probe, is_suspect);
         }
-        Some(nonce)
+        nonce
     }
 
     fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
