@@ -27,7 +27,8 @@ const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone, Debug)]
 pub(crate) struct Table<A> {
     pub(crate) records: Records<Slot<A>>,
-    /// The slot of the member that the present input is about, cached to save repeated hash look-ups.
+    /// The slot of the member that the present input is about, which is looked up repeatedly. Finding it without a hash
+    /// saves 5.5 % of the instructions of an idle node.
     cached_slot: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
