@@ -5,19 +5,19 @@ use alloc::format;
 use super::fields::{Fields, SIGNATURE};
 use crate::id::ShortId;
 use crate::journal::author::AuthorRef;
-use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::journal::message::{
-    Ask, Asks, CopyAck, Fragment, Have, Message, MessageCopy, OriginName, Part, Range, Span,
-    StabilityAnswer, StabilityCheck,
+    Ask, Asks, BroadcastMessage, CopyAck, Fragment, Have, MessageCopy, OriginName, Part, Range,
+    Span, StabilityAnswer, StabilityCheck,
 };
 
 /// Takes the name of an origin, which is two fields in a cluster and one in a swarm.
 type TakeOrigin = fn(&mut Fields<'_>, OriginName);
 
-pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
+pub(super) fn describe(fields: &mut Fields<'_>, message: BroadcastMessage<'_>) {
     match message {
-        Message::Copy(it) => copy(fields, it, origin),
-        Message::Received(items, load) => {
+        BroadcastMessage::Copy(it) => copy(fields, it, origin),
+        BroadcastMessage::Received(items, load) => {
             let copy_acks = items.iter().map(CopyAck::from_bytes);
             fields.items(copy_acks, |fields, CopyAck { origin, sequence }| {
                 fields.short("origin", origin);
@@ -27,12 +27,12 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
                 fields.fixed("load", 1, load.0);
             }
         }
-        Message::Have(items) => {
+        BroadcastMessage::Have(items) => {
             fields.items(items.iter().map(Have::from_bytes), |fields, it| have(fields, it, origin));
         }
-        Message::Ask(it) => asks(fields, it, origin),
-        Message::Heads(it) => heads(fields, it, origin),
-        Message::StabilityCheck(it) => {
+        BroadcastMessage::Ask(it) => asks(fields, it, origin),
+        BroadcastMessage::Heads(it) => heads(fields, it, origin),
+        BroadcastMessage::StabilityCheck(it) => {
             let StabilityCheck { origin: name, high, range: part, wait, exempt } = it;
             origin(fields, name);
             fields.varint("last sequence number", high);
@@ -40,7 +40,7 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_>) {
             fields.varint("time to wait in ms", wait);
             fields.shorts("excused member", exempt.iter().map(ShortId::from_bytes));
         }
-        Message::StabilityAnswer(it) => {
+        BroadcastMessage::StabilityAnswer(it) => {
             let StabilityAnswer { origin: name, high, is_waiting, late } = it;
             origin(fields, name);
             fields.varint("last sequence number", high);
@@ -69,20 +69,20 @@ pub(super) fn asks(fields: &mut Fields<'_>, asks: Asks<'_>, origin: TakeOrigin) 
     }
 }
 
-pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin: TakeOrigin) {
+pub(super) fn heads(fields: &mut Fields<'_>, message: HeadsMessage<'_>, origin: TakeOrigin) {
     fields.choice("form", &["sum", "buckets", "head", "next"]);
     match message {
-        JournalMessage::Sum { sum, horizon } => {
+        HeadsMessage::Sum { sum, horizon } => {
             fields.fixed("sum of heads", 8, format_args!("{:016x}", u64::from_le_bytes(sum)));
             fields.varint("age of the horizon in ms", horizon);
         }
-        JournalMessage::Buckets { salt, horizon, max_age, hashes } => {
+        HeadsMessage::Buckets { salt, horizon, max_age, hashes } => {
             fields.fixed("salt", 1, salt);
             fields.varint("age of the horizon in ms", horizon);
             fields.varint("maximum age in ms", max_age);
             fields.long("hashes", hashes.0, format!("{} buckets", hashes.0.len() / 2));
         }
-        JournalMessage::Head(Head { author, last, old, is_dropped, proof }) => {
+        HeadsMessage::Head(Head { author, last, old, is_dropped, proof }) => {
             fields.id("id of the origin", &author.id);
             fields.varint("epoch", author.epoch);
             credentials(fields, author);
@@ -96,7 +96,7 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: JournalMessage<'_>, origin
             fields.flag("old number is dropped", is_dropped);
             fields.long("proof", proof, format!("{} bytes", proof.len()));
         }
-        JournalMessage::Next { origin: name, sequence } => {
+        HeadsMessage::Next { origin: name, sequence } => {
             origin(fields, name);
             fields.varint("next sequence number", sequence);
         }

@@ -9,20 +9,28 @@ use core::net::SocketAddr;
 use super::fields::{Fields, SIGNATURE};
 use super::{Message, broadcast, swarm};
 use crate::keys::message as store;
+use crate::keys::message::KeysMessage;
 use crate::keys::store::sequence::KeyWriter;
+use crate::member::message::MemberMessage;
 use crate::member::{Accusation, Claim, Group, message as member};
 use crate::membership::claim::message as claim;
+use crate::membership::claim::message::ClaimMessage;
 use crate::membership::detector::message as detector;
+use crate::membership::detector::message::DetectorMessage;
 use crate::membership::direct::message as direct;
+use crate::membership::direct::message::DirectMessage;
 use crate::membership::join::message as join;
+use crate::membership::join::message::JoinMessage;
 use crate::membership::repair::message as repair;
-use crate::membership::rumor::message as rumor;
+use crate::membership::repair::message::RepairMessage;
+use crate::membership::rumor::message::RumorMessage;
 use crate::node::decode::{Message as Read, check, messages};
 use crate::replica::{Advert, Set, Want};
-use crate::seal::message as seal;
+use crate::seal::message::SealMessage;
 use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
 use crate::topics::query::message as query;
+use crate::topics::query::message::QueryMessage;
 use crate::wire::ReadError;
 use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
 use crate::wire::kind::WIDE_RECORD;
@@ -67,11 +75,11 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             }
         }
         Read::Detector(message) => of_detector(fields, message),
-        Read::Member(member::Message::Record(it)) => {
+        Read::Member(MemberMessage::Record(it)) => {
             record(fields, it, kind == WIDE_RECORD);
         }
-        Read::Member(member::Message::Want(want)) => wanted(fields, "member", want),
-        Read::Rumor(rumor::Message::Adverts(set, items)) => {
+        Read::Member(MemberMessage::Want(want)) => wanted(fields, "member", want),
+        Read::Rumor(RumorMessage::Adverts(set, items)) => {
             fields.items(
                 items.iter().map(Advert::from_bytes),
                 |fields, Advert { short, version }| {
@@ -81,14 +89,14 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             );
         }
         Read::Repair(_, message) => of_repair(fields, message),
-        Read::Join(join::Message::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
-        Read::Join(join::Message::Welcome(join::Welcome { nonce, id, admitted, stamp })) => {
+        Read::Join(JoinMessage::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
+        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, stamp })) => {
             fields.hash("nonce", nonce);
             fields.id("sender", &id);
             fields.flag("admitted", admitted);
             reading(fields, stamp);
         }
-        Read::Direct(direct::Message::Payload(it)) => {
+        Read::Direct(DirectMessage::Payload(it)) => {
             let direct::Payload { from, target_tag, bytes, number } = it;
             fields.id("sender", &from);
             fields.hash("target tag", target_tag);
@@ -97,7 +105,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
                 fields.fixed("number", 2, number);
             }
         }
-        Read::Claim(claim::Message::Standing(it)) => {
+        Read::Claim(ClaimMessage::Standing(it)) => {
             let claim::Standing { incarnation, left, accused } = it;
             fields.incarnation(incarnation);
             fields.flag("left", left);
@@ -108,7 +116,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Store(message) => of_store(fields, message),
         Read::Broadcast(message) => broadcast::describe(fields, message),
-        Read::Query(query::Message::Question(it)) => {
+        Read::Query(QueryMessage::Question(it)) => {
             let query::Question { id, topic, spread, timeout, payload } = it;
             fields.hash("question", id);
             fields.hash("topic", topic.0);
@@ -116,12 +124,12 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             fields.varint("timeout in ms", timeout);
             fields.bytes("payload", payload);
         }
-        Read::Query(query::Message::Answer(query::Answer { id, declined, payload })) => {
+        Read::Query(QueryMessage::Answer(query::Answer { id, declined, payload })) => {
             fields.hash("question", id);
             fields.flag("declined", declined);
             fields.bytes("payload", payload);
         }
-        Read::Seal(seal::Message::KeyShare(share)) => {
+        Read::Seal(SealMessage::KeyShare(share)) => {
             fields.choice("cipher", &["", "XChaCha20-Poly1305", "AES-256-GCM-SIV"]);
             let id = share.key().map(|key| key.id().to_string());
             fields.secret("key", 32, id.as_deref().unwrap_or("of an unknown cipher"));
@@ -130,16 +138,16 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
     }
 }
 
-fn of_detector(fields: &mut Fields<'_>, message: detector::Message) {
+fn of_detector(fields: &mut Fields<'_>, message: DetectorMessage) {
     match message {
-        detector::Message::Ping(detector::Ping { nonce, target_tag, digest, ring, keys }) => {
+        DetectorMessage::Ping(detector::Ping { nonce, target_tag, digest, ring, keys }) => {
             fields.hash("nonce", nonce);
             fields.hash("target tag", target_tag);
             fields.hash("digest", digest);
             fields.fixed("ring", 1, ring);
             digest_of_keys(fields, keys);
         }
-        detector::Message::Ack(it) => {
+        DetectorMessage::Ack(it) => {
             let detector::Ack { nonce, digest, acquainted, appointment, keys } = it;
             fields.hash("nonce", nonce);
             fields.hash("digest", digest);
@@ -147,12 +155,12 @@ fn of_detector(fields: &mut Fields<'_>, message: detector::Message) {
             fields.fixed("appointment in ms", 2, appointment);
             digest_of_keys(fields, keys);
         }
-        detector::Message::PingRequest(detector::PingRequest { nonce, target }) => {
+        DetectorMessage::PingRequest(detector::PingRequest { nonce, target }) => {
             fields.hash("nonce", nonce);
             fields.id("target", &target);
         }
-        detector::Message::IndirectAck(detector::IndirectAck { nonce })
-        | detector::Message::Nack(detector::Nack { nonce }) => fields.hash("nonce", nonce),
+        DetectorMessage::IndirectAck(detector::IndirectAck { nonce })
+        | DetectorMessage::Nack(detector::Nack { nonce }) => fields.hash("nonce", nonce),
     }
 }
 
@@ -203,9 +211,9 @@ fn wanted(fields: &mut Fields<'_>, name: &'static str, want: Want<'_>) {
     fields.shorts(name, want.iter());
 }
 
-fn of_repair(fields: &mut Fields<'_>, message: repair::Message<'_>) {
+fn of_repair(fields: &mut Fields<'_>, message: RepairMessage<'_>) {
     match message {
-        repair::Message::Sync(sync) => {
+        RepairMessage::Sync(sync) => {
             fields.short("first short id", sync.first);
             fields.short("last short id", sync.last);
             fields.items(sync.iter(), |fields, (short, version)| {
@@ -213,16 +221,16 @@ fn of_repair(fields: &mut Fields<'_>, message: repair::Message<'_>) {
                 fields.hash("version", version);
             });
         }
-        repair::Message::SyncEnd(repair::SyncEnd { digest, more }) => {
+        RepairMessage::SyncEnd(repair::SyncEnd { digest, more }) => {
             fields.hash("digest", digest);
             fields.flag("more", more);
         }
-        repair::Message::Roots(repair::Roots { digests }) => {
+        RepairMessage::Roots(repair::Roots { digests }) => {
             for digest in digests {
                 fields.fixed("digest of a digit", 2, u16::from_le_bytes(digest));
             }
         }
-        repair::Message::Digests(repair::Digests { first, digits, digests }) => {
+        RepairMessage::Digests(repair::Digests { first, digits, digests }) => {
             fields.short("prefix", first);
             fields.fixed("digits", 1, digits);
             for digest in digests {
@@ -232,11 +240,11 @@ fn of_repair(fields: &mut Fields<'_>, message: repair::Message<'_>) {
     }
 }
 
-fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
+fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
     match message {
-        store::Message::Key(record) => key(fields, record),
-        store::Message::Want(want) => wanted(fields, "key", want),
-        store::Message::History(it) => {
+        KeysMessage::Key(record) => key(fields, record),
+        KeysMessage::Want(want) => wanted(fields, "key", want),
+        KeysMessage::History(it) => {
             let store::HistoryPage { keys, digest, is_answer, place, extracts } = it;
             fields.fixed("fingerprint of the keys", 8, keys);
             fields.fixed("digest of the history", 8, digest);
@@ -254,13 +262,13 @@ fn of_store(fields: &mut Fields<'_>, message: store::Message<'_>) {
             }
             fields.bytes("extracts", extracts);
         }
-        store::Message::Clock(store::WallClock { millis, asks, stamp }) => {
+        KeysMessage::Clock(store::WallClock { millis, asks, stamp }) => {
             fields.varint("ms since 1970", millis);
             fields.flag("asks for the receiver's", asks);
             reading(fields, stamp);
         }
-        store::Message::PieceWant(place) => place_in_value(fields, place),
-        store::Message::Piece(store::Piece { at, bytes, record, signature: _ }) => {
+        KeysMessage::PieceWant(place) => place_in_value(fields, place),
+        KeysMessage::Piece(store::Piece { at, bytes, record, signature: _ }) => {
             place_in_value(fields, at);
             fields.bytes("piece", bytes);
             key(fields, record);

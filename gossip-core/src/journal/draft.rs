@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Journal;
-use super::message::heads::Message;
+use super::message::heads::HeadsMessage;
 use super::message::{Ask, OriginName as Name};
 use super::seen::Span;
 use crate::Instant;
@@ -15,7 +15,7 @@ pub(crate) const ANSWER_BYTES: usize = 64 << 10;
 /// A message of a journal, not yet written. `max_age` is the age in milliseconds from which on the requester needs no
 /// message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Draft {
+pub(crate) enum JournalDraft {
     Buckets {
         salt: u8,
         max_age: u32,
@@ -39,7 +39,7 @@ pub(crate) enum Draft {
     },
 }
 
-impl Draft {
+impl JournalDraft {
     /// Returns whether this answers another member, and may fill many datagrams.
     pub(crate) fn is_answer(&self) -> bool {
         matches!(self, Self::Heads { .. } | Self::Answer { .. })
@@ -63,23 +63,25 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn write(
         &self,
         now: Instant,
-        draft: &mut Draft,
+        draft: &mut JournalDraft,
         writer: &mut Writer<'_>,
         write_copy: impl Fn(&mut Writer<'_>, Name, u64) -> bool,
     ) -> bool {
         match *draft {
-            Draft::Buckets { salt, max_age } => self.write_buckets(now, salt, max_age, writer),
-            Draft::Heads { ref mut origins, max_age } => {
+            JournalDraft::Buckets { salt, max_age } => {
+                self.write_buckets(now, salt, max_age, writer)
+            }
+            JournalDraft::Heads { ref mut origins, max_age } => {
                 while origins.pop_if(|name| self.write_head(now, *name, max_age, writer)).is_some()
                 {
                 }
                 return !origins.is_empty() && !writer.is_empty();
             }
-            Draft::Request { origin, ref spans, max_age } => {
+            JournalDraft::Request { origin, ref spans, max_age } => {
                 let asks = spans.iter().flat_map(|span| Ask::of(origin, *span).to_bytes());
                 writer.put(self.format.ask_kind, &(Bytes(&asks.collect::<Vec<_>>()), max_age));
             }
-            Draft::Answer { origin, ref mut spans, ref mut head, next: sequence } => {
+            JournalDraft::Answer { origin, ref mut spans, ref mut head, next: sequence } => {
                 while let Some(span) = spans.last_mut() {
                     if !write_copy(writer, origin, span.first) && !writer.is_empty() {
                         return true;
@@ -90,7 +92,8 @@ impl<P: Copy + Eq> Journal<P> {
                 head.take_if(|max_age| self.write_head(now, origin, *max_age, writer));
                 let is_written = head.is_none()
                     && (sequence == 0
-                        || writer.put(self.format.heads_kind, &Message::Next { origin, sequence }));
+                        || writer
+                            .put(self.format.heads_kind, &HeadsMessage::Next { origin, sequence }));
                 return !is_written && !writer.is_empty();
             }
         }

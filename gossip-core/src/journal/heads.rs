@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::age_report::AgeReport;
-use super::draft::{ANSWER_BYTES, Draft};
+use super::draft::{ANSWER_BYTES, JournalDraft};
 use super::kept::{DatedSequence, age_of, published_at};
 use super::message::OriginName as Name;
-use super::message::heads::{Head, MAX_BUCKETS, Message};
+use super::message::heads::{Head, HeadsMessage, MAX_BUCKETS};
 use super::origin::Origin;
 use super::{Host, Journal, Sender};
 use crate::Instant;
@@ -77,7 +77,7 @@ impl<P: Copy + Eq> Journal<P> {
             || self.next_random().is_multiple_of(IDLE_SUM_INTERVAL)
         {
             let (sum, horizon) = (sum.to_le_bytes(), self.horizon.age(now));
-            writer.put(self.format.heads_kind, &Message::Sum { sum, horizon });
+            writer.put(self.format.heads_kind, &HeadsMessage::Sum { sum, horizon });
         }
     }
 
@@ -87,24 +87,24 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn on_message(
         &mut self,
         host: &mut impl Host,
-        message: Message<'_>,
+        message: HeadsMessage<'_>,
         may_answer: impl FnOnce() -> bool,
-    ) -> Option<Draft> {
-        if let Message::Sum { horizon, .. } | Message::Buckets { horizon, .. } = message {
+    ) -> Option<JournalDraft> {
+        if let HeadsMessage::Sum { horizon, .. } | HeadsMessage::Buckets { horizon, .. } = message {
             self.adopt_horizon(host, horizon);
         }
         match message {
-            Message::Sum { sum, .. } => self.on_sum(host, sum),
+            HeadsMessage::Sum { sum, .. } => self.on_sum(host, sum),
             _ if !may_answer() => None,
-            Message::Buckets { salt, max_age, hashes, .. } => {
+            HeadsMessage::Buckets { salt, max_age, hashes, .. } => {
                 self.on_buckets(salt, max_age, hashes)
             }
-            Message::Next { origin, sequence } => self.on_next(host, origin, sequence),
-            Message::Head(_) => None,
+            HeadsMessage::Next { origin, sequence } => self.on_next(host, origin, sequence),
+            HeadsMessage::Head(_) => None,
         }
     }
 
-    fn on_sum(&mut self, host: &impl Host, sum: [u8; 8]) -> Option<Draft> {
+    fn on_sum(&mut self, host: &impl Host, sum: [u8; 8]) -> Option<JournalDraft> {
         let (now, difference) = (host.now(), u64::from_le_bytes(sum) ^ self.window.sum);
         if difference == 0 {
             return None;
@@ -115,7 +115,7 @@ impl<P: Copy + Eq> Journal<P> {
             return None;
         }
         self.schedule.next_comparison = now + 4 * host.timeout();
-        Some(Draft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
+        Some(JournalDraft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
     }
 
     fn origins_in_sum(&self) -> impl Iterator<Item = &Origin> {
@@ -143,11 +143,12 @@ impl<P: Copy + Eq> Journal<P> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..count.clamp(1, MAX_BUCKETS)];
         self.fill_buckets(salt, buckets);
         let (horizon, hashes) = (self.horizon.age(now), Items(buckets.as_flattened()));
-        writer.put(self.format.heads_kind, &Message::Buckets { salt, horizon, max_age, hashes });
+        writer
+            .put(self.format.heads_kind, &HeadsMessage::Buckets { salt, horizon, max_age, hashes });
     }
 
     /// Returns the heads in the buckets that differ, as far as an answer has room: first those with messages to fetch.
-    fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<Draft> {
+    fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<JournalDraft> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
         buckets.iter_mut().zip(hashes.iter()).for_each(|(bucket, theirs)| *bucket = theirs);
         self.fill_buckets(salt, buckets);
@@ -161,7 +162,7 @@ impl<P: Copy + Eq> Journal<P> {
         differing
             .sort_unstable_by_key(|origin| (origin.kept.is_empty(), position(origin), origin.name));
         let origins = differing.iter().take(ANSWER_BYTES / size).rev().map(|origin| origin.name);
-        Some(Draft::Heads { origins: origins.collect(), max_age })
+        Some(JournalDraft::Heads { origins: origins.collect(), max_age })
     }
 
     /// Writes the head of an origin, if it has one. Returns `false` if it does not fit.
@@ -184,7 +185,7 @@ impl<P: Copy + Eq> Journal<P> {
             let (author, is_dropped) =
                 (origin.author.to_ref(), old.sequence <= origin.last_evicted.sequence);
             let head = Head { author, last, old, is_dropped, proof: &origin.head_proof() };
-            writer.put(self.format.heads_kind, &Message::Head(head))
+            writer.put(self.format.heads_kind, &HeadsMessage::Head(head))
         })
     }
 
@@ -200,7 +201,7 @@ impl<P: Copy + Eq> Journal<P> {
         name: Name,
         head: &Head<'_>,
         from: Sender<P>,
-    ) -> Option<Draft> {
+    ) -> Option<JournalDraft> {
         let now = host.now();
         let [last, old] = [head.last, head.old].map(|aged| DatedSequence::read(now, aged));
         let is_remembered = !self.horizon.excludes(last.published);

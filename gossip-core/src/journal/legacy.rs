@@ -8,7 +8,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use super::draft::Draft;
+use super::draft::JournalDraft;
 use super::heads::hash;
 use super::message::{Have, OriginName as Name, write_items};
 use super::origin::Origin;
@@ -156,8 +156,8 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Lets a newcomer ask an old swarm member for the end of its first hole. The first message that is older than the
     /// newcomer closes all holes before it, and such a member would begin with the oldest.
-    pub(crate) fn limit_backlog(&self, now: Instant, request: &mut Draft) {
-        let Draft::Request { origin, spans, .. } = request else { return };
+    pub(crate) fn limit_backlog(&self, now: Instant, request: &mut JournalDraft) {
+        let JournalDraft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;
         let origin = self.window.get(origin).filter(|_| is_newcomer);
         let is_backlog = |first| origin.is_some_and(|origin| first < origin.deliver_from);

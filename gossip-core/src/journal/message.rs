@@ -31,17 +31,17 @@ pub(crate) const MAX_SEQUENCE: u64 = 1 << 62;
 
 /// A message of broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum BroadcastMessage<'a> {
     Copy(MessageCopy<'a>),
     Received(Items<'a, { CopyAck::SIZE }>, Load),
     Have(Items<'a, { Have::SIZE }>),
     Ask(Asks<'a>),
     StabilityCheck(StabilityCheck<'a>),
     StabilityAnswer(StabilityAnswer<'a>),
-    Heads(heads::Message<'a>),
+    Heads(heads::HeadsMessage<'a>),
 }
 
-impl<'a> Message<'a> {
+impl<'a> BroadcastMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             COPY => MessageCopy::read(body).map(Self::Copy).ok_or(ReadError::Malformed),
@@ -54,7 +54,7 @@ impl<'a> Message<'a> {
             ASK => Asks::read(body).map(Self::Ask),
             STABILITY_CHECK => take(body).map(Self::StabilityCheck),
             STABILITY_ANSWER => take(body).map(Self::StabilityAnswer),
-            HEADS => heads::Message::read(body).map(Self::Heads),
+            HEADS => heads::HeadsMessage::read(body).map(Self::Heads),
             _ => Err(ReadError::Unknown),
         }
     }

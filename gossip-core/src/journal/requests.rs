@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::age_report::AgeReport;
-use super::draft::Draft;
+use super::draft::JournalDraft;
 use super::kept::{KeptMessage, age_of};
 use super::message::{Ask, Asks, Have, OriginName as Name};
 use super::origin::Origin;
@@ -150,7 +150,7 @@ impl<P: Copy + Eq> Journal<P> {
         name: Name,
         from: Option<P>,
         wait: Duration,
-    ) -> Option<Draft> {
+    ) -> Option<JournalDraft> {
         let want = self.schedule_request(host, name, from, wait.max(host.reorder_delay()))?;
         // A peer whose age report is unconfirmed would only repeat it.
         let is_unconfirmed =
@@ -171,7 +171,7 @@ impl<P: Copy + Eq> Journal<P> {
         have: Have,
         from: P,
         wait: Duration,
-    ) -> Option<Draft> {
+    ) -> Option<JournalDraft> {
         let (now, name) = (host.now(), have.origin);
         if let Some(origin) = self.window.get_mut(&name) {
             origin.seen.note_announced(now, have.high);
@@ -190,14 +190,22 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Handles the end of an answer that was cut short. Returns the request for the rest.
-    pub(super) fn on_next(&mut self, host: &impl Host, name: Name, sequence: u64) -> Option<Draft> {
+    pub(super) fn on_next(
+        &mut self,
+        host: &impl Host,
+        name: Name,
+        sequence: u64,
+    ) -> Option<JournalDraft> {
         self.wants.get_mut(&name).filter(|want| sequence > want.requested.first)?.next = sequence;
         self.build_request(host, name)
     }
 
     /// Gives up what has been missing for too long, and returns the next request that is due, with its origin and
     /// state.
-    pub(crate) fn poll_request(&mut self, host: &mut impl Host) -> Option<(Name, Draft, Want<P>)> {
+    pub(crate) fn poll_request(
+        &mut self,
+        host: &mut impl Host,
+    ) -> Option<(Name, JournalDraft, Want<P>)> {
         let now = host.now();
         while let Some((name, want)) = self.wants.pop(now) {
             self.give_up_overdue(host, name);
@@ -222,7 +230,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Returns the request for the next holes of an origin, if there is room for their messages.
-    fn build_request(&mut self, host: &impl Host, name: Name) -> Option<Draft> {
+    fn build_request(&mut self, host: &impl Host, name: Name) -> Option<JournalDraft> {
         let (mut max_age, lag) = (self.max_age(host), self.lag.get(host.now()));
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
@@ -246,7 +254,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
         want.answer_deadline = host.now() + 2 * host.timeout();
-        Some(Draft::Request { origin: name, spans, max_age })
+        Some(JournalDraft::Request { origin: name, spans, max_age })
     }
 
     /// Returns the answer to a request, and takes its bytes from a budget: for each copy the payload and an overhead.
@@ -257,7 +265,7 @@ impl<P: Copy + Eq> Journal<P> {
         asks: Asks<'_>,
         (budget, overhead): (&mut usize, usize),
         mut include: impl FnMut(&KeptMessage) -> bool,
-    ) -> Option<Draft> {
+    ) -> Option<JournalDraft> {
         let front = asks.iter().next().filter(|_| *budget > 0)?;
         let (name, origin) = (front.origin, self.window.get(&front.origin)?);
         // Nobody is to keep for another window what has expired.
@@ -292,6 +300,6 @@ impl<P: Copy + Eq> Journal<P> {
         let head = asks.max_age.filter(|_| !has_front).map(|_| max_age);
         let next = if asks.max_age.is_some() { next } else { 0 };
         let is_empty = spans.is_empty() && head.is_none() && next == 0;
-        (!is_empty).then_some(Draft::Answer { origin: name, spans, head, next })
+        (!is_empty).then_some(JournalDraft::Answer { origin: name, spans, head, next })
     }
 }

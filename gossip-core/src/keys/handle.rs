@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::StoreContext;
-use super::message::{HistoryPage, KeyRecord, Message, Piece};
+use super::message::{HistoryPage, KeyRecord, KeysMessage, Piece};
 use super::pieces::PIECES_PER_REQUEST;
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
@@ -25,13 +25,13 @@ impl ReplicatedKeys {
     pub(crate) fn on_store_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: Message<'_>,
+        message: KeysMessage<'_>,
         body: &[u8],
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
         match message {
-            Message::Key(record) => {
+            KeysMessage::Key(record) => {
                 let signature = || {
                     let mut rest = Reader(body);
                     KeyRecord::take(&mut rest).and_then(|_| rest.array())
@@ -42,16 +42,16 @@ impl ReplicatedKeys {
                     self.on_key(base, &record, source, reply);
                 }
             }
-            Message::Want(want) => on_want(&mut base.cx(), Set::Keys, want, source, reply),
-            Message::History(page) => self.on_history(base, &page, source, reply),
-            Message::Clock(clock) => {
+            KeysMessage::Want(want) => on_want(&mut base.cx(), Set::Keys, want, source, reply),
+            KeysMessage::History(page) => self.on_history(base, &page, source, reply),
+            KeysMessage::Clock(clock) => {
                 self.on_clock_reading(base, clock.stamp);
                 if let Some(from) = source.member.filter(|_| source.is_verified) {
                     self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
                 }
             }
-            Message::PieceWant(want) => self.on_piece_want(base, want, source),
-            Message::Piece(piece) => self.on_piece(base, &piece, source, reply),
+            KeysMessage::PieceWant(want) => self.on_piece_want(base, want, source),
+            KeysMessage::Piece(piece) => self.on_piece(base, &piece, source, reply),
         }
     }
 

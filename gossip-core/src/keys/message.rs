@@ -20,7 +20,7 @@ const COUNTED: u8 = 32;
 
 /// A message about keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum KeysMessage<'a> {
     Key(KeyRecord<'a>),
     Want(Want<'a>),
     History(HistoryPage<'a>),
@@ -29,7 +29,7 @@ pub(crate) enum Message<'a> {
     Piece(Piece<'a>),
 }
 
-impl<'a> Message<'a> {
+impl<'a> KeysMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             KEY => KeyRecord::read(body).map(Self::Key).ok_or(ReadError::Malformed),

@@ -25,7 +25,7 @@ pub(crate) mod transfer;
 use context::StoreContext;
 use convergence::Convergence;
 use drift::PeerClocks;
-use message::Message;
+use message::KeysMessage;
 use pieces::Pieces;
 use store::{OwnWriter, Store};
 use survey::Survey;
@@ -38,10 +38,10 @@ use crate::membership::context::State;
 use crate::membership::detector::message::Ack;
 use crate::membership::dormant::Dormant;
 use crate::membership::protocol::{Notice, Protocol};
-use crate::membership::repair::message::Message as RepairMessage;
+use crate::membership::repair::message::RepairMessage;
 use crate::membership::replication::Replication;
 use crate::membership::rumor::Rumors;
-use crate::membership::rumor::message::Message as RumorMessage;
+use crate::membership::rumor::message::RumorMessage;
 use crate::replica::{Set, View};
 use crate::transport::draft::Draft;
 use crate::transport::requests::RequestKind;
@@ -121,7 +121,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         match group(kind) {
             RUMOR_KINDS => RumorMessage::read(kind, body).map(drop),
             REPAIR_KINDS => RepairMessage::read(kind, body).map(drop),
-            _ => Message::read(kind, body).map(drop),
+            _ => KeysMessage::read(kind, body).map(drop),
         }
     }
 
@@ -133,7 +133,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if let Ok(message) = Message::read(kind, body) {
+        if let Ok(message) = KeysMessage::read(kind, body) {
             self.on_store_message(base, message, body, source, reply);
         } else if let Ok((_, message)) = RepairMessage::read(kind, body) {
             self.on_repair_message(base, message, source, reply);

@@ -12,12 +12,12 @@ use crate::{Address, Incarnation, Instant, MAX_ADDRESS, MAX_META, NodeId};
 
 /// A message about records.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a, A> {
+pub(crate) enum MemberMessage<'a, A> {
     Record(Record<A, &'a [u8]>),
     Want(Want<'a>),
 }
 
-impl<'a, A: Address> Message<'a, A> {
+impl<'a, A: Address> MemberMessage<'a, A> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             RECORD => Record::read(body).map(Self::Record).ok_or(ReadError::Malformed),

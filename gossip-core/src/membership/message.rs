@@ -1,9 +1,16 @@
 //! The messages of membership: which part reads, handles and writes each.
 
+use super::Membership;
+use super::claim::message::ClaimMessage;
 use super::context::State;
+use super::detector::message::DetectorMessage;
+use super::direct::message::DirectMessage;
+use super::join::message::JoinMessage;
 use super::protocol::Protocols;
+use super::repair::message::RepairMessage;
 use super::rumor::Rumors;
-use super::{Membership, claim, detector, direct, join, repair, rumor};
+use super::rumor::message::RumorMessage;
+use crate::member::message::MemberMessage;
 use crate::member::{Group, Phase};
 use crate::replica::{Set, View};
 use crate::transport::draft::{ClaimDraft, DetectorDraft, Draft, RumorDraft};
@@ -13,32 +20,32 @@ use crate::wire::kind::{
     group,
 };
 use crate::wire::{ReadError, Writer};
-use crate::{Address, Incarnation, NodeId, Status, member};
+use crate::{Address, Incarnation, NodeId, Status};
 
 /// A message of membership.
 enum Message<'a, A> {
-    Detector(detector::message::Message),
-    Member(member::message::Message<'a, A>),
-    Rumor(rumor::message::Message<'a>),
-    Repair(repair::message::Message<'a>),
-    Join(join::message::Message),
-    Direct(direct::message::Message<'a>),
-    Claim(claim::message::Message),
+    Detector(DetectorMessage),
+    Member(MemberMessage<'a, A>),
+    Rumor(RumorMessage<'a>),
+    Repair(RepairMessage<'a>),
+    Join(JoinMessage),
+    Direct(DirectMessage<'a>),
+    Claim(ClaimMessage),
 }
 
 impl<'a, A: Address> Message<'a, A> {
     /// Reads one body. Bytes behind the known fields belong to a later version.
     fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match group(kind) {
-            DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
-            MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
-            RUMOR_KINDS => rumor::message::Message::read(kind, body).map(Self::Rumor),
+            DETECTOR_KINDS => DetectorMessage::read(kind, body).map(Self::Detector),
+            MEMBER_KINDS => MemberMessage::read(kind, body).map(Self::Member),
+            RUMOR_KINDS => RumorMessage::read(kind, body).map(Self::Rumor),
             REPAIR_KINDS => {
-                repair::message::Message::read(kind, body).map(|(_, message)| Self::Repair(message))
+                RepairMessage::read(kind, body).map(|(_, message)| Self::Repair(message))
             }
-            JOIN_KINDS => join::message::Message::read(kind, body).map(Self::Join),
-            DIRECT_KINDS => direct::message::Message::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => claim::message::Message::read(kind, body).map(Self::Claim),
+            JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
+            DIRECT_KINDS => DirectMessage::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
             _ => Err(ReadError::Unknown),
         }
     }
@@ -66,7 +73,7 @@ impl<A: Address> Membership<A> {
                 self.on_detector_message(protocols, message, source, reply);
             }
             Message::Member(message) => self.on_member_message(protocols, message, source, reply),
-            Message::Rumor(rumor::message::Message::Adverts(_, items)) => {
+            Message::Rumor(RumorMessage::Adverts(_, items)) => {
                 let cx = &mut self.state.cx();
                 self.replication.on_adverts(cx, cx.table, items, source, reply);
             }
@@ -79,10 +86,10 @@ impl<A: Address> Membership<A> {
                 }
             }
             Message::Join(message) => self.on_join_message(message, source, reply),
-            Message::Direct(direct::message::Message::Payload(payload)) => {
+            Message::Direct(DirectMessage::Payload(payload)) => {
                 self.on_payload(payload, source, reply);
             }
-            Message::Claim(claim::message::Message::Standing(standing)) => {
+            Message::Claim(ClaimMessage::Standing(standing)) => {
                 let filtered = if self.is_signed() {
                     self.filter_standing(standing, reply)
                 } else {

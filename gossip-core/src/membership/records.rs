@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::Membership;
 use super::protocol::{Notice, Protocols};
 use super::replication::on_want;
-use crate::member::message::{Message, Record};
+use crate::member::message::{MemberMessage, Record};
 use crate::member::{Accusation, Change, Claim, Merge};
 use crate::replica::Set;
 use crate::transport::source::{Reply, Source};
@@ -20,12 +20,12 @@ impl<A: Address> Membership<A> {
     pub(crate) fn on_member_message(
         &mut self,
         protocols: &mut Protocols<'_, A>,
-        message: Message<'_, A>,
+        message: MemberMessage<'_, A>,
         source: &mut Source<'_, A>,
         reply: &mut Reply,
     ) {
         match message {
-            Message::Record(record) => {
+            MemberMessage::Record(record) => {
                 let Some(record) = self.verify_record(record, source) else { return };
                 self.apply_record(protocols, &record, source, reply);
                 if self.state.table.short(&record.id) == source.sender
@@ -40,7 +40,7 @@ impl<A: Address> Membership<A> {
                     source.member = slot.map(|slot| slot.member.id);
                 }
             }
-            Message::Want(want) => on_want(&mut self.cx(), Set::Members, want, source, reply),
+            MemberMessage::Want(want) => on_want(&mut self.cx(), Set::Members, want, source, reply),
         }
     }
 

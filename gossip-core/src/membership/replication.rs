@@ -5,7 +5,7 @@
 use smallvec::SmallVec;
 
 use super::context::Context;
-use super::repair::message::{Message as RepairMessage, Sync, SyncEnd};
+use super::repair::message::{RepairMessage, Sync, SyncEnd};
 use super::repair::{Difference, Reconciler, differing_digits};
 use super::rumor::Rumors;
 use super::rumor::encode::{MAX_RECORDS, write_want};

@@ -1,32 +1,40 @@
 //! The messages of all protocols in one type, for `gossip decode` and for tests. A node reads only those of the
 //! protocols that it has.
 
-use crate::member::message::Record;
-use crate::membership::{claim, detector, direct, join, repair, rumor};
+use crate::journal::message::BroadcastMessage;
+use crate::keys::message::KeysMessage;
+use crate::member::message::{MemberMessage, Record};
+use crate::membership::claim::message::ClaimMessage;
+use crate::membership::detector::message::DetectorMessage;
+use crate::membership::direct::message::DirectMessage;
+use crate::membership::join::message::JoinMessage;
+use crate::membership::repair::message::RepairMessage;
+use crate::membership::rumor::message::RumorMessage;
 use crate::replica::Set;
-use crate::topics::query;
+use crate::seal::message::SealMessage;
+use crate::topics::query::message::QueryMessage;
 use crate::wire::ReadError;
 use crate::wire::kind::{
     BROADCAST_KINDS, CLAIM_KINDS, DETECTOR_KINDS, DIRECT_KINDS, JOIN_KINDS, KEY_KINDS,
     MEMBER_KINDS, PADDING, QUERY_KINDS, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS, group,
 };
-use crate::{Address, Reject, member, seal};
+use crate::{Address, Reject};
 
 /// A message of any module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message<'a, A> {
     Padding,
-    Detector(detector::message::Message),
-    Member(member::message::Message<'a, A>),
-    Rumor(rumor::message::Message<'a>),
-    Repair(Set, repair::message::Message<'a>),
-    Join(join::message::Message),
-    Direct(direct::message::Message<'a>),
-    Claim(claim::message::Message),
-    Store(crate::keys::message::Message<'a>),
-    Broadcast(crate::journal::message::Message<'a>),
-    Query(query::message::Message<'a>),
-    Seal(seal::message::Message),
+    Detector(DetectorMessage),
+    Member(MemberMessage<'a, A>),
+    Rumor(RumorMessage<'a>),
+    Repair(Set, RepairMessage<'a>),
+    Join(JoinMessage),
+    Direct(DirectMessage<'a>),
+    Claim(ClaimMessage),
+    Store(KeysMessage<'a>),
+    Broadcast(BroadcastMessage<'a>),
+    Query(QueryMessage<'a>),
+    Seal(SealMessage),
     /// A message of a kind that this version skips.
     Unknown,
 }
@@ -35,20 +43,19 @@ impl<'a, A: Address> Message<'a, A> {
     /// Reads one body. Bytes behind the known fields belong to a later version.
     fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match group(kind) {
-            DETECTOR_KINDS => detector::message::Message::read(kind, body).map(Self::Detector),
-            MEMBER_KINDS => member::message::Message::read(kind, body).map(Self::Member),
-            RUMOR_KINDS => rumor::message::Message::read(kind, body).map(Self::Rumor),
-            REPAIR_KINDS => repair::message::Message::read(kind, body)
-                .map(|(set, message)| Self::Repair(set, message)),
-            JOIN_KINDS => join::message::Message::read(kind, body).map(Self::Join),
-            DIRECT_KINDS => direct::message::Message::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => claim::message::Message::read(kind, body).map(Self::Claim),
-            KEY_KINDS => crate::keys::message::Message::read(kind, body).map(Self::Store),
-            BROADCAST_KINDS => {
-                crate::journal::message::Message::read(kind, body).map(Self::Broadcast)
+            DETECTOR_KINDS => DetectorMessage::read(kind, body).map(Self::Detector),
+            MEMBER_KINDS => MemberMessage::read(kind, body).map(Self::Member),
+            RUMOR_KINDS => RumorMessage::read(kind, body).map(Self::Rumor),
+            REPAIR_KINDS => {
+                RepairMessage::read(kind, body).map(|(set, message)| Self::Repair(set, message))
             }
-            QUERY_KINDS => query::message::Message::read(kind, body).map(Self::Query),
-            SEAL_KINDS => seal::message::Message::read(kind, body).map(Self::Seal),
+            JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
+            DIRECT_KINDS => DirectMessage::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
+            KEY_KINDS => KeysMessage::read(kind, body).map(Self::Store),
+            BROADCAST_KINDS => BroadcastMessage::read(kind, body).map(Self::Broadcast),
+            QUERY_KINDS => QueryMessage::read(kind, body).map(Self::Query),
+            SEAL_KINDS => SealMessage::read(kind, body).map(Self::Seal),
             _ if kind == PADDING => Ok(Self::Padding),
             _ => Err(ReadError::Unknown),
         }

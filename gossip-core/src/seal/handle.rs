@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::key::SealKey;
-use super::message::{KeyShare, Message};
+use super::message::{KeyShare, SealMessage};
 use super::ring::{SealError, SealMode};
 use super::{Announcement, KeyringEntry, Seal};
 use crate::events::seal::SealEvent;
@@ -191,10 +191,10 @@ impl Seal {
     pub(crate) fn on_seal_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: Message,
+        message: SealMessage,
         source: &Source<'_, A>,
     ) {
-        let Message::KeyShare(share) = message;
+        let SealMessage::KeyShare(share) = message;
         let is_sealed = matches!(source.protection, Protection::Sealed(_));
         let Some(key) = share.key().filter(|_| is_sealed && source.member.is_some()) else {
             return;
@@ -253,7 +253,7 @@ fn live_peers<A: Address>(base: &Membership<A>) -> impl Iterator<Item = &Member<
 
 impl<A: Address> Protocol<A> for Seal {
     fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError> {
-        Message::read(kind, body).map(drop)
+        SealMessage::read(kind, body).map(drop)
     }
 
     fn on_message(
@@ -264,7 +264,7 @@ impl<A: Address> Protocol<A> for Seal {
         source: &Source<'_, A>,
         _: &mut Reply,
     ) {
-        if let Ok(message) = Message::read(kind, body) {
+        if let Ok(message) = SealMessage::read(kind, body) {
             self.on_seal_message(base, message, source);
         }
     }

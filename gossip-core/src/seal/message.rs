@@ -9,11 +9,11 @@ use crate::wire::{ReadError, take};
 
 /// A message about encryption keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum SealMessage {
     KeyShare(KeyShare),
 }
 
-impl Message {
+impl SealMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             KEY_SHARE => take(body).map(Self::KeyShare),

@@ -5,9 +5,9 @@ pub(crate) mod query;
 
 use broadcast::Broadcast;
 use query::Queries;
-use query::message::Message as QueryMessage;
+use query::message::QueryMessage;
 
-use crate::journal::message::{CopyAcks, Message as BroadcastMessage, OriginName};
+use crate::journal::message::{BroadcastMessage, CopyAcks, OriginName};
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::State;

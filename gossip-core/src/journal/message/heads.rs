@@ -15,7 +15,7 @@ const MAX_PROOF: usize = MessageCopy::OVERHEAD + 32 + size_of::<Signature>();
 
 /// A horizon travels as its age in milliseconds, or as zero if the sender has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Message<'a> {
+pub(crate) enum HeadsMessage<'a> {
     /// The hash of all heads that the sender has.
     Sum {
         sum: [u8; 8],
@@ -38,7 +38,7 @@ pub(crate) enum Message<'a> {
     },
 }
 
-impl<'a> Message<'a> {
+impl<'a> HeadsMessage<'a> {
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
         const VARIANTS: u8 = 4;
         if body.first().is_some_and(|variant| *variant >= VARIANTS) {

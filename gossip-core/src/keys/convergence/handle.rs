@@ -8,7 +8,7 @@ use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::WriterId;
 use crate::member::Group;
 use crate::membership::Membership;
-use crate::membership::repair::message::Message as RepairMessage;
+use crate::membership::repair::message::RepairMessage;
 use crate::replica::Set;
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 

@@ -6,7 +6,7 @@ use crate::keys::ReplicatedKeys;
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::Context;
-use crate::membership::repair::message::{Message as RepairMessage, SyncEnd};
+use crate::membership::repair::message::{RepairMessage, SyncEnd};
 use crate::membership::replication::{begin_exchange, exchange_by_datagram};
 use crate::replica::Set;
 use crate::transport::draft::Content;

@@ -9,11 +9,11 @@ use crate::wire::{ReadError, Reader};
 
 /// A message about the receiver's own claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum ClaimMessage {
     Standing(Standing),
 }
 
-impl Message {
+impl ClaimMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             STANDING => Standing::read(body).map(Self::Standing).ok_or(ReadError::Malformed),

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use super::RINGS;
-use super::message::{Ack, Message as DetectorMessage, Ping, PingRequest};
+use super::message::{Ack, DetectorMessage, Ping, PingRequest};
 use super::relay::relay_nonce;
 use crate::membership::Membership;
 use crate::membership::claim::LocalCondition;

@@ -8,7 +8,7 @@ use crate::wire::{ReadError, Reader, take};
 
 /// A message of the failure detector.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum DetectorMessage {
     Ping(Ping),
     Ack(Ack),
     PingRequest(PingRequest),
@@ -16,7 +16,7 @@ pub(crate) enum Message {
     Nack(Nack),
 }
 
-impl Message {
+impl DetectorMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             PING => Ping::read(body).map(Self::Ping).ok_or(ReadError::Malformed),

@@ -8,11 +8,11 @@ use crate::wire::{ReadError, Reader};
 
 /// A message between applications.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum DirectMessage<'a> {
     Payload(Payload<'a>),
 }
 
-impl<'a> Message<'a> {
+impl<'a> DirectMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             PAYLOAD => Payload::read(body).map(Self::Payload).ok_or(ReadError::Malformed),

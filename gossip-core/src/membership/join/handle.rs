@@ -1,6 +1,6 @@
 //! Joins and welcomes that arrive.
 
-use super::message::Message;
+use super::message::JoinMessage;
 use crate::Address;
 use crate::membership::Membership;
 use crate::transport::draft::{Draft, JoinDraft};
@@ -9,12 +9,12 @@ use crate::transport::source::{Reply, Source};
 impl<A: Address> Membership<A> {
     pub(crate) fn on_join_message(
         &mut self,
-        message: Message,
+        message: JoinMessage,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
         match message {
-            Message::Join(join) => {
+            JoinMessage::Join(join) => {
                 // The joiner's record came with the same datagram. The joiner may also be this
                 // node itself, at another of its addresses.
                 let admitted =
@@ -23,7 +23,7 @@ impl<A: Address> Membership<A> {
                 let welcome = JoinDraft::Welcome { nonce: join.nonce, admitted };
                 self.cx().respond(source, reply, Draft::Join(welcome));
             }
-            Message::Welcome(welcome) => {
+            JoinMessage::Welcome(welcome) => {
                 self.seeds.on_welcome(&mut self.state.cx(), welcome);
             }
         }

@@ -9,12 +9,12 @@ use crate::wire::{ReadError, Reader, take};
 
 /// A message of joining.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum JoinMessage {
     Join(Join),
     Welcome(Welcome),
 }
 
-impl Message {
+impl JoinMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
             JOIN => take(body).map(Self::Join),

@@ -9,14 +9,14 @@ use crate::wire::{Items, ReadError, Reader, take};
 
 /// A message of repair, about one set of records.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum RepairMessage<'a> {
     Sync(Sync<'a>),
     SyncEnd(SyncEnd),
     Roots(Roots),
     Digests(Digests),
 }
 
-impl<'a> Message<'a> {
+impl<'a> RepairMessage<'a> {
     /// Reads a message. Returns it with its set.
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<(Set, Self), ReadError> {
         let (set, kind) = Set::split(kind);

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::descent::Difference;
-use super::message::{Digests, Message, Sync};
+use super::message::{Digests, RepairMessage, Sync};
 use crate::Config;
 use crate::id::ShortId;
 use crate::membership::testing::{World, id, in_order};
@@ -47,7 +47,7 @@ fn pages_cover_the_table_once() {
     loop {
         let (messages, more) = written(&mut world, &mut draft, 600);
         let [(SYNC, body)] = &messages[..] else { panic!("{messages:?}") };
-        let Ok((Set::Members, Message::Sync(sync))) = Message::read(SYNC, body) else {
+        let Ok((Set::Members, RepairMessage::Sync(sync))) = RepairMessage::read(SYNC, body) else {
             panic!("{body:?}")
         };
         assert_eq!(sync.first, next);

@@ -6,12 +6,12 @@ use crate::wire::{HEADER, Items, ReadError, Writer, take};
 
 /// A message of rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum RumorMessage<'a> {
     /// The adverts of old rumours of a set.
     Adverts(Set, Items<'a, { Advert::SIZE }>),
 }
 
-impl<'a> Message<'a> {
+impl<'a> RumorMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         let (set, kind) = Set::split(kind);
         match kind {

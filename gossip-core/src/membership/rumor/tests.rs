@@ -82,8 +82,8 @@ fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
     rumors.write_adverts(&world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
-    let count = |(kind, body): (u8, &[u8])| match message::Message::read(kind, body) {
-        Ok(message::Message::Adverts(Set::Members, items)) => items.iter().count(),
+    let count = |(kind, body): (u8, &[u8])| match message::RumorMessage::read(kind, body) {
+        Ok(message::RumorMessage::Adverts(Set::Members, items)) => items.iter().count(),
         other => panic!("{other:?}"),
     };
     frames(open(&buf[..len], STAMP).unwrap().1).map(|frame| count(frame.unwrap())).sum()

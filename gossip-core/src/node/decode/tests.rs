@@ -12,30 +12,30 @@ use crate::congestion::Load;
 use crate::id::ShortId;
 use crate::journal::author::Author;
 use crate::journal::heads::hash;
-use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::journal::message::{
-    Ask, Asks, CopyAck, Fragment, Have, Message as BroadcastMessage, MessageCopy, OriginName, Part,
-    Range, Span, StabilityAnswer, StabilityCheck, Surplus,
+    Ask, Asks, BroadcastMessage, CopyAck, Fragment, Have, MessageCopy, OriginName, Part, Range,
+    Span, StabilityAnswer, StabilityCheck, Surplus,
 };
 use crate::keys::message::{
-    ExtraTtl, HistoryPage, KeyRecord, Message as StoreMessage, Piece, Value, WallClock,
+    ExtraTtl, HistoryPage, KeyRecord, KeysMessage, Piece, Value, WallClock,
 };
 use crate::keys::store::history::{Extent, History};
 use crate::keys::store::sequence::KeyWriter;
 use crate::keys::store::{KeyMerge, OwnWriter, Store, WriterId};
-use crate::member::message::{Message as MemberMessage, write_record};
+use crate::member::message::{MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::membership::claim::message::{Message as ClaimMessage, Standing};
+use crate::membership::claim::message::{ClaimMessage, Standing};
 use crate::membership::detector::message::{
-    Ack, IndirectAck, Message as DetectorMessage, Nack, Ping, PingRequest,
+    Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
-use crate::membership::direct::message::{Message as DirectMessage, Payload};
-use crate::membership::join::message::{Join, Message as JoinMessage, Welcome};
-use crate::membership::repair::message::{Digests, Message as RepairMessage, Roots, Sync, SyncEnd};
-use crate::membership::rumor::message::{Message as RumorMessage, write_advert_list};
+use crate::membership::direct::message::{DirectMessage, Payload};
+use crate::membership::join::message::{Join, JoinMessage, Welcome};
+use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
+use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
-use crate::seal::message::{KeyShare, Message as SealMessage};
-use crate::topics::query::message::{Answer, Message as QueryMessage, Question};
+use crate::seal::message::{KeyShare, SealMessage};
+use crate::topics::query::message::{Answer, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
 use crate::wire::kind::{
@@ -402,22 +402,22 @@ fn vector_ask() {
 
 #[test]
 fn vectors_of_heads() {
-    let check = |vector, message: JournalMessage<'_>| {
+    let check = |vector, message: HeadsMessage<'_>| {
         check_put(vector, HEADS, &message, Message::Broadcast(BroadcastMessage::Heads(message)));
     };
     let (origin, salt) = (copy().origin, 0x2a);
-    let sum = JournalMessage::Sum { sum: hash(origin, 300, 0).to_le_bytes(), horizon: 0 };
+    let sum = HeadsMessage::Sum { sum: hash(origin, 300, 0).to_le_bytes(), horizon: 0 };
     check(include_str!("../../../tests/vectors/heads_sum.hex"), sum);
     let hashes = Items(&(hash(origin, 300, salt) as u16).to_le_bytes());
-    let buckets = JournalMessage::Buckets { salt, horizon: 0, max_age: 30_000, hashes };
+    let buckets = HeadsMessage::Buckets { salt, horizon: 0, max_age: 30_000, hashes };
     check(include_str!("../../../tests/vectors/heads_buckets.hex"), buckets);
     let Incarnation { epoch, nonce, .. } = incarnation(0);
     let author = Author { id: BOB, epoch: epoch.get(), nonce, credentials: &[][..] };
     let last = AgedSequence { sequence: 300, surplus: 0, age: 1_500 };
     let old = AgedSequence { sequence: 259, surplus: 0, age: 31_000 };
-    let head = JournalMessage::Head(Head { author, last, old, is_dropped: true, proof: &[] });
+    let head = HeadsMessage::Head(Head { author, last, old, is_dropped: true, proof: &[] });
     check(include_str!("../../../tests/vectors/heads.hex"), head);
-    let next = JournalMessage::Next { origin, sequence: 300 };
+    let next = HeadsMessage::Next { origin, sequence: 300 };
     check(include_str!("../../../tests/vectors/heads_next.hex"), next);
 }
 
@@ -577,12 +577,12 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Join(JoinMessage::Welcome(body)) => writer.put(WELCOME, body),
         Message::Direct(DirectMessage::Payload(body)) => writer.put(PAYLOAD, body),
         Message::Claim(ClaimMessage::Standing(body)) => writer.put(STANDING, body),
-        Message::Store(StoreMessage::Key(record)) => writer.put(KEY, record),
-        Message::Store(StoreMessage::Want(body)) => writer.put(KEY_WANT, body),
-        Message::Store(StoreMessage::History(body)) => writer.put(HISTORY, body),
-        Message::Store(StoreMessage::Clock(body)) => writer.put(CLOCK, body),
-        Message::Store(StoreMessage::PieceWant(body)) => writer.put(PIECE_WANT, body),
-        Message::Store(StoreMessage::Piece(body)) => writer.put(PIECE, body),
+        Message::Store(KeysMessage::Key(record)) => writer.put(KEY, record),
+        Message::Store(KeysMessage::Want(body)) => writer.put(KEY_WANT, body),
+        Message::Store(KeysMessage::History(body)) => writer.put(HISTORY, body),
+        Message::Store(KeysMessage::Clock(body)) => writer.put(CLOCK, body),
+        Message::Store(KeysMessage::PieceWant(body)) => writer.put(PIECE_WANT, body),
+        Message::Store(KeysMessage::Piece(body)) => writer.put(PIECE, body),
         Message::Broadcast(BroadcastMessage::Copy(copy)) => writer.put(COPY, &(copy, copy.surplus)),
         Message::Broadcast(BroadcastMessage::Received(body, load)) => {
             writer.put(RECEIVED, &(body, load))
@@ -716,10 +716,10 @@ fn every_message<'a>(
             left: flag,
             accused: flag.then_some(Level::Dead),
         })),
-        Message::Store(StoreMessage::Key(owned)),
-        Message::Store(StoreMessage::Key(shared)),
-        Message::Store(StoreMessage::Want(Want { items: Items(bytes) })),
-        Message::Store(StoreMessage::History(HistoryPage {
+        Message::Store(KeysMessage::Key(owned)),
+        Message::Store(KeysMessage::Key(shared)),
+        Message::Store(KeysMessage::Want(Want { items: Items(bytes) })),
+        Message::Store(KeysMessage::History(HistoryPage {
             keys: u64::from(nonce),
             digest: u64::from(digest),
             is_answer: flag,
@@ -727,13 +727,13 @@ fn every_message<'a>(
                 .then_some(HistoryPosition { of: shared.writer.sequence(), version: sequence }),
             extracts: bytes,
         })),
-        Message::Store(StoreMessage::Clock(WallClock {
+        Message::Store(KeysMessage::Clock(WallClock {
             millis: u64::from(nonce),
             asks: flag,
             stamp,
         })),
-        Message::Store(StoreMessage::PieceWant(at)),
-        Message::Store(StoreMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
+        Message::Store(KeysMessage::PieceWant(at)),
+        Message::Store(KeysMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),
         Message::Broadcast(BroadcastMessage::Copy(fragment)),
         Message::Broadcast(BroadcastMessage::Copy(MessageCopy { part: Part::Answer, ..whole })),
@@ -743,7 +743,7 @@ fn every_message<'a>(
             items: Items(bytes),
             max_age: flag.then_some(digest),
         })),
-        Message::Broadcast(BroadcastMessage::Heads(JournalMessage::Head(Head {
+        Message::Broadcast(BroadcastMessage::Heads(HeadsMessage::Head(Head {
             author: Author { id, epoch: sequence, nonce, credentials: &[] },
             last: AgedSequence { sequence, surplus: digest.into(), age: target_tag.into() },
             old: AgedSequence::default(),

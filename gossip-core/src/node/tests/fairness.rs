@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::*;
 use crate::journal::message::{Ask, CopyAck, OriginName};
-use crate::member::message::Message as MemberMessage;
+use crate::member::message::MemberMessage;
 use crate::membership::rumor::encode::write_want;
 use crate::membership::testing::in_order;
 use crate::node::decode::{Message, messages};

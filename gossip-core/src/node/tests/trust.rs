@@ -3,7 +3,7 @@
 use super::*;
 use crate::member::Phase;
 use crate::member::message::write_record;
-use crate::membership::detector::message::{IndirectAck, Message as DetectorMessage};
+use crate::membership::detector::message::{DetectorMessage, IndirectAck};
 use crate::node::decode::Message;
 use crate::util::hash::HashKey;
 use crate::wire::NOT_A_RUMOR;

@@ -175,7 +175,7 @@ fn vectors_of_signed_copy_and_head() {
     let old = AgedSequence { sequence: 259, surplus: 2, age: 31_000 };
     let head =
         Head { author: author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
-    let message = JournalMessage::Head(head);
+    let message = HeadsMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));
     let (copy, digest, signature) = head.signed(copy.origin).unwrap();
     assert!(author::has_signed(author, &proofs, &copy, digest, &signature));

@@ -4,7 +4,7 @@ use smallvec::SmallVec;
 
 use super::Broadcast;
 use crate::congestion::Load;
-use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::draft::JournalDraft;
 use crate::journal::message::{CopyAck, OriginName, Part};
 use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;

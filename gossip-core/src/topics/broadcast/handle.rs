@@ -2,9 +2,9 @@
 
 use super::{Outcome, name_of, repair};
 use crate::id::ShortId;
-use crate::journal::draft::Draft as JournalDraft;
-use crate::journal::message::heads::Message as JournalMessage;
-use crate::journal::message::{CopyAck, Have, Message, MessageCopy, Part};
+use crate::journal::draft::JournalDraft;
+use crate::journal::message::heads::HeadsMessage;
+use crate::journal::message::{BroadcastMessage, CopyAck, Have, MessageCopy, Part};
 use crate::membership::Membership;
 use crate::topics::Topics;
 use crate::transport::draft::{BroadcastDraft, Draft};
@@ -15,7 +15,7 @@ impl Topics {
     pub(crate) fn on_broadcast_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: Message<'_>,
+        message: BroadcastMessage<'_>,
         body: &[u8],
         source: &Source<'_, A>,
         reply: &mut Reply,
@@ -24,34 +24,34 @@ impl Topics {
             return;
         }
         match message {
-            Message::Copy(copy) => self.on_copy(base, copy, source, reply),
-            Message::Received(items, load) => {
+            BroadcastMessage::Copy(copy) => self.on_copy(base, copy, source, reply),
+            BroadcastMessage::Received(items, load) => {
                 let copy_acks = items.iter().map(CopyAck::from_bytes);
                 if let Some(from) = source.member {
                     self.broadcast.on_copy_acks(&mut base.cx(), (from, load), copy_acks);
                 }
             }
-            Message::Have(items) => {
+            BroadcastMessage::Have(items) => {
                 let Some(from) = source.member else { return };
                 for have in items.iter().map(Have::from_bytes) {
                     let outcome = self.broadcast.on_have(&mut base.cx(), have, from);
                     on_outcome(base, outcome, have.origin.short, reply);
                 }
             }
-            Message::Ask(asks) => {
+            BroadcastMessage::Ask(asks) => {
                 let from = live_sender(base, source).filter(|_| source.is_verified);
                 let budget = &mut reply.take_answer();
                 if let Some(answer) = self.broadcast.on_ask(&mut base.cx(), asks, from, budget) {
                     send_answer(base, answer, source, reply);
                 }
             }
-            Message::Heads(message) => self.on_heads(base, message, source, reply),
-            Message::StabilityCheck(check) => {
+            BroadcastMessage::Heads(message) => self.on_heads(base, message, source, reply),
+            BroadcastMessage::StabilityCheck(check) => {
                 if let Some(from) = live_sender(base, source) {
                     self.broadcast.on_stability_check(&mut base.cx(), from, check);
                 }
             }
-            Message::StabilityAnswer(answer) => {
+            BroadcastMessage::StabilityAnswer(answer) => {
                 if let Some(from) = live_sender(base, source) {
                     self.broadcast.on_stability_answer(&mut base.cx(), from, answer);
                 }
@@ -95,14 +95,14 @@ impl Topics {
     fn on_heads<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: JournalMessage<'_>,
+        message: HeadsMessage<'_>,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
         let Some(from) = source.member else { return };
         let attributed_sender = attributed_sender(base, source);
         let (journal, cx) = (&mut self.broadcast.journal, &mut base.cx());
-        if let JournalMessage::Head(head) = message {
+        if let HeadsMessage::Head(head) = message {
             let Some(name) = name_of(cx.table, head.author) else { return };
             let outcome = self.broadcast.on_head(cx, name, &head, attributed_sender);
             return on_outcome(base, outcome, name.short, reply);

@@ -3,7 +3,7 @@
 use super::delegate::{estimate, packet};
 use super::{Broadcast, Outcome, find_origin, timeout};
 use crate::journal::author::Author;
-use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::Head;
 use crate::journal::message::{Asks, Have, OriginName, Part};
 use crate::journal::{Host, Sender};

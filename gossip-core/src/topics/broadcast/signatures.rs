@@ -2,8 +2,8 @@
 
 use super::name_of;
 use crate::Address;
-use crate::journal::message::heads::{Head, Message as JournalMessage};
-use crate::journal::message::{Message, MessageCopy};
+use crate::journal::message::heads::{Head, HeadsMessage};
+use crate::journal::message::{BroadcastMessage, MessageCopy};
 use crate::membership::Membership;
 use crate::signed::{Statement, digest};
 use crate::topics::Topics;
@@ -15,13 +15,15 @@ impl Topics {
     pub(super) fn is_proven<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: &Message<'_>,
+        message: &BroadcastMessage<'_>,
         body: &[u8],
         source: &Source<'_, A>,
     ) -> bool {
         match message {
-            Message::Copy(copy) => !source.has_forged && self.is_proven_copy(base, copy, body),
-            Message::Heads(JournalMessage::Head(head)) => {
+            BroadcastMessage::Copy(copy) => {
+                !source.has_forged && self.is_proven_copy(base, copy, body)
+            }
+            BroadcastMessage::Heads(HeadsMessage::Head(head)) => {
                 !source.has_forged && self.is_proven_head(base, head)
             }
             _ => true,

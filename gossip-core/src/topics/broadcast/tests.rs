@@ -10,7 +10,7 @@ mod window;
 use alloc::vec::Vec;
 
 use super::*;
-use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::{AgedSequence, Head};
 use crate::journal::message::{Fragment, Have, Span, Surplus};
 use crate::journal::topic::Order;

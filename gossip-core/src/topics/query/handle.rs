@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::message::{Message, Question};
+use super::message::{QueryMessage, Question};
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::topics::Topics;
@@ -62,15 +62,15 @@ impl Topics {
     pub(crate) fn on_query_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        message: Message<'_>,
+        message: QueryMessage<'_>,
         source: &Source<'_, A>,
     ) {
         let Some(from) = source.member else { return };
         match message {
-            Message::Question(question) => {
+            QueryMessage::Question(question) => {
                 self.queries.on_question(&mut base.cx(), from, question);
             }
-            Message::Answer(answer) => {
+            QueryMessage::Answer(answer) => {
                 self.queries.on_answer(&mut base.cx(), from, answer);
             }
         }

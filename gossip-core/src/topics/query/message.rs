@@ -8,12 +8,12 @@ use crate::wire::{ReadError, take};
 
 /// A message of queries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum QueryMessage<'a> {
     Question(Question<'a>),
     Answer(Answer<'a>),
 }
 
-impl<'a> Message<'a> {
+impl<'a> QueryMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             QUESTION => take(body).map(Self::Question),

@@ -1,7 +1,7 @@
 //! The drafts of messages to all members, and of queries.
 
 use crate::QuestionId;
-use crate::journal::draft::Draft as JournalDraft;
+use crate::journal::draft::JournalDraft;
 use crate::journal::message::{CopyAck, CopyAcks, OriginName, Part, Range};
 use crate::wire::{CHECKSUM, ENVELOPE, HEADER};
 

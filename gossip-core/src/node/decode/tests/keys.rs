@@ -36,7 +36,7 @@ fn tombstone() -> KeyRecord<'static> {
 }
 
 fn check_key(vector: &str, record: KeyRecord<'static>) {
-    check_put(vector, KEY, &record, Message::Store(StoreMessage::Key(record)));
+    check_put(vector, KEY, &record, Message::Store(KeysMessage::Key(record)));
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn vector_key_signed_for_months() {
     let vector = include_str!("../../../../tests/vectors/key_signed_for_months.hex");
     let record = KeyRecord { ttl: Some(u32::MAX), more: ExtraTtl(1_000), ..owned_key() };
     let body = (record, Rest(&[0x99; 64]), record.more);
-    check_put(vector, KEY, &body, Message::Store(StoreMessage::Key(record)));
+    check_put(vector, KEY, &body, Message::Store(KeysMessage::Key(record)));
 }
 
 /// Short ids of two keys.
@@ -73,7 +73,7 @@ fn vector_key_want() {
     let vector = include_str!("../../../../tests/vectors/key_want.hex");
     let items = KEY_SHORTS.map(|short| short.0.to_le_bytes()).concat();
     let want = Want { items: Items(&items) };
-    check_put(vector, KEY_WANT, &want, Message::Store(StoreMessage::Want(want)));
+    check_put(vector, KEY_WANT, &want, Message::Store(KeysMessage::Want(want)));
 }
 
 #[test]
@@ -89,14 +89,14 @@ fn vector_key_history() {
     let keys = 0xe8e7_e6e5_e4e3_e2e1;
     let digest = 0xd8d7_d6d5_d4d3_d2d1;
     let page = HistoryPage { keys, digest, is_answer: true, place, extracts: &extracts };
-    check_put(vector, HISTORY, &page, Message::Store(StoreMessage::History(page)));
+    check_put(vector, HISTORY, &page, Message::Store(KeysMessage::History(page)));
 }
 
 #[test]
 fn vector_wall_clock() {
     let vector = include_str!("../../../../tests/vectors/wall_clock.hex");
     let clock = WallClock { millis: 1_700_000_000_000, asks: true, stamp: ClockReading(None) };
-    check_put(vector, CLOCK, &clock, Message::Store(StoreMessage::Clock(clock)));
+    check_put(vector, CLOCK, &clock, Message::Store(KeysMessage::Clock(clock)));
 }
 
 fn piece_want() -> PieceWant {
@@ -107,7 +107,7 @@ fn piece_want() -> PieceWant {
 fn vector_key_piece_want() {
     let vector = include_str!("../../../../tests/vectors/key_piece_want.hex");
     let want = piece_want();
-    check_put(vector, PIECE_WANT, &want, Message::Store(StoreMessage::PieceWant(want)));
+    check_put(vector, PIECE_WANT, &want, Message::Store(KeysMessage::PieceWant(want)));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn vector_key_piece() {
     let vector = include_str!("../../../../tests/vectors/key_piece.hex");
     let piece =
         Piece { at: piece_want(), bytes: b"abc", record: key_without_value(), signature: &[] };
-    check_put(vector, PIECE, &piece, Message::Store(StoreMessage::Piece(piece)));
+    check_put(vector, PIECE, &piece, Message::Store(KeysMessage::Piece(piece)));
 }
 
 #[test]

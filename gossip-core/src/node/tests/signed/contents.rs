@@ -1,7 +1,7 @@
 //! Keys and messages of a liar in the name of another member.
 
 use super::*;
-use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::journal::message::{MessageCopy, OriginName};
 use crate::keys::message::{ExtraTtl, KeyRecord, Value as KeyValue};
 use crate::keys::store::sequence::KeyWriter;
@@ -119,7 +119,7 @@ fn head_takes_the_signature_of_its_origin() {
             proof,
         };
         for to in [VICTIM, WITNESS] {
-            cluster.lie(to, HEADS, &JournalMessage::Head(head));
+            cluster.lie(to, HEADS, &HeadsMessage::Head(head));
         }
     }
     cluster.run_for(40_000);

@@ -5,7 +5,7 @@ use std::{env, format};
 
 use super::certificates::certified;
 use super::*;
-use crate::journal::message::heads::{AgedSequence, Head, Message as JournalMessage};
+use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::journal::message::{MessageCopy, Part, Range, Span};
 use crate::util::hash::ClusterMark;
 use crate::util::rng::Rng;
@@ -65,12 +65,12 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             postcard::to_extend(&(copy, Rest(rest.0)), Vec::new()).ok()
         }
         HEADS => {
-            let Ok(JournalMessage::Head(head)) = JournalMessage::read(body) else { return None };
+            let Ok(HeadsMessage::Head(head)) = HeadsMessage::read(body) else { return None };
             let last = AgedSequence { age: age(rng).into(), ..head.last };
             let sequence = rng.next_u64() % (last.sequence + 1);
             let old = AgedSequence { sequence, surplus: 0, age: age(rng).into() };
             let head = Head { last, old, is_dropped: true, ..head };
-            postcard::to_extend(&JournalMessage::Head(head), Vec::new()).ok()
+            postcard::to_extend(&HeadsMessage::Head(head), Vec::new()).ok()
         }
         _ => None,
     }

@@ -4,7 +4,7 @@ use alloc::vec;
 
 use super::*;
 use crate::id::ShortId;
-use crate::journal::message::heads::Message as JournalMessage;
+use crate::journal::message::heads::HeadsMessage;
 use crate::journal::message::{Ask, Asks};
 use crate::util::hash::ClusterMark;
 use crate::wire::{Items, Writer, frames, open};
@@ -19,7 +19,7 @@ fn long_running(config: Config) -> Bench {
     bench
 }
 
-fn receive(bench: &mut Bench, message: JournalMessage<'_>) -> Option<JournalDraft> {
+fn receive(bench: &mut Bench, message: HeadsMessage<'_>) -> Option<JournalDraft> {
     bench.broadcast.journal.on_message(&mut bench.world.cx(), message, || true)
 }
 
@@ -57,7 +57,7 @@ fn head_brings_a_request_for_all_that_has_not_expired() {
     assert_eq!(bench.requests(), [(id(2), vec![(4, 9_000)])]);
     assert_eq!(head(&bench), 0, "the node cannot answer for it yet");
     let origin = bench.name(1);
-    let next = receive(&mut bench, JournalMessage::Next { origin, sequence: 500 });
+    let next = receive(&mut bench, HeadsMessage::Next { origin, sequence: 500 });
     repair::send(&mut bench.world.cx(), Some(id(2)), next);
     assert_eq!(bench.requests(), [(id(2), vec![(500, 9_000)])]);
 }
@@ -85,7 +85,7 @@ fn head_says_whether_its_old_number_is_dropped() {
         bench.broadcast.journal.write(bench.world.now, &mut draft, &mut writer, |_, _, _| true);
         let (len, _) = writer.finish();
         let (_, body) = frames(open(&buf[..len], STAMP).unwrap().1).next().unwrap().unwrap();
-        let Ok(JournalMessage::Head(head)) = JournalMessage::read(body) else { panic!("{body:?}") };
+        let Ok(HeadsMessage::Head(head)) = HeadsMessage::read(body) else { panic!("{body:?}") };
         (head.old.sequence, head.is_dropped)
     };
     assert_eq!([old_after(2_000), old_after(WINDOW)], [(1, false), (1, true)]);
@@ -172,7 +172,7 @@ fn difference_that_stays_is_compared_seldom() {
     let mut bench = long_running(Config::lan());
     let mut compares = |sum| {
         bench.world.wait(1_000);
-        receive(&mut bench, JournalMessage::Sum { sum: [sum; 8], horizon: 0 }).is_some()
+        receive(&mut bench, HeadsMessage::Sum { sum: [sum; 8], horizon: 0 }).is_some()
     };
     assert!(!compares(0));
     assert_eq!((0..16 + 320).filter(|_| compares(1)).count(), 16 + 20);
