@@ -4,20 +4,25 @@
 //! message. The handlers leave drafts in the outbox, which [`output`] has their protocols write. The other files hold the
 //! commands, by subject.
 
-mod attached;
+// Rustdoc shows the `impl` blocks in the order of these declarations. Blank lines keep rustfmt from sorting them.
 mod builder;
+mod input;
+mod output;
+
+mod members;
+pub(crate) mod owners;
+mod zones;
+
+pub(crate) mod keys;
+mod topics;
+
+mod seal;
+
+mod attached;
 #[cfg(any(test, feature = "inspect"))]
 pub(crate) mod decode;
-mod input;
-pub(crate) mod keys;
 mod local;
-mod members;
-mod output;
-pub(crate) mod owners;
 mod route;
-mod seal;
-mod topics;
-mod zones;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
