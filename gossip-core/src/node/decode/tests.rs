@@ -46,7 +46,10 @@ use crate::wire::kind::{
 };
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
-use crate::{Config, Epoch, Incarnation, Instant, MAX_META, NodeId, Order, SealKey, Suite, Topic};
+use crate::{
+    Config, Epoch, Incarnation, Instant, Local, MAX_META, Node, NodeId, Order, SealKey, Suite,
+    Topic,
+};
 
 /// A kind that no module owns.
 const UNKNOWN: u8 = 0xc8;
@@ -199,6 +202,17 @@ fn vector_record_ipv4() {
     let vector = include_str!("../../../tests/vectors/record_ipv4.hex");
     let write = |writer: &mut Writer<'_>| assert!(put_record(writer, &alice()));
     check_vector(vector, write, &[Message::Member(MemberMessage::Record(alice()))]);
+}
+
+#[test]
+fn vector_record_without_protocols() {
+    let vector = include_str!("../../../tests/vectors/record_without_protocols.hex");
+    let local = Local::new(ALICE, Epoch::default(), alice().claim.address);
+    let node = Node::builder(local, Config::lan()).build(Instant::ORIGIN, [0; 32]).unwrap();
+    let mut record = alice();
+    record.claim.versions = node.local().claim.versions;
+    let write = |writer: &mut Writer<'_>| assert!(put_record(writer, &record));
+    check_vector(vector, write, &[Message::Member(MemberMessage::Record(record.clone()))]);
 }
 
 #[test]
