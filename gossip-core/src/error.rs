@@ -135,7 +135,9 @@ impl Display for CommandError {
             Self::QuestionOver => {
                 f.write_str("the asker waits no longer, or the question was answered")
             }
-            Self::NotAttached => f.write_str("this node was built without the protocol: add `.keys()` or `.topics()` to its builder"),
+            Self::NotAttached => f.write_str(
+                "this node was built without the protocol: add `.keys()` or `.topics()` to its builder",
+            ),
             Self::Malformed => f.write_str("the bytes hold no exported keys"),
             Self::Busy => f.write_str(
                 "too many requests are open, or datagrams queued: wait for Delivered or Failed, or a moment",
@@ -205,7 +207,9 @@ impl Display for ConfigError {
             Self::Meta { limit } => write!(f, "metadata is longer than {limit} bytes"),
             Self::Address { limit } => write!(f, "the encoded address exceeds {limit} bytes"),
             Self::NotAssignable => f.write_str(NOT_ASSIGNABLE),
-            Self::SealNotAttached => f.write_str("the node has an encryption key, but is built without encryption: add `.seal()` to its builder"),
+            Self::SealNotAttached => f.write_str(
+                "the node has an encryption key but no encryption: add `.seal()` to its builder",
+            ),
             Self::NotAdmitted => f.write_str(
                 "the node is not on its own list, or lacks a certificate for this cluster",
             ),

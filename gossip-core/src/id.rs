@@ -125,7 +125,7 @@ impl serde::de::Visitor<'_> for NodeIdVisitor {
 ///
 /// This is [`SocketAddr`] on an IP network, and a station number or hardware address elsewhere. For
 /// a type of your own, derive serde's traits and write `impl Address for Station {}`. Encoded with
-/// postcard it may take at most [`MAX_ADDRESS`](crate::MAX_ADDRESS) bytes.
+/// postcard it may take at most [`MAX_ADDRESS`] bytes.
 pub trait Address: Clone + Ord + Debug + Serialize + DeserializeOwned {
     /// Returns the one form of this address that all nodes agree on. Must be idempotent.
     #[must_use]
@@ -330,8 +330,8 @@ impl<'de> Deserialize<'de> for ShortId {
     }
 }
 
-/// The id of a [`SealKey`]: a hash of four bytes, displayed and parsed as eight hexadecimal digits. It is no secret,
-/// and appears in every encrypted datagram.
+/// The id of a [`SealKey`](crate::SealKey): a hash of four bytes, displayed and parsed as eight hexadecimal digits. It
+/// is no secret, and appears in every encrypted datagram.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SealKeyId(pub(crate) [u8; 4]);
 

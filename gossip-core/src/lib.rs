@@ -58,18 +58,19 @@
 //!
 //! - **Members.** Every node knows every other. The *record* of a member is an element of a join-semilattice: tables
 //!   that have seen the same messages are equal, whatever their order and number.
-//! - **Failure detection.** SWIM (Das et al., DSN 2002) with Lifeguard (Dadgar et al., arXiv 1707.00788), and by default
-//!   fixed watchers on rings: see [`DetectorKind`]. A node that was paused does not hold the pause against others.
+//! - **Failure detection.** SWIM (Das et al., DSN 2002) with Lifeguard (Dadgar et al., arXiv 1707.00788), and by
+//!   default fixed watchers on rings: see [`DetectorKind`]. A node that was paused does not hold the pause against
+//!   others.
 //! - **Dissemination.** A node pushes a changed record while it is young and advertises it when it is old. Every ping
 //!   carries a digest of the table, so anti-entropy repairs what rumours miss.
-//! - **Identity.** The node handles restarts, changes of address, a clock that went back, and two processes with one id.
-//!   There is no trait to implement.
+//! - **Identity.** The node handles restarts, changes of address, a clock that went back, and two processes with one
+//!   id. There is no trait to implement.
 //!
 //! Three **protocols** stand on it. [`Node::new`] attaches all of them, and [`Node::builder`] only those that a program
 //! asks for, so that the others are not linked:
 //!
-//! - **Replicated keys.** [`Node::set_key`] writes a key that one member owns, or one that all share and whose last write
-//!   wins. All nodes read them locally through [`Node::keys`], and they are eventually consistent.
+//! - **Replicated keys.** [`Node::set_key`] writes a key that one member owns, or one that all share and whose last
+//!   write wins. All nodes read them locally through [`Node::keys`], and they are eventually consistent.
 //! - **Topics.** [`Node::publish`] sends a message to all members along a tree, in order and with visible gaps.
 //!   [`Node::query`] asks many members, and names those that do not answer.
 //! - **Encryption** (`seal` in the API), with a [`KeyRing`] whose keys can be rotated while the cluster runs.

@@ -2,7 +2,8 @@
 //!
 //! An adapter owns sockets, a timer and tasks. All else that needs std lives here, in a module for each subject.
 //! Applications use an adapter, such as `gossip-tokio`, which re-exports these modules. [`Builder`] has a node's
-//! options and [`Gossip`] its methods; [`swarm`] has both for a swarm. The module [`adapter`] has what an adapter needs.
+//! options and [`Gossip`] its methods; [`swarm`] has both for a swarm. The module [`adapter`] has what an adapter
+//! needs.
 //!
 //! In the source, `node` and `swarm` each hold a builder, a handle and an engine, and `shared` has the lock
 //! under both. Each subject has a folder with its queues, and with its part of the node's engine in a file `engine.rs`.

@@ -69,7 +69,7 @@ impl<P: Copy + Eq> Journal<P> {
     ) -> bool {
         match *draft {
             JournalDraft::Buckets { salt, max_age } => {
-                self.write_buckets(now, salt, max_age, writer)
+                self.write_buckets(now, salt, max_age, writer);
             }
             JournalDraft::Heads { ref mut origins, max_age } => {
                 while origins.pop_if(|name| self.write_head(now, *name, max_age, writer)).is_some()

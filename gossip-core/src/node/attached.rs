@@ -116,8 +116,8 @@ impl<A: Address> Attachments<A> {
         }
     }
 
-    /// Returns the protocols for a call of the membership, in the order of their parts in a ping. Encryption without a key
-    /// has nothing to do.
+    /// Returns the protocols for a call of the membership, in the order of their parts in a ping. Encryption without a
+    /// key has nothing to do.
     pub(super) fn all(&mut self) -> Protocols<'_, A> {
         let has_key = self.seal.get().is_some_and(|seal| !seal.is_off());
         let seal = if has_key { self.seal.as_dyn_mut() } else { None };

@@ -26,7 +26,8 @@ const MIN_SIGNED_BUDGET: usize = 640;
 /// Builds a [`Node`] with membership, and the protocols that are attached to it. [`Node::builder`] returns it.
 ///
 /// Membership alone has joins, failure detection, tags, [`send`](Node::send) and [owners](Node::owners). The linker
-/// drops the code of each protocol whose method the program never calls. Nodes with different protocols form one cluster.
+/// drops the code of each protocol whose method the program never calls. Nodes with different protocols form one
+/// cluster.
 ///
 /// ```
 /// use gossip_core::{CommandError, Config, Epoch, Instant, Local, Node, NodeId, Order, Topic};

@@ -164,8 +164,8 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// - [`CommandError::KeyLength`] unless the key has 1 to [`MAX_KEY`] bytes and fits into a datagram, and
-    ///   [`CommandError::KeyReserved`] for the keys that nodes use themselves.
+    /// - [`CommandError::KeyLength`] unless the key has 1 to [`MAX_KEY`](crate::MAX_KEY) bytes and fits into a
+    ///   datagram, and [`CommandError::KeyReserved`] for the keys that nodes use themselves.
     /// - [`CommandError::TooLarge`] if the value does not fit, with the limit.
     /// - [`CommandError::StoreFull`] if the store, or this member's share of it, is full.
     /// - [`CommandError::Stopped`].
@@ -259,7 +259,8 @@ impl<A: Address> Node<A> {
     /// restart, until [`Keys::has_quarantine`](crate::Keys::has_quarantine) is false.
     ///
     /// This node shows the keys meanwhile. If the cluster has one of them in the same version and was running later,
-    /// this node drops those that the cluster lacks, and reports them in [`KeyEvent::Dropped`].
+    /// this node drops those that the cluster lacks, and reports them in
+    /// [`KeyEvent::Dropped`](crate::KeyEvent::Dropped).
     pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
         self.command_keys(now, |keys, base| keys.quarantine_shared_keys(base, bytes, written_at))
             .unwrap_or(false)

@@ -19,8 +19,8 @@ pub struct Local<A> {
     pub address: A,
     /// The name of the cluster. Nodes of different clusters ignore each other.
     pub cluster: String,
-    /// Bytes that all members see with this one: at most [`MAX_META`], fewer with a small
-    /// [`Config::datagram_budget`].
+    /// Bytes that all members see with this one: at most [`MAX_META`](crate::MAX_META), fewer with a small
+    /// [`Config::datagram_budget`](crate::Config::datagram_budget).
     pub meta: Vec<u8>,
     /// The secret keys of the cluster. Without any, nothing authenticates datagrams but the name of the
     /// cluster.

@@ -154,7 +154,7 @@ impl<A: Address> Node<A> {
         self.command(now, |base, _| base.set_meta(meta))
     }
 
-    /// Sets one of this node's [`Tags`], which all members will see. The other tags stay.
+    /// Sets one of this node's [`Tags`](crate::Tags), which all members will see. The other tags stay.
     ///
     /// # Errors
     ///
@@ -165,7 +165,7 @@ impl<A: Address> Node<A> {
         self.command(now, |base, _| base.change_tags(|tags| _ = tags.insert(key, value)))
     }
 
-    /// Removes one of this node's [`Tags`]. Nothing changes if it has no such tag.
+    /// Removes one of this node's [`Tags`](crate::Tags). Nothing changes if it has no such tag.
     ///
     /// # Errors
     ///
@@ -178,7 +178,7 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// - [`CommandError::TooLarge`] if the address encodes to more than [`MAX_ADDRESS`] bytes.
+    /// - [`CommandError::TooLarge`] if the address encodes to more than [`MAX_ADDRESS`](crate::MAX_ADDRESS) bytes.
     /// - [`CommandError::NotAssignable`] if no node can have it.
     /// - [`CommandError::Stopped`].
     pub fn set_address(&mut self, now: Instant, address: A) -> Result<(), CommandError> {

@@ -1,8 +1,8 @@
 //! The node: the public methods, and the way of a packet through its layers.
 //!
-//! [`input`] opens a datagram or frame, and [`route`] says whether the membership or an [`attached`] protocol handles each
-//! message. The handlers leave drafts in the outbox, which [`output`] has their protocols write. The other files hold the
-//! commands, by subject.
+//! [`input`] opens a datagram or frame, and [`route`] says whether the membership or an [`attached`] protocol handles
+//! each message. The handlers leave drafts in the outbox, which [`output`] has their protocols write. The other files
+//! hold the commands, by subject.
 
 // Rustdoc shows the `impl` blocks in the order of these declarations. Blank lines keep rustfmt from sorting them.
 mod builder;

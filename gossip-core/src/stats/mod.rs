@@ -131,7 +131,7 @@ counters! {
 }
 
 counters! {
-    /// Refused datagrams and frames, by reason; see [`Reject`](crate::Reject).
+    /// Refused datagrams and frames, by reason; see [`Reject`].
     RejectStats {
         /// Shorter than an envelope.
         too_short,

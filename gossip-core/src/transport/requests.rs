@@ -23,11 +23,12 @@ pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(u64);
 
-/// A request to make. Its frame is in the buffer given to [`Node::poll_request`].
+/// A request to make. Its frame is in the buffer given to [`Node::poll_request`](crate::Node::poll_request).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "a request that is not made fails at its deadline"]
 pub struct Request<A> {
-    /// The identifier for [`Node::handle_reply`] and [`Node::handle_request_failed`].
+    /// The identifier for [`Node::handle_reply`](crate::Node::handle_reply) and
+    /// [`Node::handle_request_failed`](crate::Node::handle_request_failed).
     pub id: RequestId,
     /// The destination.
     pub to: A,

@@ -92,7 +92,8 @@ impl Query {
     }
 
     /// Asks the members that are live at this call and that `pick` accepts, by their tags or metadata for
-    /// instance. It follows the rules of [`Gossip::read`](crate::Gossip::read): `pick` may ask nodes, but not command them.
+    /// instance. It follows the rules of [`Gossip::read`](crate::Gossip::read): `pick` may ask nodes, but not command
+    /// them.
     ///
     /// To pick members by their keys, combine [`members`](Self::members) with [`Gossip::read`](crate::Gossip::read):
     ///

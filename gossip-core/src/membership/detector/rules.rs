@@ -1,4 +1,4 @@
-//! The rules of each [`DetectorKind`](crate::DetectorKind), as data.
+//! The rules of each [`DetectorKind`], as data.
 
 use core::time::Duration;
 

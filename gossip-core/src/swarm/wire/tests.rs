@@ -173,8 +173,7 @@ fn vectors_of_signed_copy_and_head() {
     };
     let last = AgedSequence { sequence: 300, surplus: 10, age: 1_500 };
     let old = AgedSequence { sequence: 259, surplus: 2, age: 31_000 };
-    let head =
-        Head { author: author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
+    let head = Head { author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = HeadsMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));
     let (copy, digest, signature) = head.signed(copy.origin).unwrap();

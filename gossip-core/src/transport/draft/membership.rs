@@ -12,7 +12,7 @@ pub(crate) enum DetectorDraft {
         nonce: u32,
         target_tag: u32,
         attach: Option<NodeId>,
-        /// The ring in which this node watches the receiver, or [`Ping::BACK`].
+        /// The ring in which this node watches the receiver, or `Ping::BACK`.
         ring: Option<u8>,
     },
     /// An ack, with the standing of the receiver, and its record if it is not live here.
