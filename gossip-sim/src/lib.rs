@@ -14,6 +14,7 @@ mod timeline;
 pub use fault::Fault;
 pub use host::app::{App, Cx};
 pub use host::keys_file::KeysFile;
+pub use host::protocols::Protocols;
 pub use network::traffic::Traffic;
 pub use network::{Access, AccessStats, Latency, Link, LinkStats, Network};
 pub use report::log::{LoggedEvent, PacketTap, Place};

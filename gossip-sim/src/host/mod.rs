@@ -3,6 +3,7 @@
 pub(crate) mod app;
 pub(crate) mod clock;
 pub(crate) mod keys_file;
+pub(crate) mod protocols;
 pub(crate) mod wall_clock;
 
 use std::collections::VecDeque;
@@ -12,6 +13,7 @@ use gossip_core::{Config, Instant, Local, Node};
 use crate::host::app::HostedApp;
 use crate::host::clock::Clock;
 use crate::host::keys_file::KeysFile;
+use crate::host::protocols::Protocols;
 use crate::host::wall_clock::WallClock;
 use crate::network::connection::ConnectionId;
 use crate::network::packets::Slot;
@@ -81,6 +83,8 @@ pub(crate) struct Host {
     pub(crate) app: Option<HostedApp>,
     pub(crate) local: Local<u32>,
     pub(crate) config: Config,
+    /// The protocols of the next generation.
+    pub(crate) protocols: Protocols,
     /// Input that waits.
     pub(crate) inbox: VecDeque<Input>,
     /// Microseconds that each datagram takes, sent or received.
@@ -91,7 +95,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn new(local: Local<u32>, config: Config) -> Self {
+    pub(crate) fn new(local: Local<u32>, config: Config, protocols: Protocols) -> Self {
         Self {
             state: State::Down,
             generation: 0,
@@ -108,6 +112,7 @@ impl Host {
             app: None,
             local,
             config,
+            protocols,
             inbox: VecDeque::new(),
             datagram_time: 0,
             busy_until: 0,

@@ -13,7 +13,7 @@ impl Sim {
         self.enable_wall_clocks();
         self.keeps_keys_files = true;
         for index in 0..self.len() {
-            self.hosts[index].save_keys_at = Some(self.clock(index));
+            self.hosts[index].save_keys_at = self.has_keys(index).then(|| self.clock(index));
             self.arm_timer(index);
         }
     }
@@ -32,6 +32,10 @@ impl Sim {
 
     /// Gives a new generation of a node the keys of its host's file.
     pub(super) fn restore_keys(&mut self, index: usize) {
+        if !self.has_keys(index) {
+            self.hosts[index].save_keys_at = None;
+            return;
+        }
         self.hosts[index].save_keys_at = self.keeps_keys_files.then(|| self.clock(index));
         let Some(restored) = self.hosts[index].restore_keys(self.now) else { return };
         self.check(index, restored.is_ok(), || format!("it refuses its keys file: {restored:?}"));

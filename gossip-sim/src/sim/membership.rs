@@ -57,7 +57,7 @@ impl Sim {
     }
 
     /// Checks that all participating nodes list exactly each other as live, and have equal fingerprints
-    /// of members and of keys. Reads all tables and stores, which is quadratic in the number of nodes.
+    /// of members and, if they have keys, of keys. Reads all tables and stores, which is quadratic in the number of nodes.
     ///
     /// # Errors
     ///
@@ -65,7 +65,7 @@ impl Sim {
     pub fn converged(&self) -> Result<(), String> {
         let mut present: Vec<NodeId> = self.present().map(|index| self.id(index)).collect();
         present.sort_unstable();
-        let mut first = None;
+        let (mut first, mut first_with_keys) = (None, None);
         for index in self.present() {
             let node = self.node(index);
             let live = node.members().filter(|member| member.status().is_live());
@@ -76,11 +76,15 @@ impl Sim {
                 return Err(format!("node {index} lists {live} as live, {present} are"));
             }
             check_store(node).map_err(|violation| format!("node {index}: {violation}"))?;
-            let fingerprints = (node.fingerprint(), node.keys().fingerprint());
-            let (other, expected) = *first.get_or_insert((index, fingerprints));
-            if fingerprints != expected {
-                let what = if fingerprints.0 == expected.0 { " of keys" } else { "" };
-                return Err(format!("the fingerprints{what} of nodes {index} and {other} differ"));
+            let compare = |first: &mut Option<(usize, u64)>, fingerprint, what| {
+                let (other, expected) = *first.get_or_insert((index, fingerprint));
+                let differ =
+                    || format!("the fingerprints{what} of nodes {index} and {other} differ");
+                if fingerprint == expected { Ok(()) } else { Err(differ()) }
+            };
+            compare(&mut first, node.fingerprint(), "")?;
+            if self.has_keys(index) {
+                compare(&mut first_with_keys, node.keys().fingerprint(), " of keys")?;
             }
         }
         Ok(())

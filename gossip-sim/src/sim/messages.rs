@@ -9,10 +9,12 @@ use crate::network::PacketKind;
 /// Messages: publish to all members, and check the deliveries.
 impl Sim {
     /// Lets a node report the messages on a topic, which [`check_deliveries`](Self::check_deliveries)
-    /// then expects from it.
+    /// then expects from it, unless it has no topics.
     pub fn subscribe(&mut self, index: usize, topic: Topic) {
         self.command(index, |node, _| node.subscribe(topic));
-        self.deliveries.subscribe(index, topic);
+        if self.has_topics(index) {
+            self.deliveries.subscribe(index, topic);
+        }
     }
 
     /// Publishes a message to all members, and notes the members that have to report it, for

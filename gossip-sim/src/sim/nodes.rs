@@ -63,6 +63,16 @@ impl Sim {
         self.hosts[index].state == State::Running
     }
 
+    /// Returns whether a node has a process, with replicated keys.
+    pub(crate) fn has_keys(&self, index: usize) -> bool {
+        self.hosts[index].node.as_ref().is_some_and(|node| node.local().has_keys())
+    }
+
+    /// Returns whether a node has a process, with topics.
+    pub(crate) fn has_topics(&self, index: usize) -> bool {
+        self.hosts[index].node.as_ref().is_some_and(|node| node.local().has_topics())
+    }
+
     /// Gives a command to a node, at the time of its clock, and processes its outputs.
     pub fn command<R>(
         &mut self,

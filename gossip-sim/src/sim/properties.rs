@@ -46,7 +46,7 @@ impl Sim {
         });
     }
 
-    /// Checks that all participating nodes show each key as its last write left it: with that value,
+    /// Checks that all participating nodes with keys show each key as its last write left it: with that value,
     /// or not at all if the key was removed or its TTL is over. Returns the number of keys checked.
     ///
     /// The writes are those of [`Cx::set_key`](crate::Cx::set_key) and
@@ -68,7 +68,7 @@ impl Sim {
                 continue;
             }
             checked += 1;
-            for index in self.present() {
+            for index in self.present().filter(|&index| self.has_keys(index)) {
                 let keys = self.node(index).keys();
                 let shown = match owner {
                     Some(owner) => keys.get(&self.id(owner), key),

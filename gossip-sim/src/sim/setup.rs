@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId};
+use gossip_core::{Config, Epoch, Instant, Local, NodeId};
 
 use super::{NodesWithId, Sim};
 use crate::host::app::{App, Cx};
+use crate::host::protocols::Protocols;
 use crate::host::{Host, NEVER, State};
 use crate::invariants::Checks;
 use crate::invariants::deliveries::Deliveries;
@@ -143,15 +144,24 @@ impl Sim {
         sim
     }
 
-    /// Starts a node. Returns its number.
+    /// Starts a node with all protocols. Returns its number.
     ///
     /// # Panics
     ///
     /// Panics if the configuration is invalid, or if the address is in use or larger than 2^24.
     pub fn add(&mut self, local: Local<u32>, config: Config) -> usize {
+        self.add_with(local, config, Protocols::ALL)
+    }
+
+    /// Starts a node like [`add`](Self::add), but with these protocols, which it keeps across restarts.
+    ///
+    /// # Panics
+    ///
+    /// Also panics if the node has an encryption key, but no encryption.
+    pub fn add_with(&mut self, local: Local<u32>, config: Config, protocols: Protocols) -> usize {
         let index = self.hosts.len();
         self.bind_address(local.address, index);
-        self.hosts.push(Host::new(local, config));
+        self.hosts.push(Host::new(local, config, protocols));
         self.views.add();
         let first_and_last = NodesWithId { first: index, last: index };
         let nodes = self.nodes_by_id.entry(self.hosts[index].local.id).or_insert(first_and_last);
@@ -159,6 +169,12 @@ impl Sim {
         nodes.last = index;
         self.start(index);
         index
+    }
+
+    /// Sets the protocols that a node has from its next [restart](Self::restart) on. A generation without keys neither
+    /// reads nor writes the [keys file](Self::keep_keys_files) of its host.
+    pub fn set_protocols(&mut self, index: usize, protocols: Protocols) {
+        self.hosts[index].protocols = protocols;
     }
 
     /// Returns the configuration of the simulation.
@@ -185,7 +201,7 @@ impl Sim {
         let stream = 2 + ((index as u64) << 32 | u64::from(host.generation));
         let seed = Random::new(self.config.seed, stream).bytes();
         let now = host.clock.read(self.now);
-        let node = Node::new(now, host.local.clone(), host.config.clone(), seed);
+        let node = host.protocols.builder(host.local.clone(), host.config.clone()).build(now, seed);
         let node = node.unwrap_or_else(|error| panic!("node {index}: {error}"));
         host.node = Some(node);
         host.state = State::Running;
