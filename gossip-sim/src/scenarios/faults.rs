@@ -3,8 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use gossip_core::{Config, Scope};
+use gossip_core::{Config, Order, Scope, Targets, Topic};
 
+use super::mix::{Mix, Skipped, formed_cluster};
 use crate::random::Random;
 use crate::{Access, Fault, Network, Sim, SimConfig};
 
@@ -21,12 +22,13 @@ const KEYS: u64 = 6;
 
 /// Runs a cluster of twelve through sixty faults drawn from this seed, in about four minutes of
 /// virtual time, while nodes set and remove keys. Ends all faults, and asserts that all nodes agree
-/// at the end.
+/// at the end. In some runs nodes lack protocols, and have others after a restart.
 ///
 /// # Panics
 ///
 /// Panics if the run breaks an invariant of the protocol. Also panics if two minutes after the last fault
-/// not all know all, or if a minute later fingerprints differ. Prints the seed.
+/// not all know all, or if a minute later fingerprints differ, or if a node then gets a message of a protocol that
+/// it lacks. Prints the seed.
 pub fn random_faults(seed: u64) {
     let mut scenario = Scenario::new(seed);
     for _ in 0..FAULTS {
@@ -39,6 +41,9 @@ pub fn random_faults(seed: u64) {
     scenario.sim.end_faults();
     scenario.sim.run_until_all_know_all(Duration::from_secs(120));
     scenario.sim.run_until_converged(Duration::from_secs(60));
+    if scenario.mix.is_mixed() {
+        scenario.check_protocols_stay_apart();
+    }
 }
 
 /// A cluster and its randomness.
@@ -47,6 +52,7 @@ struct Scenario {
     random: Random,
     writes: Random,
     links: Random,
+    mix: Mix,
     free_address: u32,
 }
 
@@ -56,11 +62,12 @@ impl Scenario {
         let mut config = Config::lan();
         config.requests.enabled = random.below(2) == 0;
         config.members.retention = Duration::from_secs(300);
-        let mut sim = Sim::formed_cluster(NODES, SimConfig::new(seed), &config);
+        let mut mix = Mix::new(seed);
+        let mut sim = formed_cluster((0..NODES).map(|_| mix.draw()), SimConfig::new(seed), &config);
         (0..NODES).for_each(|index| sim.set_seeds(index, [0, 1, (index + 5) % NODES]));
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() });
         let writes = Random::new(seed, WRITES);
-        Self { sim, random, writes, links: Random::new(seed, LINKS), free_address: 1_000 }
+        Self { sim, random, writes, links: Random::new(seed, LINKS), mix, free_address: 1_000 }
     }
 
     fn draw(&mut self, range: Range<usize>) -> usize {
@@ -77,8 +84,27 @@ impl Scenario {
             }
         } else {
             let fault = self.fault(node);
+            self.sim.set_protocols(node, self.mix.draw());
             self.sim.apply(&fault);
         }
+    }
+
+    /// Lets all nodes use all protocols, and checks that none gets a message of a protocol that it lacks.
+    fn check_protocols_stay_apart(&mut self) {
+        // Packets that were on their way arrive.
+        self.sim.run_for(Duration::from_secs(10));
+        let (skipped, topic) = (Skipped::count(&self.sim), Topic::new("news"));
+        for node in 0..NODES {
+            // A node refuses the commands of the protocols that it lacks.
+            self.sim.command(node, |node, now| {
+                _ = node.set_key(now, Scope::Shared, b"last", b"", None);
+                _ = node.publish(now, topic, b"", Order::Fifo);
+                _ = node.query(now, topic, b"", &Targets::All, Duration::from_secs(5));
+            });
+        }
+        self.sim.run_for(Duration::from_secs(10));
+        skipped.assert_unchanged(&self.sim);
+        self.sim.run_until_converged(Duration::from_secs(60));
     }
 
     /// Now and then gives a node other links.

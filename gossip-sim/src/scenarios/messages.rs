@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Order, Topic};
 
+use super::mix::{Mix, Skipped, formed_cluster};
 use crate::random::Random;
 use crate::{Fault, Latency, Network, Sim, SimConfig};
 
@@ -16,17 +17,20 @@ const MILLI: Duration = Duration::from_millis(1);
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a cluster of three to thirteen, in which some members publish four windows of messages in
-/// all, of any size. Packets are lost, and up to two members crash, pause, leave or are cut off.
+/// all, of any size. Packets are lost, and up to two members crash, pause, leave or are cut off. Some runs have as
+/// many members again, which may lack topics, and any member may lack keys there.
 ///
 /// Returns the number of deliveries that were expected.
 ///
 /// # Panics
 ///
 /// Panics if a message does not reach a member that it had to reach, if for a minute no member takes
-/// a message, or if the run breaks another invariant of the protocol. Prints the seed.
+/// a message, if a member gets a message of a protocol that it lacks, or if the run breaks another invariant of the
+/// protocol. Prints the seed.
 #[must_use]
 pub fn random_messages(seed: u64) -> usize {
     let mut load = Load::new(seed);
+    let skipped = Skipped::count(&load.sim);
     load.schedule_faults();
     let mut stalled = Duration::ZERO;
     while load.bytes_left > 0 {
@@ -35,6 +39,7 @@ pub fn random_messages(seed: u64) -> usize {
         load.sim.run_for(MILLI);
     }
     load.sim.run_for(Duration::from_secs(60));
+    skipped.assert_unchanged(&load.sim);
     load.sim.check_deliveries().unwrap_or_else(|missing| panic!("seed {seed}: {missing}"))
 }
 
@@ -70,10 +75,15 @@ impl Load {
         let [min, max] = [min, max].map(Duration::from_micros);
         let network = Network { latency: Latency::Uniform { min, max }, ..Network::lan() };
         let sim_config = SimConfig { backlog: 277, ..SimConfig::new(seed).network(network) };
-        let mut sim = Sim::formed_cluster(nodes, sim_config, &config);
+        let mut mix = Mix::new(seed);
+        let mut protocols: Vec<_> = (0..nodes).map(|_| mix.draw().topics(true)).collect();
+        if mix.is_mixed() {
+            protocols.extend((0..nodes).map(|_| mix.draw()));
+        }
+        let mut sim = formed_cluster(protocols, sim_config, &config);
         sim.run_for(Duration::from_secs(5));
         sim.set_network(network.loss(loss));
-        for node in 0..nodes {
+        for node in 0..sim.len() {
             sim.set_datagram_time(node, Duration::from_micros(3));
             sim.subscribe(node, topic());
         }

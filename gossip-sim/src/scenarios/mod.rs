@@ -5,6 +5,7 @@ mod churn;
 pub(crate) mod deliveries;
 mod faults;
 mod messages;
+mod mix;
 
 pub use absences::random_absences;
 pub use churn::random_churn;

@@ -7,8 +7,9 @@ use std::time::Duration;
 use gossip_core::{Config, Instant, Scope};
 use history::{History, Known, Op, Outcome};
 
+use super::mix::{Mix, formed_cluster};
 use crate::random::Random;
-use crate::{Fault, KeysFile, Network, Sim, SimConfig, local};
+use crate::{Fault, KeysFile, Network, Protocols, Sim, SimConfig, local};
 
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 3;
@@ -34,7 +35,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// hour of virtual time. Machines sleep, stop, lose their keys files or get older ones, are replaced,
 /// are cut off, and all go down at once. Their wall clocks are up to five years off. Meanwhile nodes
 /// set and remove keys. Then all but the replaced ones come back, and no removed or ended shared key
-/// may be there again, and none may be lost.
+/// may be there again, and none may be lost. In some runs nodes lack protocols, and have others after a restart.
 ///
 /// Returns the number of keys that are there again because all who knew better are gone.
 ///
@@ -82,6 +83,7 @@ struct Scenario {
     sim: Sim,
     config: Config,
     random: Random,
+    mix: Mix,
     history: History<KEYS>,
     machines: Vec<Machine>,
     heals_at: Option<Instant>,
@@ -96,14 +98,15 @@ impl Scenario {
         config.requests.enabled = random.below(2) == 0;
         config.keys.grace = Duration::from_secs(GRACE);
         let nodes = 3 + random.below(5) as usize;
-        let mut sim = Sim::formed_cluster(nodes, SimConfig::new(seed), &config);
+        let mut mix = Mix::new(seed);
+        let mut sim = formed_cluster((0..nodes).map(|_| mix.draw()), SimConfig::new(seed), &config);
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan().loss(0.05) });
         sim.keep_keys_files();
         let machines = (0..nodes).map(|_| Machine::default()).collect();
         let write_interval = [15, 40, 100, 300][random.below(4) as usize];
         let history = History::new();
         let mut scenario =
-            Self { sim, config, random, history, machines, heals_at: None, write_interval };
+            Self { sim, config, random, mix, history, machines, heals_at: None, write_interval };
         scenario.update_seeds();
         scenario
     }
@@ -181,13 +184,14 @@ impl Scenario {
     /// Replaces a machine by a new one, unless too few would be left.
     fn replace(&mut self, node: usize) {
         let replaced = self.machines.iter().filter(|machine| machine.is_replaced).count();
-        if replaced == MAX_REPLACEMENTS || self.sim.present().count() <= 2 {
+        let with_keys = self.sim.present().filter(|&node| self.sim.has_keys(node));
+        if replaced == MAX_REPLACEMENTS || with_keys.count() <= 2 {
             return;
         }
         self.sim.apply(&Fault::Crash(node));
         self.machines[node].is_replaced = true;
         self.machines.push(Machine::default());
-        self.sim.add(local(self.sim.len()), self.config.clone());
+        self.sim.add_with(local(self.sim.len()), self.config.clone(), self.mix.draw());
         self.update_seeds();
     }
 
@@ -231,16 +235,30 @@ impl Scenario {
             }
             match self.sim.has_process(node) {
                 true => self.sim.resume(node),
-                false => self.sim.restart(node),
+                false => {
+                    let protocols = self.mix.draw();
+                    self.restart(node, protocols);
+                }
             }
             self.update_seeds();
         }
     }
 
+    /// Restarts a node. Without keys, its keys file and what that knows wait for a later generation.
+    fn restart(&mut self, node: usize, protocols: Protocols) {
+        self.sim.set_protocols(node, protocols);
+        self.sim.restart(node);
+    }
+
+    /// Returns whether a node runs, and has keys.
+    fn can_write(&self, node: usize) -> bool {
+        self.sim.is_running(node) && self.sim.has_keys(node)
+    }
+
     /// Notes which writes the nodes have accepted.
     fn observe(&mut self) {
         let running: Vec<usize> =
-            (0..self.machines.len()).filter(|&node| self.sim.is_running(node)).collect();
+            (0..self.machines.len()).filter(|&node| self.can_write(node)).collect();
         for &node in &running {
             for key in 0..KEYS {
                 if let Some(write) = self.visible_write(node, key) {
@@ -278,7 +296,7 @@ impl Scenario {
     /// Lets some nodes write.
     fn write(&mut self) {
         for node in 0..self.machines.len() {
-            if !self.sim.is_running(node) || self.draw(0..self.write_interval) != 0 {
+            if !self.can_write(node) || self.draw(0..self.write_interval) != 0 {
                 continue;
             }
             match self.draw(0..4) {
@@ -327,6 +345,11 @@ impl Scenario {
             self.sim.apply(&Fault::WallClock { node, ahead: 0 });
         }
         self.end_absences(Instant::from_micros(u64::MAX));
+        for node in self.sim.present().collect::<Vec<_>>() {
+            if !self.sim.has_keys(node) && self.sim.keys_file(node).is_some() {
+                self.restart(node, Protocols::ALL);
+            }
+        }
         self.sim.run_until_all_know_all(Duration::from_secs(120));
         self.sim.run_until_converged(Duration::from_secs(60));
         (0..2 * GRACE).for_each(|_| self.run());
@@ -335,12 +358,13 @@ impl Scenario {
 
     /// Classifies a key at the end.
     fn outcome(&self, key: usize) -> Outcome {
-        let present: Vec<usize> = self.sim.present().collect();
+        let present: Vec<usize> = self.sim.present().filter(|&it| self.sim.has_keys(it)).collect();
+        let Some(&first) = present.first() else { return Outcome::Correct };
         let mut known = Known::default();
         for machine in present.iter().map(|&node| &self.machines[node]) {
             known.iter_mut().zip(machine.known).for_each(|(all, one)| *all |= one);
         }
-        let outcome = self.history.classify(&known, key, self.visible_write(present[0], key));
+        let outcome = self.history.classify(&known, key, self.visible_write(first, key));
         assert!(
             !matches!(outcome, Outcome::Returned | Outcome::Lost),
             "seed {}: shared key {key} is {outcome:?}",

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use gossip_core::{Config, Local, Scope};
 
+use super::mix::Mix;
 use crate::random::Random;
-use crate::{Cx, Fault, Network, Sim, SimConfig};
+use crate::{Cx, Fault, Network, Protocols, Sim, SimConfig};
 use counter::Counter;
 
 /// A random stream that no node uses.
@@ -49,7 +50,7 @@ const DISTANCES: [[u64; 3]; 3] = [[0, 1, 40], [1, 0, 40], [40, 40, 0]];
 /// about five minutes of virtual time. In an episode the cluster splits or a member sleeps, for up to
 /// more than retention and grace. Meanwhile fresh members replace the oldest, some members write
 /// without pause, and all set and remove keys, with and without a TTL. Before an episode, a wall clock
-/// may be a day ahead for a moment.
+/// may be a day ahead for a moment. In some runs members lack protocols.
 ///
 /// `describe` describes the node with a number: [`local`](crate::local), or a function that also
 /// gives it an identity to sign with, or a keyring.
@@ -79,6 +80,7 @@ pub fn random_churn(seed: u64, describe: fn(usize) -> Local<u32>) {
 struct Run {
     sim: Sim,
     random: Random,
+    mix: Mix,
     describe: fn(usize) -> Local<u32>,
     has_zones: bool,
     /// The running members, the oldest first.
@@ -106,6 +108,7 @@ impl Run {
         let mut run = Self {
             sim,
             random,
+            mix: Mix::new(seed),
             describe,
             has_zones,
             members,
@@ -113,7 +116,10 @@ impl Run {
             values: 0,
             was_skewed: false,
         };
-        (0..4 + run.draw(4)).for_each(|_| _ = run.add());
+        for node in 0..4 + run.draw(4) {
+            let protocols = run.mix.draw();
+            run.add(if node < 2 { protocols.keys(true) } else { protocols });
+        }
         run.update_seeds();
         run.sim.run_until_all_know_all(60 * SECOND);
         run
@@ -199,7 +205,9 @@ impl Run {
 
     fn start_counter(&mut self) {
         let node = self.any_member();
-        self.sim.call(node, |counter: &mut Counter, cx| counter.next = Some(cx.now()));
+        if self.sim.has_keys(node) {
+            self.sim.call(node, |counter: &mut Counter, cx| counter.next = Some(cx.now()));
+        }
     }
 
     fn stop_counter(&mut self, node: usize) {
@@ -215,11 +223,17 @@ impl Run {
         side.retain(|node| self.minority.contains(node) == is_minority);
         let count = (1 + self.draw(2)).min(side.len().saturating_sub(2));
         let (going, staying) = side.split_at(count);
-        let keys = |node: &usize| self.sim.node(*node).keys().shared_fingerprint();
-        if count == 0 || !going.iter().all(|node| staying.iter().any(|it| keys(it) == keys(node))) {
+        let keys = |node: usize| {
+            self.sim.has_keys(node).then(|| self.sim.node(node).keys().shared_fingerprint())
+        };
+        let is_held =
+            |node| keys(node).is_none() || staying.iter().any(|&it| keys(it) == keys(node));
+        if count == 0 || !going.iter().all(|&node| is_held(node)) {
             return;
         }
-        let fresh: Vec<usize> = going.iter().map(|&node| self.replace(node)).collect();
+        // A newcomer on a side without keys would write without knowing the earlier writes.
+        let has_keys = staying.iter().any(|&node| self.sim.has_keys(node));
+        let fresh: Vec<usize> = going.iter().map(|&node| self.replace(node, has_keys)).collect();
         self.update_seeds();
         // A program that writes at its start first waits for a member.
         let has_peer = |sim: &Sim| staying.iter().any(|&node| sim.knows(fresh[0], node));
@@ -229,12 +243,13 @@ impl Run {
     }
 
     /// Lets a member crash or leave, and returns a fresh one on its side of the split.
-    fn replace(&mut self, node: usize) -> usize {
+    fn replace(&mut self, node: usize, may_have_keys: bool) -> usize {
         self.stop_counter(node);
         let fault = if self.one_in(2) { Fault::Crash(node) } else { Fault::Leave(node) };
         self.sim.apply(&fault);
         self.members.retain(|&member| member != node);
-        let fresh = self.add();
+        let protocols = self.mix.draw();
+        let fresh = self.add(if may_have_keys { protocols } else { protocols.keys(false) });
         if self.minority.contains(&node) {
             self.minority.push(fresh);
             self.sim.heal();
@@ -243,11 +258,12 @@ impl Run {
         fresh
     }
 
-    fn add(&mut self) -> usize {
+    fn add(&mut self, protocols: Protocols) -> usize {
         let node = self.sim.len();
         let zone = self.has_zones.then_some(("zone", ZONES[node % 3]));
         self.members.push(node);
-        self.sim.add((self.describe)(node).tags(zone), config())
+        // The description may have a keyring.
+        self.sim.add_with((self.describe)(node).tags(zone), config(), protocols.seal(true))
     }
 
     /// Makes the running members each other's seeds, as a name server does.
@@ -267,6 +283,9 @@ impl Run {
 
     /// Lets a member remove a key, set it to the value that it holds, or set it to one or two new values.
     fn write_at(&mut self, node: usize) {
+        if !self.sim.has_keys(node) {
+            return;
+        }
         let scope = if self.one_in(4) { Scope::Own } else { Scope::Shared };
         let (key, ttl) = KEYS[self.draw(KEYS.len())];
         let keys = self.sim.node(node).keys();

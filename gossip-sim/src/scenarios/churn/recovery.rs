@@ -29,7 +29,7 @@ pub(super) fn check_stays_converged(sim: &mut Sim) -> Result<(), String> {
     loop {
         sim.run_for(SECOND);
         // That all have dropped an expired record is a change, after which they settle anew.
-        let any = sim.present().next().map(|node| sim.node(node));
+        let any = sim.present().find(|&node| sim.has_keys(node)).map(|node| sim.node(node));
         let state = any.map(|node| (node.fingerprint(), node.keys().fingerprint()));
         if state != common && sim.now() < end && sim.converged().is_ok() {
             (since, common) = (sim.now(), state);
@@ -64,7 +64,8 @@ fn check_settled(sim: &Sim) -> Result<(), String> {
 /// Returns whether members of a signed cluster show different keys of dead owners. The guarantees allow that until the
 /// owner is forgotten, because nobody can sign a removal for it.
 fn disagree_on_dead_signer(sim: &Sim) -> bool {
-    let signing = sim.present().map(|node| sim.node(node)).filter(|it| it.stats().proofs.valid > 0);
+    let with_keys = sim.present().filter(|&node| sim.has_keys(node));
+    let signing = with_keys.map(|node| sim.node(node)).filter(|it| it.stats().proofs.valid > 0);
     let is_of_dead = |key: &Value<'_>| key.owner_status == Some(Status::Dead);
     let counts: Vec<_> =
         signing.map(|node| node.keys().iter().filter(is_of_dead).count()).collect();

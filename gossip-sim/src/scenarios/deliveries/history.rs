@@ -117,9 +117,14 @@ impl History {
         self.messages.push(Message { process, topic, sequence, len, at: self.now });
     }
 
+    /// Notes that the process of a member publishes and reports nothing from now on.
+    pub(super) fn on_end(&mut self, member: usize) {
+        self.processes[self.current[member]].ended = Some(self.now);
+    }
+
     pub(super) fn on_restart(&mut self, member: usize) {
+        self.on_end(member);
         let before = std::mem::replace(&mut self.current[member], self.processes.len());
-        self.processes[before].ended = Some(self.now);
         let (generation, first_expected) =
             (self.processes[before].generation + 1, self.messages.len());
         self.processes.push(Process { member, generation, first_expected, ..Process::default() });

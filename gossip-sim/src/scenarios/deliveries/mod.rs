@@ -43,6 +43,11 @@ pub(crate) trait Members {
     /// Returns the reports since the last call, each with its member.
     fn take_reports(&mut self) -> Vec<(usize, Report)>;
 
+    /// Returns whether the present process of a member takes part in messages to all.
+    fn subscribes(&self, _member: usize) -> bool {
+        true
+    }
+
     /// Returns whether a member runs, counts another one as a live peer, and is not cut off from it.
     fn is_connected(&self, member: usize, peer: usize) -> bool;
 }
@@ -51,12 +56,13 @@ pub(crate) trait Members {
 pub(crate) fn run<M: Members>(plan: &Plan, members: M) -> DeliveryCounts {
     let mut run =
         Run { members, history: History::new(plan.members, M::ARE_NODES), unreachable: None };
+    (0..plan.members).for_each(|member| run.note_start(member));
     for (at, action) in &plan.actions {
         run.run_to(*at);
         run.perform(action);
     }
     let limit = run.history.now + RECONNECT_TIMEOUT;
-    while run.groups().iter().any(|&group| group != 0) {
+    while !run.are_subscribers_connected() {
         assert!(run.history.now < limit, "{plan}: the members stay apart: {:?}", run.groups());
         run.run_to(run.history.now + Duration::from_secs(1));
     }
@@ -104,9 +110,24 @@ impl<M: Members> Run<M> {
                     _ => {}
                 }
                 self.members.apply(change);
+                if let Change::Restart(member) = *change {
+                    self.note_start(member);
+                }
             }
         }
         self.collect_reports();
+    }
+
+    fn note_start(&mut self, member: usize) {
+        if !self.members.subscribes(member) {
+            self.history.on_end(member);
+        }
+    }
+
+    fn are_subscribers_connected(&self) -> bool {
+        let groups = self.groups();
+        let mut subscribers = (0..groups.len()).filter(|&member| self.members.subscribes(member));
+        subscribers.next().is_none_or(|first| subscribers.all(|member| groups[member] == first))
     }
 
     fn collect_reports(&mut self) {
@@ -115,9 +136,10 @@ impl<M: Members> Run<M> {
         }
     }
 
-    /// Returns for each member the lowest one in its reach: a chain of members that are connected leads there.
+    /// Returns for each member the lowest one in its reach: a chain of subscribers that are connected leads there.
     fn groups(&self) -> Vec<usize> {
-        let is_connected = |one, other| self.members.is_connected(one, other);
+        let is_connected =
+            |one, other| self.members.subscribes(one) && self.members.is_connected(one, other);
         let mut groups: Vec<usize> = (0..self.history.current.len()).collect();
         for one in 0..groups.len() {
             for other in 0..one {

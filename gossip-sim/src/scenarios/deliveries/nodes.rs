@@ -5,7 +5,8 @@ use std::time::Duration;
 use gossip_core::{Config, Event, Local, Order, Topic, TopicEvent};
 
 use super::{Change, DeliveryCounts, Gap, Members, Plan, Report, TOPICS, run};
-use crate::{Fault, Network, Sim, SimConfig};
+use crate::scenarios::mix::Mix;
+use crate::{Fault, Network, Protocols, Sim, SimConfig};
 
 const TOPIC_NAMES: [&str; TOPICS] = ["orders", "prices"];
 
@@ -32,7 +33,8 @@ const UNUSED_ADDRESS: u32 = 9_999;
 ///
 /// Members publish small and large payloads, now and then all at once, with up to 20 % loss. They restart, and for 0.1
 /// to 100 s they pause, sleep, are cut off, or can send but not be reached. Some runs have encryption, zones, links of
-/// 2 to 50 Mbit/s, or a `broadcast.max_origins` that makes members forget publishers.
+/// 2 to 50 Mbit/s, or a `broadcast.max_origins` that makes members forget publishers. In some, members lack
+/// protocols and have others after a restart; a process without topics neither publishes nor reports.
 ///
 /// `describe` describes the node with a number: [`local`](crate::local), or a function that also gives it an identity
 /// to sign with.
@@ -46,15 +48,21 @@ pub fn random_deliveries(seed: u64, describe: fn(usize) -> Local<u32>) -> Delive
     run(&plan, Nodes::new(&plan, describe))
 }
 
-struct Nodes(Sim);
+struct Nodes {
+    sim: Sim,
+    mix: Mix,
+    is_encrypted: bool,
+}
 
 impl Nodes {
     fn new(plan: &Plan, describe: fn(usize) -> Local<u32>) -> Self {
         let config = Config::lan().with(|config| plan.configure(&mut config.broadcast));
         let mut sim = Sim::new(SimConfig::new(plan.seed));
+        let (mut mix, is_encrypted) = (Mix::new(plan.seed), plan.is_encrypted);
         for node in 0..plan.members {
             let zone = plan.has_zones_or_validation.then_some(("zone", ZONES[node % 3]));
-            sim.add(describe(node).key_ring(plan.keyring()).tags(zone), config.clone());
+            let local = describe(node).key_ring(plan.keyring()).tags(zone);
+            sim.add_with(local, config.clone(), draw_protocols(&mut mix, is_encrypted));
         }
         if plan.has_zones_or_validation {
             sim.set_distances(|from, to| {
@@ -67,9 +75,9 @@ impl Nodes {
         sim.set_network(Network::lan().loss(plan.loss));
         plan.access.iter().enumerate().for_each(|(node, access)| sim.set_access(node, *access));
         sim.record(|logged| matches!(logged.event, Event::Topic(_)));
-        let mut nodes = Self(sim);
+        let mut nodes = Self { sim, mix, is_encrypted };
         for node in 0..plan.members {
-            nodes.0.set_seeds(node, (0..SEEDS).filter(|&seed| seed != node));
+            nodes.sim.set_seeds(node, (0..SEEDS).filter(|&seed| seed != node));
             nodes.subscribe(node);
         }
         nodes
@@ -77,7 +85,7 @@ impl Nodes {
 
     fn subscribe(&mut self, node: usize) {
         for name in TOPIC_NAMES {
-            self.0.command(node, |node, _| node.subscribe(Topic::new(name)));
+            self.sim.command(node, |node, _| node.subscribe(Topic::new(name)));
         }
     }
 
@@ -88,7 +96,7 @@ impl Nodes {
             }
             Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                 let topic = TOPIC_NAMES.iter().position(|name| Topic::new(name) == topic)?;
-                let publisher = self.0.nodes_by_id[&origin].last;
+                let publisher = self.sim.nodes_by_id[&origin].last;
                 Some(if (publisher, first, last) == (node, 0, 0) {
                     Report::Forgot { topic }
                 } else {
@@ -100,43 +108,54 @@ impl Nodes {
     }
 }
 
+fn draw_protocols(mix: &mut Mix, is_encrypted: bool) -> Protocols {
+    if is_encrypted { mix.draw().seal(true) } else { mix.draw() }
+}
+
 impl Members for Nodes {
     const ARE_NODES: bool = true;
 
     fn publish(&mut self, member: usize, topic: usize, payload: &[u8]) -> Option<u64> {
         let topic = Topic::new(TOPIC_NAMES[topic]);
-        self.0.command(member, |node, now| node.publish(now, topic, payload, Order::Fifo)).ok()
+        self.sim.command(member, |node, now| node.publish(now, topic, payload, Order::Fifo)).ok()
     }
 
     fn apply(&mut self, change: &Change) {
         match *change {
             Change::Restart(node) => {
-                self.0.restart(node);
+                self.sim.set_protocols(node, draw_protocols(&mut self.mix, self.is_encrypted));
+                self.sim.restart(node);
                 self.subscribe(node);
             }
-            Change::Pause(node) => self.0.pause(node),
-            Change::Sleep(node) => self.0.sleep(node),
-            Change::Resume(node) => self.0.resume(node),
-            Change::Cut(ref side) => self.0.apply(&Fault::Partition(side.clone())),
-            Change::Heal => self.0.heal(),
+            Change::Pause(node) => self.sim.pause(node),
+            Change::Sleep(node) => self.sim.sleep(node),
+            Change::Resume(node) => self.sim.resume(node),
+            Change::Cut(ref side) => self.sim.apply(&Fault::Partition(side.clone())),
+            Change::Heal => self.sim.heal(),
             Change::Reachable(node, is_reachable) => {
-                let address = if is_reachable { self.0.address(node) } else { UNUSED_ADDRESS };
-                let changed = self.0.command(node, |node, now| node.set_address(now, address));
-                changed.unwrap_or_else(|error| self.0.fail(node, &error.to_string()));
+                let address = if is_reachable { self.sim.address(node) } else { UNUSED_ADDRESS };
+                let changed = self.sim.command(node, |node, now| node.set_address(now, address));
+                changed.unwrap_or_else(|error| self.sim.fail(node, &error.to_string()));
             }
         }
     }
 
     fn run_for(&mut self, time: Duration) {
-        self.0.run_for(time);
+        self.sim.run_for(time);
     }
 
     fn take_reports(&mut self) -> Vec<(usize, Report)> {
-        let log = self.0.take_log();
+        let log = self.sim.take_log();
         log.iter().filter_map(|it| Some((it.node, self.report(it.node, &it.event)?))).collect()
     }
 
+    fn subscribes(&self, member: usize) -> bool {
+        self.sim.has_topics(member)
+    }
+
     fn is_connected(&self, member: usize, peer: usize) -> bool {
-        self.0.is_running(member) && self.0.knows(member, peer) && !self.0.is_cut(peer, member)
+        self.sim.is_running(member)
+            && self.sim.knows(member, peer)
+            && !self.sim.is_cut(peer, member)
     }
 }

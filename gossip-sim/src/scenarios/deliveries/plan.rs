@@ -50,7 +50,7 @@ pub(crate) struct Plan {
     pub(crate) access: Vec<Access>,
     /// Whether nodes are in zones, and the members of a swarm validate messages.
     pub(crate) has_zones_or_validation: bool,
-    is_encrypted: bool,
+    pub(super) is_encrypted: bool,
     /// A limit that the generations which publish in the run exceed, but not those of any one minute.
     pub(super) max_origins: Option<u32>,
     /// Ascending by time.
