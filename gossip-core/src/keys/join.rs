@@ -1,15 +1,30 @@
 //! The join of a newcomer, as its keys see it.
 //!
-//! A welcome says whether the cluster has keys, and carries the reading of its hybrid clock. A seed without the
-//! protocol knows neither, so the newcomer asks a member with keys for another welcome, as soon as it knows one.
+//! A welcome says whether the cluster has keys, and carries its clock reading. A seed without the protocol knows
+//! neither, so the newcomer asks members with keys for another welcome. They may be newcomers too, so it goes on until
+//! one has a reading, or until it knows all members and enough of them had none.
+
+use alloc::vec::Vec;
 
 use super::ReplicatedKeys;
 use super::context::StoreContext;
-use crate::member::Group;
+use crate::member::{Group, Slot};
 use crate::membership::Membership;
 use crate::membership::context::State;
 use crate::wire::keys::ClockReading;
-use crate::{Address, NodeId};
+use crate::{Address, Instant, NodeId};
+
+/// Number of welcomes without a reading from which a large cluster is taken to have no keys.
+const MAX_EMPTY: usize = 16;
+
+/// The search for a seed that has the keys of the cluster.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SeedSearch {
+    /// When to ask again, while an answer is missing.
+    retry_at: Option<Instant>,
+    /// The members whose welcome had no reading.
+    empty: Vec<NodeId>,
+}
 
 impl ReplicatedKeys {
     pub(super) fn on_joined<A: Address>(
@@ -19,29 +34,50 @@ impl ReplicatedKeys {
         stamp: ClockReading,
     ) {
         if base.state.table.is_outside(&seed, Group::Keys) {
-            self.rejoin_at.get_or_insert(base.state.now);
+            self.seed_search.get_or_insert_default();
             return self.request_welcome(base);
         }
-        self.rejoin_at = None;
+        if stamp.0.is_some() {
+            self.seed_search = None;
+        } else if let Some(SeedSearch { retry_at, empty }) = &mut self.seed_search
+            && empty.len() < MAX_EMPTY
+            && !empty.contains(&seed)
+        {
+            empty.push(seed);
+            *retry_at = None;
+        }
         self.replication.reconciler.catch_up_if_different();
         self.on_clock_reading(base, stamp);
         self.convergence.fall_behind(&StoreContext::new(base, &self.store), stamp.0.map(|_| seed));
+        self.request_welcome(base);
     }
 
-    /// Asks a member with keys for a welcome, if that is due.
-    pub(super) fn request_welcome<A: Address>(&mut self, base: &mut Membership<A>) {
-        let State { now, ref config, ref table, .. } = base.state;
-        if self.rejoin_at.is_some_and(|at| at <= now)
-            && let Some(peer) = self.convergence.sample_peer(table)
-        {
-            self.rejoin_at = Some(now + config.detector.probe_timeout);
-            base.rejoin(peer);
+    /// Begins the search if a new peer without keys may be a seed whose welcome was lost.
+    pub(super) fn on_peer_without_keys<A: Address>(&mut self, base: &Membership<A>) {
+        let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
+        if may_be_seed && !self.convergence.had_seed_with_keys {
+            self.seed_search.get_or_insert_default();
         }
     }
 
-    /// Returns whether this node still looks for a seed with keys: it knows a candidate, or not yet all members.
-    pub(super) fn lacks_seed<A: Address>(&self, base: &Membership<A>) -> bool {
-        self.rejoin_at.is_some()
-            && (base.state.table.peer_count(Group::Keys) > 0 || !base.is_settled())
+    /// Asks a member with keys for a welcome if that is due, or ends the search.
+    pub(super) fn request_welcome<A: Address>(&mut self, base: &mut Membership<A>) {
+        let State { now, ref config, ref table, .. } = base.state;
+        let Some(SeedSearch { retry_at, empty }) = &mut self.seed_search else { return };
+        if retry_at.is_some_and(|at| at > now) {
+            return;
+        }
+        let fits = |slot: &Slot<A>| empty.len() < MAX_EMPTY && !empty.contains(&slot.member.id);
+        if let Some(peer) = self.convergence.sample_peer(table, &fits) {
+            *retry_at = Some(now + config.detector.probe_timeout);
+            base.rejoin(peer);
+        } else if base.has_all_members() {
+            self.seed_search = None;
+        }
+    }
+
+    /// Returns whether this node still looks for a seed with keys.
+    pub(super) fn lacks_seed(&self) -> bool {
+        self.seed_search.is_some()
     }
 }

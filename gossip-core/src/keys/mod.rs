@@ -25,6 +25,7 @@ pub(crate) mod transfer;
 use context::StoreContext;
 use convergence::Convergence;
 use drift::PeerClocks;
+use join::SeedSearch;
 use message::KeysMessage;
 use pieces::Pieces;
 use store::{OwnWriter, Store};
@@ -60,8 +61,7 @@ pub(crate) struct ReplicatedKeys {
     transfer: Transfer,
     clocks: PeerClocks,
     survey: Survey,
-    /// When to ask a member with keys for a welcome, if the last seed had none.
-    rejoin_at: Option<Instant>,
+    seed_search: Option<SeedSearch>,
     /// Whether there are live members of minor version 0, and until when that answer is cached.
     old_peers: (Instant, bool),
     store_full_reported: bool,
@@ -86,7 +86,7 @@ impl ReplicatedKeys {
             transfer: Transfer::new(now),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
-            rejoin_at: None,
+            seed_search: None,
             old_peers: (now, false),
             store_full_reported: false,
         }
@@ -111,6 +111,9 @@ impl ReplicatedKeys {
         }
         self.void_keys(base, id);
         if change.before.is_none() && change.after.is_live() {
+            if !has_keys {
+                self.on_peer_without_keys(base);
+            }
             self.forget_owner_history(base, &id);
         }
     }

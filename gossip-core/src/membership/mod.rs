@@ -95,6 +95,15 @@ impl<A: Address> Membership<A> {
         self.replication.is_settled(self.state.table.live().len()) && self.seeds.is_idle()
     }
 
+    pub(crate) fn is_joining(&self) -> bool {
+        !self.seeds.is_idle()
+    }
+
+    /// Returns whether the last few peers had the same members as this node.
+    pub(crate) fn has_all_members(&self) -> bool {
+        self.replication.reconciler.is_settled(self.state.table.live().len())
+    }
+
     /// Notes a datagram or frame that a member has sent.
     pub(crate) fn on_heard(&mut self, from: NodeId) {
         self.detector.on_heard(&mut self.state.cx(), from);

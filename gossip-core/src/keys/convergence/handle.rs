@@ -28,7 +28,7 @@ impl ReplicatedKeys {
     pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
         let is_passed =
             barrier <= self.convergence.passed_barrier && self.convergence.seed.is_none();
-        (is_passed || base.state.table.peer_count(Group::Keys) == 0) && !self.lacks_seed(base)
+        (is_passed || base.state.table.peer_count(Group::Keys) == 0) && !self.lacks_seed()
     }
 
     /// Returns whether peers have the writes of this node, and this node had their keys lately.
@@ -39,7 +39,7 @@ impl ReplicatedKeys {
         );
         (is_confirmed || self.are_keys_quiet(base))
             && self.convergence.seed.is_none()
-            && !self.lacks_seed(base)
+            && !self.lacks_seed()
     }
 
     /// Returns whether this node had the keys of its peers lately, and has their history.
@@ -51,7 +51,7 @@ impl ReplicatedKeys {
             Freshness::Busy { trusted_until, .. } => base.state.now < trusted_until,
         };
         let is_waiting =
-            convergence.seed.is_some() || convergence.history.is_first() || self.lacks_seed(base);
+            convergence.seed.is_some() || convergence.history.is_first() || self.lacks_seed();
         (is_trusted || self.do_digests_agree(base)) && !is_waiting
     }
 

@@ -16,7 +16,7 @@ use round::{Round, Step};
 use sweep::Sweep;
 
 use super::context::StoreContext;
-use crate::member::{Group, Table};
+use crate::member::{Group, Slot, Table};
 use crate::membership::dormant::Timer;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
@@ -66,7 +66,7 @@ pub(crate) struct Convergence {
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     seed: Option<NodeId>,
     /// Whether a member with keys has ever admitted this node.
-    had_seed_with_keys: bool,
+    pub(super) had_seed_with_keys: bool,
     round: Option<Round>,
     /// The timeout of the round, or the beginning of the next one.
     due: Option<Instant>,
@@ -133,9 +133,13 @@ impl Convergence {
         }
     }
 
-    /// Picks a random live peer with keys.
-    pub(super) fn sample_peer<A: Address>(&mut self, table: &Table<A>) -> Option<NodeId> {
-        table.sample_of(Group::Keys, &mut self.rng, 1, &|_| true).pop()
+    /// Picks a random live peer with keys that passes the filter.
+    pub(super) fn sample_peer<A: Address>(
+        &mut self,
+        table: &Table<A>,
+        fits: &dyn Fn(&Slot<A>) -> bool,
+    ) -> Option<NodeId> {
+        table.sample_of(Group::Keys, &mut self.rng, 1, fits).pop()
     }
 
     /// Returns the sweep, if it is with this peer.
