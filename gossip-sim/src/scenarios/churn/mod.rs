@@ -191,6 +191,10 @@ impl Run {
     fn disconnect(&mut self) {
         if self.one_in(3) {
             let node = self.any_member();
+            if !self.members.iter().any(|&other| other != node && self.sim.has_keys(other)) {
+                // Nobody could tell the sleeper which shared keys have expired meanwhile.
+                return;
+            }
             self.members.retain(|&member| member != node);
             // TTLs stand still with the clock, and an owner insists on the keys that it holds.
             _ = self.with_cx(node, |cx| cx.remove_key(Scope::Own, LEASE));
