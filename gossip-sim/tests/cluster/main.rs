@@ -31,6 +31,7 @@ mod metadata;
 mod paced_repair;
 mod partition;
 mod pause;
+mod protocols;
 mod quarantine;
 mod query;
 mod questions;
