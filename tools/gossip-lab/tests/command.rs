@@ -27,6 +27,10 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "crossing plain_crossing all_s plain_all_s missed rtt_error rtt_error_p90",
         ),
         ("query --nodes 20 --dead 2 --loss 0.1", "all_answers_s ended_s answered silent"),
+        (
+            "protocols --nodes 6 --light 3 --loss 0.05",
+            "key_s message_s query_s leave_s full_bytes_per_s light_bytes_per_s settled alone_key_s",
+        ),
         ("broadcast --nodes 20 --join 5", "nodes messages copies missed"),
         (
             "stream --nodes 20 --rate 50 --seconds 4 --crash 0.5 --loss 0.1",

@@ -136,6 +136,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Join(_) => "join",
         Scenario::Spread(_) => "spread",
         Scenario::Broadcast(_) => "broadcast",
+        Scenario::Protocols(_) => "protocols",
         Scenario::Query(_) => "query",
         Scenario::Stream(_) => "stream",
         Scenario::Flow(_) => "flow",

@@ -25,6 +25,7 @@ pub mod mass_crash;
 mod meter;
 mod parallel;
 pub mod partition;
+pub mod protocols;
 pub mod query;
 pub mod reconcile;
 pub mod scale;
@@ -63,6 +64,11 @@ pub enum Scenario {
     Zones(zones::Zones),
     /// Lets a node ask all others, some of which may be dead.
     Query(query::Query),
+    /// Some members have membership only: what that costs the full nodes.
+    ///
+    /// `key_s`, `message_s` and `query_s` are the longest of 20 times until all full nodes are reached. The full nodes also
+    /// run alone, and the figures of that run begin with `alone_`.
+    Protocols(protocols::Protocols),
     /// Many messages each second reach all nodes, in order.
     Stream(stream::Stream),
     /// Messages as fast as nodes take them: their speed, and that none is missing.
@@ -178,6 +184,7 @@ impl Scenario {
             Self::Broadcast(scenario) => scenario.run(seed),
             Self::Zones(scenario) => scenario.run(seed),
             Self::Query(scenario) => scenario.run(seed),
+            Self::Protocols(scenario) => scenario.run(seed),
             Self::Stream(scenario) => scenario.run(seed),
             Self::Flow(scenario) => scenario.run(seed),
             Self::Delivery(scenario) => scenario.run(seed),
