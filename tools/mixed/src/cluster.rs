@@ -26,13 +26,24 @@ pub trait Member: Any {
 
     fn live_peers(&self) -> usize;
 
+    /// Publishes on the topic to which all nodes subscribe.
+    fn announce(&mut self, now: u64);
+
     /// Returns the number of signatures that were wrong or missing.
     fn refused_signatures(&self) -> u64;
 
     fn receive(&mut self, now: u64, from: u32, datagram: &mut [u8]);
 
-    /// Handles a timeout that is due, and returns the datagrams to send.
-    fn poll(&mut self, now: u64) -> Vec<(u32, Vec<u8>)>;
+    /// Handles a timeout that is due, counts the events, and returns the datagrams to send.
+    fn poll(&mut self, now: u64, events: &mut Events) -> Vec<(u32, Vec<u8>)>;
+}
+
+/// Numbers of events, of all nodes together.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Events {
+    pub messages: usize,
+    pub gaps: usize,
+    pub suspicions: usize,
 }
 
 /// Creates a node with an index at a time, which joins through node 0.
@@ -45,12 +56,13 @@ macro_rules! release {
             use std::time::Duration;
 
             use $core::{
-                Config, Epoch, Identity, Instant, Local, Node, NodeId, Scope, SealKey, Suite,
+                Config, Epoch, Event, Identity, Instant, Local, MemberEvent, Node, NodeId, Order,
+                Scope, SealKey, Suite, Topic, TopicEvent,
             };
 
-            use super::{Member, SECRET};
+            use super::{Events, Member, SECRET};
 
-            fn at(millis: u64) -> Instant {
+            pub(super) fn at(millis: u64) -> Instant {
                 Instant::from_micros(1_000 * millis)
             }
 
@@ -87,6 +99,10 @@ macro_rules! release {
                     self.live_peer_count()
                 }
 
+                fn announce(&mut self, now: u64) {
+                    self.publish(at(now), Topic::new("news"), b"hello", Order::Fifo).unwrap();
+                }
+
                 fn refused_signatures(&self) -> u64 {
                     self.stats().proofs.forged + self.stats().proofs.missing
                 }
@@ -95,11 +111,18 @@ macro_rules! release {
                     _ = self.handle_datagram(at(now), &from, datagram);
                 }
 
-                fn poll(&mut self, now: u64) -> Vec<(u32, Vec<u8>)> {
+                fn poll(&mut self, now: u64, events: &mut Events) -> Vec<(u32, Vec<u8>)> {
                     if self.poll_timeout().is_some_and(|due| due <= at(now)) {
                         self.handle_timeout(at(now));
                     }
-                    while self.poll_event().is_some() {}
+                    while let Some(event) = self.poll_event() {
+                        match event {
+                            Event::Topic(TopicEvent::Published { .. }) => events.messages += 1,
+                            Event::Topic(TopicEvent::Gap { .. }) => events.gaps += 1,
+                            Event::Member(MemberEvent::Suspected { .. }) => events.suspicions += 1,
+                            _ => {}
+                        }
+                    }
                     let mut buf = [0; 1_500];
                     let next = || {
                         self.poll_transmit(at(now), &mut buf).map(|it| (it.to, it.bytes.to_vec()))
@@ -109,12 +132,23 @@ macro_rules! release {
             }
 
             pub fn node(index: u8, now: u64) -> Box<dyn Member> {
+                start(index, now, |local, config| {
+                    Node::new(at(now), local, config, [index; 32]).unwrap()
+                })
+            }
+
+            pub(super) fn start(
+                index: u8,
+                now: u64,
+                build: impl FnOnce(Local<u32>, Config) -> Node<u32>,
+            ) -> Box<dyn Member> {
                 let local = Local::new(NodeId::from_u128(0), Epoch::default(), u32::from(index));
                 let local = local
                     .signed(Identity::new([index; 32]))
                     .key_ring(SealKey::new(Suite::default(), SECRET));
                 let config = Config::lan().with(|config| config.requests.enabled = false);
-                let mut node = Node::new(at(now), local, config, [index; 32]).unwrap();
+                let mut node = build(local, config);
+                node.subscribe(Topic::new("news"));
                 node.set_wall_clock(at(now), 1_700_000_000_000 + now);
                 node.join(at(now), [0]);
                 Box::new(node)
@@ -127,12 +161,20 @@ release!(v0, first);
 release!(v1, second);
 release!(v2, present);
 
+/// Creates a node of the present version without keys and topics.
+pub fn light(index: u8, now: u64) -> Box<dyn Member> {
+    v2::start(index, now, |local, config| {
+        present::Node::builder(local, config).seal().build(v2::at(now), [index; 32]).unwrap()
+    })
+}
+
 #[derive(Default)]
 pub struct Cluster {
     pub now: u64,
     pub nodes: Vec<Box<dyn Member>>,
     /// The nodes that neither send nor receive.
     pub cut_off: Vec<usize>,
+    pub events: Events,
 }
 
 impl Cluster {
@@ -157,7 +199,8 @@ impl Cluster {
 
     pub fn run_for(&mut self, millis: u64) {
         for _ in 0..millis {
-            let sent: Vec<_> = self.nodes.iter_mut().map(|node| node.poll(self.now)).collect();
+            let sent: Vec<_> =
+                self.nodes.iter_mut().map(|node| node.poll(self.now, &mut self.events)).collect();
             self.now += 1;
             for (from, datagrams) in sent.into_iter().enumerate() {
                 for (to, mut datagram) in datagrams {

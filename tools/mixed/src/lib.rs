@@ -7,7 +7,7 @@ mod swarm;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Release, v0, v1, v2};
+use cluster::{Cluster, Events, Release, light, v0, v1, v2};
 
 const RELEASES: [Release; 2] = [v0::node, v1::node];
 const PRESENT: Release = v2::node;
@@ -44,6 +44,46 @@ fn all_versions_accept_each_others_signatures() {
             assert_eq!((node.live_peers(), node.refused_signatures()), (4, 0));
             assert_eq!(node.fingerprints(), cluster.nodes[0].fingerprints());
         }
+    }
+}
+
+#[test]
+fn nothing_is_lost_beside_members_without_keys_and_topics() {
+    for old in RELEASES {
+        // Each kind of node is the seed once.
+        for (seed, full) in [(old, 5), (PRESENT, 5), (light, 4)] {
+            let mut cluster = Cluster::of(&[seed, light, light, light, old, old, PRESENT, PRESENT]);
+            for node in 4..8 {
+                cluster.nodes[node].write(cluster.now, true, &node.to_string(), Some(b"1"), None);
+                cluster.nodes[node].announce(cluster.now);
+            }
+            cluster.run_for(20_000);
+            for key in (4..8).map(|node| node.to_string()) {
+                assert_eq!(cluster.nodes.iter().filter_map(|node| node.get(&key)).count(), full);
+            }
+            assert_eq!(cluster.events, Events { messages: 4 * full, gaps: 0, suspicions: 0 });
+            for node in &cluster.nodes {
+                assert_eq!((node.live_peers(), node.refused_signatures()), (7, 0));
+                assert_eq!(node.fingerprints().0, cluster.nodes[0].fingerprints().0);
+            }
+        }
+    }
+}
+
+#[test]
+fn releases_pass_on_which_protocols_a_member_lacks() {
+    for old in RELEASES {
+        let mut cluster = Cluster::of(&[old, light]);
+        // The newcomer can only have the record from the release.
+        cluster.cut_off = vec![1];
+        cluster.add(PRESENT);
+        cluster.run_for(500);
+        let members = cluster.present(2).0.members();
+        let mut protocols: Vec<_> =
+            members.map(|it| (*it.address(), it.has_keys(), it.has_topics())).collect();
+        protocols.sort_unstable();
+        assert_eq!(protocols, [(0, true, true), (1, false, false), (2, true, true)]);
+        assert_eq!(cluster.nodes[2].refused_signatures(), 0);
     }
 }
 
