@@ -104,6 +104,8 @@ pub struct Net {
     pub keeps_events: bool,
     /// Changes each datagram and frame on its way. Its first argument is the sender's address.
     pub rewrite: fn(u32, &mut Vec<u8>),
+    /// The hosts that have neither keys nor topics from their next restart on.
+    pub light: Vec<usize>,
     /// Number of datagrams sent since a time, for at most a second.
     sent: (Instant, u32),
     config: Config,
@@ -117,7 +119,7 @@ pub fn id(host: usize) -> NodeId {
 
 /// Returns a new node. It is the same in all runs of a target.
 pub fn node(now: Instant, id: NodeId, epoch: u64, address: u32, config: &Config) -> Driven {
-    node_with_keys(now, id, epoch, address, (config, &KeyRing::default()))
+    node_with_keys(now, id, epoch, address, (config, &KeyRing::default()), false)
 }
 
 fn node_with_keys(
@@ -126,12 +128,15 @@ fn node_with_keys(
     epoch: u64,
     address: u32,
     (config, keyring): (&Config, &KeyRing),
+    is_light: bool,
 ) -> Driven {
     let local = Local::new(id, Epoch::new(epoch).unwrap(), address).cluster(CLUSTER);
     let local = local.key_ring(keyring.clone());
     let mut seed = [epoch as u8; 32];
     seed[..4].copy_from_slice(&address.to_le_bytes());
-    Driven::new(now, Node::new(now, local, config.clone(), seed).unwrap())
+    let builder = Node::builder(local, config.clone()).seal();
+    let builder = if is_light { builder } else { builder.keys().topics() };
+    Driven::new(now, builder.build(now, seed).unwrap())
 }
 
 impl Net {
@@ -144,7 +149,7 @@ impl Net {
     pub fn sealed(ids: &[NodeId], epoch: u64, config: &Config, keyring: KeyRing) -> Self {
         let now = Instant::from_micros(1_000_000_000);
         let hosts = ids.iter().zip(0..).map(|(&id, address)| Host {
-            driven: node_with_keys(now, id, epoch, address, (config, &keyring)),
+            driven: node_with_keys(now, id, epoch, address, (config, &keyring), false),
             up: true,
             events: Vec::new(),
             life: 0,
@@ -162,6 +167,7 @@ impl Net {
             checked: true,
             keeps_events: false,
             rewrite: |_, _| (),
+            light: Vec::new(),
             sent: (now, 0),
             config: config.clone(),
             keyring,
@@ -267,7 +273,14 @@ impl Net {
         at.epoch = (at.epoch + 1).min(Epoch::MAX.get());
         at.up = true;
         let id = at.driven.node.local().id();
-        at.driven = node_with_keys(self.now, id, at.epoch, address, (&self.config, &self.keyring));
+        at.driven = node_with_keys(
+            self.now,
+            id,
+            at.epoch,
+            address,
+            (&self.config, &self.keyring),
+            self.light.contains(&host),
+        );
     }
 
     /// Cuts a host from all others.

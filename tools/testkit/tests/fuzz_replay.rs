@@ -106,6 +106,18 @@ fn stored_operations_reach_counters_of_rare_events() {
 }
 
 #[test]
+fn stored_operations_pass_beside_nodes_without_keys_and_topics() {
+    /// The place of the byte of the setup that chooses those nodes.
+    const SETUP: usize = 5;
+    let _guard = lock_heap();
+    let inputs = corpus("node_ops").into_iter().filter(|input| input.len() > SETUP);
+    for (mut input, light) in inputs.zip([0x11, 0x12, 0x13].into_iter().cycle()) {
+        input[SETUP] = input[SETUP] & 0xc0 | light;
+        node_ops(&Arbitrary::arbitrary_take_rest(Unstructured::new(&input)).unwrap());
+    }
+}
+
+#[test]
 fn stored_differences_are_repaired_in_every_way() {
     let _guard = lock_heap();
     let runs: Vec<_> = plans("reconcile").map(|plan: reconcile::Plan| reconcile(&plan)).collect();

@@ -29,6 +29,9 @@ const LAST_MOVES: u8 = 16;
 /// Maximum number of calls in a burst, enough to fill queues of the minimum size.
 const MAX_BURST: u8 = 24;
 
+/// The middle bits of [`Setup::budget`] in a mixed cluster.
+const MIXED: u8 = 0x10;
+
 /// The events in the network from one moment to the next.
 const HISTORY: [fn(&mut Net); 7] = [
     |net| {
@@ -75,8 +78,15 @@ struct Setup {
     zero_options: bool,
     /// Set if the epochs are near their maximum.
     high_epochs: bool,
-    /// Its upper two bits count.
+    /// Its upper two bits choose the size of datagrams, and the others the [light hosts](Self::light).
     budget: u8,
+}
+
+impl Setup {
+    /// Returns one bit for each of the hosts 1 and 2, set if it has neither keys nor topics. Most setups have none.
+    fn light(self) -> u8 {
+        if self.budget & 0x3c == MIXED { self.budget & 3 } else { 0 }
+    }
 }
 
 #[derive(Arbitrary, Clone, Debug)]
@@ -192,11 +202,13 @@ pub fn node_ops(plan: &Plan) -> Vec<[Stats; 2]> {
 /// Returns the network at all moments.
 fn moments(setup: Setup) -> &'static [Net; MOMENTS] {
     static ALL: Prepared<Setup, [Net; MOMENTS]> = Prepared::new();
-    let setup = Setup { budget: setup.budget / 64 * 64, ..setup };
+    let setup = Setup { budget: setup.budget & 0xc0 | MIXED | setup.light(), ..setup };
     ALL.get(setup, || {
         let ids = IDS.map(|host| id(usize::from(host)));
         let epoch = if setup.high_epochs { Epoch::MAX.get() - 1 } else { 1 };
         let mut net = Net::new(&ids, epoch, &config(setup));
+        net.light = [1, 2].into_iter().filter(|&host| setup.light() & host as u8 != 0).collect();
+        net.light.clone().into_iter().for_each(|host| net.restart(host, host as u32));
         net.hosts[HOSTS - 1].up = false;
         std::array::from_fn(|moment| {
             if let Some(before) = moment.checked_sub(1) {
