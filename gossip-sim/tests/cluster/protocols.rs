@@ -237,6 +237,16 @@ fn member_restarts_with_other_protocols() {
 }
 
 #[test]
+fn full_nodes_compare_digests_although_their_neighbours_have_none() {
+    let mut sim = cluster(1, &mix(100, 2));
+    let pings = |sim: &Sim| sim.node(100).stats().received.detector.ping;
+    let before = pings(&sim);
+    sim.run_for(30 * SECOND);
+    // One in each probe interval is a probe, and another comes from the other full node.
+    assert!(pings(&sim) - before >= 50, "{} pings", pings(&sim) - before);
+}
+
+#[test]
 fn five_full_nodes_find_each_other_among_two_thousand() {
     let mut sim =
         formed(Sim::new(SimConfig { checks: false, ..SimConfig::new(1) }), &mix(2_000, 5), local);
@@ -245,7 +255,7 @@ fn five_full_nodes_find_each_other_among_two_thousand() {
     let (took, declined) = query(&mut sim, 2_002, &Targets::All);
     assert!(took < 10 * MILLI && declined == 2_005, "{took:?}, {declined}");
 
-    // Only anti-entropy repairs this, although full nodes are hardly ever neighbours.
+    // A node misses a rumour.
     sim.set_node_loss(2_004, 1.0, 0.0);
     set(&mut sim, 2_003, "missed", "");
     sim.run_for(900 * MILLI);

@@ -6,7 +6,8 @@ use gossip_core::{Config, Event, KeyEvent, Scope};
 use gossip_sim::{Fault, Network, Sim, local};
 
 use super::{
-    FULL, MILLI, SECOND, assert_keys_settle, cluster, get, leave, mix, set, spread_key, with_keys,
+    FULL, LIGHT, MILLI, SECOND, assert_keys_settle, cluster, get, leave, mix, set, spread_key,
+    with_keys,
 };
 
 const DAY: i64 = 86_400;
@@ -46,6 +47,22 @@ fn newcomer_whose_seed_has_no_keys_is_not_ready_before_it_has_the_keys() {
 }
 
 #[test]
+fn newcomer_that_misses_the_welcome_of_a_seed_without_keys_is_not_ready() {
+    for seed in 0..40 {
+        let mut sim = cluster(seed, &mix(8, 1));
+        set(&mut sim, 8, "key", "");
+        let node = sim.add_with(local(9), Config::lan(), FULL);
+        sim.join(node, [0]);
+        sim.set_node_loss(node, 1.0, 0.0);
+        sim.run_for(4 * MILLI);
+        sim.set_node_loss(node, 0.0, 0.0);
+        let is_ready = |sim: &Sim| sim.knows(node, 0) && sim.node(node).keys().is_settled();
+        sim.run_until(10 * SECOND, is_ready).unwrap();
+        assert!(get(&sim, node, "key").is_some());
+    }
+}
+
+#[test]
 fn newcomer_whose_seed_has_no_keys_writes_after_the_clock_of_the_cluster() {
     for seed in 0..8 {
         let mut sim = cluster(seed, &mix(5, 3));
@@ -69,9 +86,8 @@ fn removed_key_stays_away_when_its_holder_returns_through_a_seed_without_keys() 
         sim.run_for(10 * SECOND);
         sim.crash(7);
         sim.command(5, |node, now| node.remove_key(now, Scope::Shared, b"removed")).unwrap();
-        while sim.node(5).keys().records() > 1 {
-            sim.run_for(60 * SECOND);
-        }
+        let grace = Config::lan().keys.grace;
+        sim.run_until(2 * grace, |sim| sim.node(5).keys().records() == 1).expect("it expires");
         sim.restart(7);
         assert!(get(&sim, 7, "removed").is_some(), "the keys file has it");
         sim.join(7, [0]);
@@ -95,6 +111,15 @@ fn first_member_with_keys_gets_ready_and_serves_the_second() {
     sim.run_until(5 * SECOND, |sim| sim.node(second).keys().is_caught_up()).unwrap();
     assert!(get(&sim, second, "key").is_some());
     assert_keys_settle(&mut sim);
+}
+
+#[test]
+fn only_member_with_keys_stays_ready_while_others_join() {
+    let mut sim = cluster(1, &mix(5, 1));
+    sim.add_with(local(6), Config::lan(), LIGHT);
+    sim.join(6, [0]);
+    let is_behind = |sim: &Sim| !sim.node(5).keys().is_caught_up();
+    assert_eq!(sim.run_until(5 * SECOND, is_behind), None);
 }
 
 #[test]
