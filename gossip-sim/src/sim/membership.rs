@@ -57,7 +57,8 @@ impl Sim {
     }
 
     /// Checks that all participating nodes list exactly each other as live, and have equal fingerprints
-    /// of members and, if they have keys, of keys. Reads all tables and stores, which is quadratic in the number of nodes.
+    /// of members and, if they have keys, of keys. Reads all tables and stores, which is quadratic in the number of
+    /// nodes.
     ///
     /// # Errors
     ///

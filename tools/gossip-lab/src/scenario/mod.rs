@@ -66,8 +66,8 @@ pub enum Scenario {
     Query(query::Query),
     /// Some members have membership only: what that costs the full nodes.
     ///
-    /// `key_s`, `message_s` and `query_s` are the longest of 20 times until all full nodes are reached. The full nodes also
-    /// run alone, and the figures of that run begin with `alone_`.
+    /// `key_s`, `message_s` and `query_s` are the longest of 20 times until all full nodes are reached. The full nodes
+    /// also run alone, and the figures of that run begin with `alone_`.
     Protocols(protocols::Protocols),
     /// Many messages each second reach all nodes, in order.
     Stream(stream::Stream),
