@@ -2,7 +2,8 @@
 //!
 //! A welcome says whether the cluster has keys, and carries its clock reading. A seed without the protocol knows
 //! neither, so the newcomer asks members with keys for another welcome. They may be newcomers too, so it goes on until
-//! one has a reading, or until it knows all members and enough of them had none.
+//! one has a reading, or until it knows all members and enough of them had none. Until a newcomer has the keys of
+//! the seed that it found, its own welcomes have no reading: its early writes are not the keys of the cluster.
 
 use alloc::vec::Vec;
 
@@ -21,7 +22,7 @@ const MAX_EMPTY: usize = 16;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeedSearch {
     /// When to ask again, while an answer is missing.
-    retry_at: Option<Instant>,
+    pub(super) retry_at: Option<Instant>,
     /// The members whose welcome had no reading.
     empty: Vec<NodeId>,
 }
@@ -34,10 +35,13 @@ impl ReplicatedKeys {
         stamp: ClockReading,
     ) {
         if base.state.table.is_outside(&seed, Group::Keys) {
-            self.seed_search.get_or_insert_default();
+            self.begin_seed_search();
             return self.request_welcome(base);
         }
+        self.is_first_search &= self.is_catching_up();
         if stamp.0.is_some() {
+            // During the search it may have agreed with other newcomers, and taken their clock.
+            self.convergence.lacks_clock |= self.is_first_search && self.lacks_seed();
             self.seed_search = None;
         } else if let Some(SeedSearch { retry_at, empty }) = &mut self.seed_search
             && empty.len() < MAX_EMPTY
@@ -56,7 +60,15 @@ impl ReplicatedKeys {
     pub(super) fn on_peer_without_keys<A: Address>(&mut self, base: &Membership<A>) {
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
         if may_be_seed && !self.convergence.had_seed_with_keys {
-            self.seed_search.get_or_insert_default();
+            self.begin_seed_search();
+        }
+    }
+
+    fn begin_seed_search(&mut self) {
+        if self.seed_search.is_none() {
+            self.is_first_search =
+                self.convergence.lacks_clock || (self.is_first_search && self.is_catching_up());
+            self.seed_search = Some(SeedSearch::default());
         }
     }
 
@@ -68,8 +80,9 @@ impl ReplicatedKeys {
             return;
         }
         let fits = |slot: &Slot<A>| empty.len() < MAX_EMPTY && !empty.contains(&slot.member.id);
-        if let Some(peer) = self.convergence.sample_peer(table, &fits) {
-            *retry_at = Some(now + config.detector.probe_timeout);
+        let peer = self.convergence.sample_peer(table, &fits);
+        *retry_at = peer.map(|_| now + config.detector.probe_timeout);
+        if let Some(peer) = peer {
             base.rejoin(peer);
         } else if base.has_all_members() {
             self.seed_search = None;
@@ -79,5 +92,15 @@ impl ReplicatedKeys {
     /// Returns whether this node still looks for a seed with keys.
     pub(super) fn lacks_seed(&self) -> bool {
         self.seed_search.is_some()
+    }
+
+    /// Returns whether this node has yet to find a seed with keys, or to get them.
+    fn is_catching_up(&self) -> bool {
+        self.lacks_seed() || self.convergence.seed.is_some()
+    }
+
+    /// Returns the clock reading for a welcome, which tells a newcomer that this node has the keys of the cluster.
+    pub(super) fn welcome_reading(&self, now: Instant) -> Option<u64> {
+        self.store.clock_reading(now).filter(|_| !(self.is_first_search && self.is_catching_up()))
     }
 }

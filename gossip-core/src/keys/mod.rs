@@ -62,6 +62,8 @@ pub(crate) struct ReplicatedKeys {
     clocks: PeerClocks,
     survey: Survey,
     seed_search: Option<SeedSearch>,
+    /// Whether this node was new to the cluster when its last search for a seed began.
+    is_first_search: bool,
     /// Whether there are live members of minor version 0, and until when that answer is cached.
     old_peers: (Instant, bool),
     store_full_reported: bool,
@@ -87,6 +89,7 @@ impl ReplicatedKeys {
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
             seed_search: None,
+            is_first_search: false,
             old_peers: (now, false),
             store_full_reported: false,
         }
@@ -223,6 +226,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             self.replication.next_timeout(state.is_blocked),
             self.convergence.next_timeout(),
             self.pieces.next_timeout(),
+            self.seed_search.as_ref().and_then(|search| search.retry_at),
         ])
     }
 
@@ -258,6 +262,10 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
 
     fn replica(&self) -> Option<(View<'_>, &Rumors)> {
         Some((&self.store, &self.replication.rumors))
+    }
+
+    fn clock_reading(&self, now: Instant) -> Option<u64> {
+        self.welcome_reading(now)
     }
 
     fn has_undelivered_data(&self) -> bool {

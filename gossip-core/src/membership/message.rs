@@ -189,7 +189,10 @@ impl<A: Address> Membership<A> {
                     }
                 }
             }
-            Draft::Join(draft) => draft.write(cx, replica, &mut self.seeds.rng, to, writer),
+            Draft::Join(draft) => {
+                let reading = replica.and_then(|_| protocols.clock_reading(cx.now));
+                draft.write(cx, reading, &mut self.seeds.rng, to, writer);
+            }
             Draft::Direct(draft) => draft.write(cx, replica, writer),
             Draft::Claim(draft) => draft.write(cx, writer),
             _ => return self.replication.encode(cx, cx.table, to, draft, writer),

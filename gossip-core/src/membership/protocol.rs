@@ -80,6 +80,11 @@ pub(crate) trait Protocol<A> {
         None
     }
 
+    /// Returns the reading of a hybrid clock for the welcome of a newcomer.
+    fn clock_reading(&self, _now: Instant) -> Option<u64> {
+        None
+    }
+
     /// Returns whether peers may lack data of this node, for which leaving waits.
     fn has_undelivered_data(&self) -> bool {
         false
@@ -141,6 +146,10 @@ impl<'a, A> Protocols<'a, A> {
     /// Returns the second set of records beside the members, and its rumours, if a protocol has one.
     pub(crate) fn replica(&self) -> Option<(View<'_>, &Rumors)> {
         self.0.iter().flatten().find_map(|protocol| protocol.replica())
+    }
+
+    pub(super) fn clock_reading(&self, now: Instant) -> Option<u64> {
+        self.0.iter().flatten().find_map(|protocol| protocol.clock_reading(now))
     }
 
     pub(super) fn have_undelivered_data(&self) -> bool {

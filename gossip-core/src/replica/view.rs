@@ -53,11 +53,6 @@ pub(crate) trait Replica {
     ) -> bool {
         false
     }
-
-    /// Returns the reading of the hybrid clock that orders the records, if there is one and it matters to a newcomer.
-    fn clock_reading(&self, _now: Instant) -> Option<u64> {
-        None
-    }
 }
 
 /// Any set of records.

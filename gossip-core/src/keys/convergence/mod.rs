@@ -62,9 +62,9 @@ pub(crate) struct Convergence {
     rng: Rng,
     freshness: Freshness,
     /// Whether the node has neither had the keys of a cluster nor received its hybrid clock.
-    lacks_clock: bool,
+    pub(super) lacks_clock: bool,
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
-    seed: Option<NodeId>,
+    pub(super) seed: Option<NodeId>,
     /// Whether a member with keys has ever admitted this node.
     pub(super) had_seed_with_keys: bool,
     round: Option<Round>,

@@ -142,6 +142,11 @@ impl Store {
         }
     }
 
+    /// Returns the reading of the hybrid clock, unless this store has never held a key.
+    pub(crate) fn clock_reading(&self, now: Instant) -> Option<u64> {
+        (self.records.len() + self.history.len() > 0).then(|| self.clock.reading(now))
+    }
+
     /// Returns the store as rumours and anti-entropy see it.
     pub(crate) fn view(&self) -> View<'_> {
         self

@@ -64,8 +64,4 @@ impl Replica for Store {
         let value = Value::Absent(u32::try_from(record.value.len()).unwrap_or(u32::MAX));
         !record.deleted && writer.put(KEY, &(KeyRecord { value, ..record }, record.more))
     }
-
-    fn clock_reading(&self, now: Instant) -> Option<u64> {
-        (self.records.len() + self.history.len() > 0).then(|| self.clock.reading(now))
-    }
 }

@@ -4,7 +4,6 @@ use super::message::{Join, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
-use crate::replica::View;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::wire::keys::ClockReading;
@@ -20,7 +19,7 @@ impl JoinDraft {
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        replica: Option<View<'_>>,
+        clock_reading: Option<u64>,
         rng: &mut Rng,
         receiver: Option<NodeId>,
         writer: &mut Writer<'_>,
@@ -34,9 +33,7 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                let stamp = ClockReading(
-                    replica.filter(|_| admitted).and_then(|view| view.clock_reading(cx.now)),
-                );
+                let stamp = ClockReading(clock_reading.filter(|_| admitted));
                 writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
                 if admitted {
                     write_initial_members(cx, rng, receiver, writer);

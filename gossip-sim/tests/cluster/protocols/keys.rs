@@ -23,7 +23,7 @@ fn admit_newcomer(sim: &mut Sim) -> usize {
 #[test]
 fn newcomer_whose_seed_has_no_keys_is_not_ready_before_it_has_the_keys() {
     const COUNT: usize = 200;
-    for (seed, loss) in (0..24).zip([0.0, 0.1, 0.3].into_iter().cycle()) {
+    for (seed, loss) in (0..48).zip([0.0, 0.1, 0.3].into_iter().cycle()) {
         let mut sim = cluster(seed, &mix(if seed % 2 == 0 { 3 } else { 60 }, 2));
         let writer = sim.len() - 1;
         (0..COUNT).for_each(|key| set(&mut sim, writer, &key.to_string(), ""));
@@ -31,6 +31,9 @@ fn newcomer_whose_seed_has_no_keys_is_not_ready_before_it_has_the_keys() {
         sim.set_network(Network::lan().loss(loss));
         // Newcomers that join together agree with each other, and that proves nothing.
         let newcomers = [(); 4].map(|()| sim.add_with(local(sim.len()), Config::lan(), FULL));
+        if seed >= 24 {
+            newcomers.iter().for_each(|&node| set(&mut sim, node, "early", ""));
+        }
         newcomers.iter().for_each(|&node| _ = sim.join(node, [0]));
         let node = newcomers[0];
         sim.run_until(30 * SECOND, |sim| sim.knows(node, 0)).unwrap();
@@ -39,7 +42,7 @@ fn newcomer_whose_seed_has_no_keys_is_not_ready_before_it_has_the_keys() {
             let keys = sim.node(node).keys();
             let ready = [keys.is_caught_up(), keys.is_settled(), keys.has_passed(barrier)];
             let held = keys.records();
-            assert!(held == COUNT || ready == [false; 3], "{ready:?} with {held} keys");
+            assert!(held >= COUNT || ready == [false; 3], "{ready:?} with {held} keys");
             ready == [true; 3]
         };
         sim.run_until(60 * SECOND, is_ready).expect("it gets ready");
@@ -74,6 +77,23 @@ fn newcomer_whose_seed_has_no_keys_writes_after_the_clock_of_the_cluster() {
         set(&mut sim, node, "key", "new");
         sim.run_until_converged(20 * SECOND);
         assert_eq!(get(&sim, 5, "key"), Some(&b"new"[..]));
+    }
+}
+
+#[test]
+fn newcomers_that_join_together_write_after_the_clock_of_the_cluster() {
+    for seed in 0..16 {
+        let mut sim = cluster(seed, &mix(60, 1));
+        sim.apply(&Fault::WallClock { node: 60, ahead: DAY });
+        sim.run_for(5 * SECOND);
+        set(&mut sim, 60, "key", "old");
+        sim.run_for(5 * SECOND);
+        let newcomers = [(); 4].map(|()| sim.add_with(local(sim.len()), Config::lan(), FULL));
+        set(&mut sim, newcomers[0], "key", "new");
+        set(&mut sim, newcomers[1], "other", "");
+        newcomers.iter().for_each(|&node| _ = sim.join(node, [0]));
+        sim.run_until_converged(30 * SECOND);
+        assert_eq!(get(&sim, 60, "key"), Some(&b"new"[..]));
     }
 }
 
