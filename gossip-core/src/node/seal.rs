@@ -68,8 +68,9 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// [`SealError::NoKey`] or [`SealError::Downgrade`]; [`SealError::NotSealing`] if a live member would
-    /// be heard no more, unless `force` is set.
+    /// [`SealError::NoKey`] or [`SealError::Downgrade`]; unless `force` is set, [`SealError::NotSealing`] if a live
+    /// member would be heard no more, and [`SealError::NotAccepted`] if this node or a member was built without
+    /// [keys](crate::NodeBuilder::keys), so that it is unknown whether that member can decrypt.
     pub fn set_seal_mode(
         &mut self,
         now: Instant,

@@ -101,6 +101,16 @@ impl Seal {
         {
             return Err(SealError::NotSealing { members, first });
         }
+        // Without replicated keys on both sides there is no announcement, and `Prefer` encrypts without asking.
+        let is_manual =
+            |member: &&Member<A>| !member.has_keys() || !base.state.table.local().member.has_keys();
+        if mode > self.effective_mode()
+            && !self.is_off()
+            && !force
+            && let Some((members, first)) = count_members(live_peers(base).filter(is_manual))
+        {
+            return Err(SealError::NotAccepted { members, first });
+        }
         self.set_mode(mode)
     }
 

@@ -70,7 +70,16 @@ fn move_from_plain_to_required_encryption_loses_no_member() {
     for seed in 0..4 {
         let mut sim = cluster(seed, &[SEALED, FULL].repeat(4), &KeyRing::default());
         roll_out(&mut sim, |node, now| node.add_seal_key(now, key(1)));
-        roll_out(&mut sim, |node, now| node.set_seal_mode(now, SealMode::Prefer, false));
+        // Without announcements no member knows whether all can decrypt.
+        for (node, unknown) in [(0, 7), (1, 4)] {
+            let refused =
+                sim.command(node, |node, now| node.set_seal_mode(now, SealMode::Prefer, false));
+            assert!(
+                matches!(refused, Err(SealError::NotAccepted { members, .. }) if members == unknown),
+                "{refused:?}"
+            );
+        }
+        roll_out(&mut sim, |node, now| node.set_seal_mode(now, SealMode::Prefer, true));
         let refused = sim.command(1, |node, now| node.set_seal_mode(now, SealMode::Require, false));
         assert!(matches!(refused, Err(SealError::NotSealing { members: 4, .. })), "{refused:?}");
         roll_out(&mut sim, |node, now| node.set_seal_mode(now, SealMode::Require, true));
