@@ -413,8 +413,8 @@ impl Config {
         self
     }
 
-    /// Returns the end of a retention that no word of other nodes takes away, so that this node can pass the news on.
-    pub(crate) fn notice(&self, retention: Duration) -> Duration {
+    /// Returns the last part of a retention, which no peer can cut short, so that this node can spread the record.
+    pub(crate) fn min_spread_time(&self, retention: Duration) -> Duration {
         (retention / 8).min(Duration::from_secs(60)).max(10 * self.rumors.interval)
     }
 

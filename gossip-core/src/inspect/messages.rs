@@ -288,7 +288,17 @@ fn place_in_value(fields: &mut Fields<'_>, PieceWant { of, first }: PieceWant) {
 }
 
 fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>) {
-    let store::KeyRecord { round, age, writer, stamp, deleted: _, ttl, more, key, value } = record;
+    let store::KeyRecord {
+        round,
+        age,
+        writer,
+        stamp,
+        deleted: _,
+        ttl,
+        extra_ttl: more,
+        key,
+        value,
+    } = record;
     fields.fixed("round", 1, round);
     fields.varint("age in ms", age);
     fields.flags(&[

@@ -234,7 +234,7 @@ impl ReplicatedKeys {
         let is_whole = matches!(record.value, message::Value::Whole(_));
         let Some(proofs) = base.state.table.proofs.as_ref().filter(|_| is_whole) else { return };
         let record = KeyRecord { round: NOT_A_RUMOR, ..*record };
-        let signed = (record, Rest(proofs.last_signature()), record.more);
+        let signed = (record, Rest(proofs.last_signature()), record.extra_ttl);
         if let Ok(bytes) = postcard::to_extend(&signed, Vec::new()) {
             base.cx().send(owner, KeysDraft::Expired(bytes));
         }
@@ -318,8 +318,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Voids the keys of a member unless they belong to its current generation.
-    pub(crate) fn void_keys<A: Address>(&mut self, base: &mut Membership<A>, id: NodeId) {
+    /// Removes the keys of a member unless they belong to its current generation.
+    pub(crate) fn remove_stale_keys<A: Address>(&mut self, base: &mut Membership<A>, id: NodeId) {
         if self.store.records.len() == 0 {
             return;
         }
@@ -327,7 +327,7 @@ impl ReplicatedKeys {
         let shown = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
         let owner = shown.filter(|member| member.status() != Status::Left);
         let generation_tag = owner.map(|member| table.target_tag(&id, member.incarnation()));
-        if self.store.void(id, generation_tag) {
+        if self.store.remove_keys_of(id, generation_tag) {
             self.on_keys_changed(base);
             base.emit(Event::Key(KeyEvent::Voided { owner: id }));
         }

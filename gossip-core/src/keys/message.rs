@@ -53,7 +53,7 @@ impl Serialize for ExtraTtl {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0 {
             0 => ().serialize(serializer),
-            more => more.to_le_bytes().serialize(serializer),
+            millis => millis.to_le_bytes().serialize(serializer),
         }
     }
 }
@@ -144,7 +144,7 @@ impl<'a> Piece<'a> {
 
 impl Serialize for Piece<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let record = (&self.record, Rest(self.signature), self.record.more);
+        let record = (&self.record, Rest(self.signature), self.record.extra_ttl);
         (self.at, Bytes(self.bytes), record).serialize(serializer)
     }
 }
@@ -162,7 +162,7 @@ pub(crate) struct KeyRecord<'a> {
     /// TTL, in milliseconds.
     pub(crate) ttl: Option<u32>,
     /// The rest of a TTL that is longer than 49.7 days.
-    pub(crate) more: ExtraTtl,
+    pub(crate) extra_ttl: ExtraTtl,
     pub(crate) key: &'a [u8],
     pub(crate) value: Value<'a>,
 }
@@ -197,13 +197,13 @@ impl<'a> KeyRecord<'a> {
         };
         let deleted = has(DELETED);
         let is_valid = !deleted || ttl.is_none() && value == Value::Whole(&[]);
-        let more = if has(LONG_TTL) && ttl == Some(u32::MAX) {
+        let extra_ttl = if has(LONG_TTL) && ttl == Some(u32::MAX) {
             u64::from_le_bytes(*reader.0.last_chunk()?)
         } else {
             0
         };
-        let more = ExtraTtl(more);
-        is_valid.then_some(Self { round, age, writer, stamp, deleted, ttl, more, key, value })
+        let extra_ttl = ExtraTtl(extra_ttl);
+        is_valid.then_some(Self { round, age, writer, stamp, deleted, ttl, extra_ttl, key, value })
     }
 
     /// Returns the fields that the owner signs with the value.
@@ -223,7 +223,7 @@ impl<'a> KeyRecord<'a> {
             | flag(self.writer.counts(), COUNTED)
             | flag(self.deleted, DELETED)
             | flag(self.ttl.is_some(), TTL)
-            | flag(self.more != ExtraTtl(0), LONG_TTL)
+            | flag(self.extra_ttl != ExtraTtl(0), LONG_TTL)
             | flag(matches!(self.value, Value::Absent(_)), WITHOUT_VALUE)
     }
 }

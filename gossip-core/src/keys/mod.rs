@@ -112,7 +112,7 @@ impl ReplicatedKeys {
         if change.before == Some(Status::Dead) && has_keys {
             self.convergence.fall_behind(&StoreContext::new(base, &self.store), None);
         }
-        self.void_keys(base, id);
+        self.remove_stale_keys(base, id);
         if change.before.is_none() && change.after.is_live() {
             if !has_keys {
                 self.on_peer_without_keys(base);
@@ -160,7 +160,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
         match *notice {
             Notice::MemberChanged { id, change } => self.on_member_changed(base, id, change),
-            Notice::MemberRemoved { id } => self.void_keys(base, id),
+            Notice::MemberRemoved { id } => self.remove_stale_keys(base, id),
             Notice::Annotate { annotation, value } => self.annotate(base, annotation, value),
             Notice::Probed { id } => self.check_zone(base, id),
             Notice::Digest { from, digest } if !base.state.table.is_outside(&from, Group::Keys) => {

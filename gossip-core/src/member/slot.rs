@@ -121,7 +121,7 @@ impl<A> Entry for Slot<A> {
         self.short
     }
 
-    fn share(&self) -> u64 {
+    fn fingerprint_share(&self) -> u64 {
         self.share
     }
 

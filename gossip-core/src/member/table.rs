@@ -71,7 +71,7 @@ impl<A: Address> Table<A> {
             secret,
             local_tag: cluster.target_tag(&own.id, own.incarnation()),
             retention: config.members.retention,
-            min_retention: config.notice(config.members.retention),
+            min_retention: config.min_spread_time(config.members.retention),
             proofs: None,
         };
         table.insert(own);

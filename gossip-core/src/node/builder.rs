@@ -30,11 +30,14 @@ const MIN_SIGNED_BUDGET: usize = 640;
 /// cluster.
 ///
 /// ```
-/// use gossip_core::{CommandError, Config, Epoch, Instant, Local, Node, NodeId, Order, Topic};
+/// use gossip_core::{CommandError, Config, Epoch, Instant, Local, Node, NodeId, Order, Scope, Topic};
 ///
 /// let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1u8);
 /// let mut node = Node::builder(local, Config::lan()).keys().build(Instant::ORIGIN, [0; 32])?;
 ///
+/// node.set_key(Instant::ORIGIN, Scope::Own, b"load", b"0.3", None).unwrap();
+///
+/// // Publishing would need `.topics()`.
 /// let published = node.publish(Instant::ORIGIN, Topic::new("news"), b"hello", Order::Fifo);
 /// assert_eq!(published, Err(CommandError::NotAttached));
 /// # Ok::<(), gossip_core::ConfigError>(())
@@ -66,9 +69,9 @@ struct Setup {
 impl<A: Address> Node<A> {
     /// Creates a node with all protocols, which knows no other member. [`builder`](Self::builder) attaches fewer.
     ///
-    /// `seed` is 32 secret bytes from a cryptographic random number generator, fresh for each start of a process. It
+    /// `entropy` is 32 secret bytes from a cryptographic random number generator, fresh for each start of a process. It
     /// determines all random choices, all nonces and the keys of the hash tables. The nodes and swarms of a process may
-    /// share a seed: two nodes repeat encryption nonces only if their seed, cluster name, id, epoch, address and `now`
+    /// share it: two nodes repeat encryption nonces only if their entropy, cluster name, id, epoch, address and `now`
     /// are all equal.
     ///
     /// # Errors
@@ -80,9 +83,9 @@ impl<A: Address> Node<A> {
         now: Instant,
         local: Local<A>,
         config: Config,
-        seed: [u8; 32],
+        entropy: [u8; 32],
     ) -> Result<Self, ConfigError> {
-        Self::builder(local, config).keys().topics().seal().build(now, seed)
+        Self::builder(local, config).keys().topics().seal().build(now, entropy)
     }
 
     /// Begins a node that has membership alone, until further protocols are attached.
@@ -96,7 +99,7 @@ impl<A: Address> NodeBuilder<A> {
     /// keys that each member accepts during a rotation.
     pub fn keys(mut self) -> Self {
         self.keys = Some(|node, setup| {
-            let keys = ReplicatedKeys::new(&node.base.state, &setup.entropy, setup.writer);
+            let keys = ReplicatedKeys::new(&node.membership.state, &setup.entropy, setup.writer);
             node.attached.keys = Attached::new(keys);
         });
         self
@@ -105,7 +108,8 @@ impl<A: Address> NodeBuilder<A> {
     /// Attaches [messages to all members](Node::publish), and [queries](Node::query).
     pub fn topics(mut self) -> Self {
         self.topics = Some(|node, setup| {
-            node.attached.topics = Attached::new(Topics::new(&node.base.state, &setup.entropy));
+            node.attached.topics =
+                Attached::new(Topics::new(&node.membership.state, &setup.entropy));
         });
         self
     }
@@ -114,7 +118,7 @@ impl<A: Address> NodeBuilder<A> {
     /// [added](Node::add_seal_key) later.
     pub fn seal(mut self) -> Self {
         self.seal = Some(|node, setup| {
-            let State { config, table, .. } = &node.base.state;
+            let State { config, table, .. } = &node.membership.state;
             let ring = core::mem::take(&mut setup.key_ring);
             let mut seal = Seal::new(
                 ring,
@@ -123,13 +127,13 @@ impl<A: Address> NodeBuilder<A> {
                 table.secret,
                 config.members.max as usize,
             );
-            seal.on_keyring_changed(&mut node.base);
+            seal.on_keyring_changed(&mut node.membership);
             node.attached.attach_seal(seal);
         });
         self
     }
 
-    /// Creates the node, which knows no other member. `entropy` is the `seed` of [`Node::new`].
+    /// Creates the node, which knows no other member. `entropy` is as for [`Node::new`].
     ///
     /// # Errors
     ///
@@ -144,14 +148,16 @@ impl<A: Address> NodeBuilder<A> {
         }
         let now = now.min(Instant::LAST);
         let mut rng = Rng::new(&entropy, "keys");
-        let outside = |attach: Option<_>, group: Group| attach.map_or(group as u8, |_| 0);
-        let lowest = VERSIONS[0] | outside(keys, Group::Keys) | outside(topics, Group::Topics);
-        let table = table(now, &mut local, &config, [lowest, VERSIONS[1]], &mut rng)?;
+        // The high bits of a record's lowest version name the protocols that its member lacks.
+        let absent_flag = |attach: Option<_>, group: Group| attach.map_or(group as u8, |_| 0);
+        let min_version =
+            VERSIONS[0] | absent_flag(keys, Group::Keys) | absent_flag(topics, Group::Topics);
+        let table = table(now, &mut local, &config, [min_version, VERSIONS[1]], &mut rng)?;
         let process = local.process_name(table.cluster, now);
         let mut setup =
             Setup { entropy, writer: ShortId(rng.next_u32()), process, key_ring: local.key_ring };
         let mut node = Node {
-            base: Box::new(Membership::new(now, config, table, &entropy)),
+            membership: Box::new(Membership::new(now, config, table, &entropy)),
             attached: Attachments::NONE,
             next_deadline: None,
             wall_clock: WallTime::default(),

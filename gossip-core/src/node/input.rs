@@ -44,10 +44,10 @@ impl<A: Address> Node<A> {
         let opened =
             self.open(datagram, MAX_DATAGRAM, Channel::Datagram).inspect_err(|reject| {
                 if matches!(reject, Reject::Cluster | Reject::UnknownKey(_) | Reject::Version(_)) {
-                    self.base.on_foreign(&from);
+                    self.membership.on_foreign(&from);
                 }
             })?;
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         state.stats.traffic.datagrams_received += 1;
         state.stats.traffic.datagram_bytes_received += len as u64;
         state.table.cache_sender_slot(opened.content.sender);
@@ -69,8 +69,8 @@ impl<A: Address> Node<A> {
     #[inline(never)]
     pub fn handle_timeout(&mut self, now: Instant) {
         self.advance(now);
-        if !self.base.state.is_stopped {
-            self.base.on_timeout(&mut self.attached.all());
+        if !self.membership.state.is_stopped {
+            self.membership.on_timeout(&mut self.attached.all());
             self.run_effects();
         }
     }
@@ -93,7 +93,7 @@ impl<A: Address> Node<A> {
         reply.clear();
         let (max_frame, len) = (self.config().requests.max_frame, frame.len());
         let opened = self.open(frame, max_frame, Channel::Request)?;
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         state.stats.traffic.requests_received += 1;
         state.stats.traffic.frame_bytes_received += len as u64;
         let from = from.clone().canonical();
@@ -130,12 +130,12 @@ impl<A: Address> Node<A> {
     ) -> Result<(), Reject> {
         self.advance(now);
         let (max_frame, len) = (self.config().requests.max_frame, frame.len());
-        let Some(channel) = self.base.state.transport.requests.channel_of_reply(id) else {
-            self.base.state.stats.rejected.unexpected += 1;
+        let Some(channel) = self.membership.state.transport.requests.channel_of_reply(id) else {
+            self.membership.state.stats.rejected.unexpected += 1;
             return Err(Reject::Unexpected);
         };
         let opened = self.open(frame, max_frame, channel)?;
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         let request = state.transport.requests.close(id).ok_or(Reject::Unexpected)?;
         state.stats.traffic.frame_bytes_received += len as u64;
         let slot = state.table.get(&request.to);
@@ -143,7 +143,7 @@ impl<A: Address> Node<A> {
         let mut source = Source::new(&state.table, &from, &opened.content, Via::Reply);
         source.member = Some(request.to);
         if slot.is_some_and(|slot| slot.short == source.sender) {
-            self.base.on_heard(request.to);
+            self.membership.on_heard(request.to);
         }
         self.receive_reply(&opened, &mut source, request, len);
         self.run_effects();
@@ -167,7 +167,7 @@ impl<A: Address> Node<A> {
     /// A driver that has a carrier of requests can find that out by the
     /// [`empty_frame`](Self::empty_frame).
     pub fn handle_foreign(&mut self, from: &A) {
-        self.base.on_foreign(&from.clone().canonical());
+        self.membership.on_foreign(&from.clone().canonical());
     }
 
     /// Returns whether a frame that begins with these bytes can be readable: it has the marks of this
@@ -178,7 +178,7 @@ impl<A: Address> Node<A> {
     /// The reason. A beginning of less than 13 bytes is not refused.
     pub fn check_frame(&self, start: &[u8]) -> Result<(), Reject> {
         let Some((envelope, marks)) = start.split_first_chunk::<ENVELOPE>() else { return Ok(()) };
-        if envelope[1..5] != self.base.state.transport.mark.tag {
+        if envelope[1..5] != self.membership.state.transport.mark.tag {
             return Err(Reject::Cluster);
         }
         if envelope[0] != SEALED {
@@ -203,7 +203,7 @@ impl<A: Address> Node<A> {
         max_len: usize,
         channel: Channel,
     ) -> Result<Opened<'b>, Reject> {
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         let content = if state.is_stopped {
             Err(Reject::Stopped)
         } else if bytes.len() > max_len {
@@ -239,16 +239,16 @@ impl<A: Address> Node<A> {
     /// Handles all messages of a datagram or request.
     fn receive(&mut self, opened: &Opened<'_>, source: &mut Source<'_, A>, reply: &mut Reply) {
         if let Some(id) = source.member.filter(|_| source.is_verified) {
-            self.base.on_heard(id);
+            self.membership.on_heard(id);
         }
         for (kind, body) in route::news(opened.content.messages, opened.known) {
             if ![RECORD, WIDE_RECORD].contains(&kind) {
-                self.base.correct_sender(source, reply);
+                self.membership.correct_sender(source, reply);
             }
             self.dispatch(kind, body, source, reply);
         }
-        self.base.correct_sender(source, reply);
-        self.base.finish_reply(&mut self.attached.all(), source, reply);
+        self.membership.correct_sender(source, reply);
+        self.membership.finish_reply(&mut self.attached.all(), source, reply);
     }
 
     /// Handles all messages of a reply of `len` bytes, and then the end of its request.
@@ -275,15 +275,15 @@ impl<A: Address> Node<A> {
                 self.dispatch(kind, body, source, &mut reply);
             }
         }
-        self.base.finish_reply(&mut self.attached.all(), source, &mut reply);
+        self.membership.finish_reply(&mut self.attached.all(), source, &mut reply);
         let delivered = Delivered { bytes: len, is_progress: learned(self.stats()) > before };
         let end = end.filter(|end| delivered.is_progress || !end.more);
-        self.base.on_replied(&mut self.attached.all(), request, is_acked, end, delivered);
+        self.membership.on_replied(&mut self.attached.all(), request, is_acked, end, delivered);
     }
 
     /// Passes a message to its protocol. It is skipped if this node lacks that.
     fn dispatch(&mut self, kind: u8, body: &[u8], source: &mut Source<'_, A>, reply: &mut Reply) {
-        let State { stats, is_stopped, .. } = &mut self.base.state;
+        let State { stats, is_stopped, .. } = &mut self.membership.state;
         stats.received.count(kind, 1);
         if *is_stopped {
             return;
@@ -298,13 +298,13 @@ impl<A: Address> Node<A> {
         }
         let forged = stats.proofs.forged;
         match route::reader(kind).map(|id| self.attached.get_mut(id)) {
-            None => self.base.on_message(&mut self.attached.all(), kind, body, source, reply),
+            None => self.membership.on_message(&mut self.attached.all(), kind, body, source, reply),
             Some(Some(protocol)) => {
                 reply.involves_protocols = true;
-                protocol.on_message(&mut self.base, kind, body, source, reply);
+                protocol.on_message(&mut self.membership, kind, body, source, reply);
             }
             Some(None) => {}
         }
-        source.has_forged |= self.base.state.stats.proofs.forged > forged;
+        source.has_forged |= self.membership.state.stats.proofs.forged > forged;
     }
 }

@@ -91,7 +91,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns the fingerprint of the shared keys and their tombstones alone.
     #[must_use]
     pub fn shared_fingerprint(self) -> u64 {
-        self.store().map_or(0, |store| store.shared)
+        self.store().map_or(0, |store| store.shared_fingerprint)
     }
 
     /// Returns whether the keys have converged: peers have the writes of this node, and this node has their keys.
@@ -101,7 +101,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// without a pause uses [`Node::keys_barrier`] instead.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.are_keys_settled(&self.0.base))
+        self.0.attached.keys.get().is_none_or(|keys| keys.are_keys_settled(&self.0.membership))
     }
 
     /// Returns whether this node has received the keys of the cluster and keeps up with them, whatever it has written
@@ -109,13 +109,13 @@ impl<'a, A: Address> Keys<'a, A> {
     /// store is full does not catch up.
     #[must_use]
     pub fn is_caught_up(self) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.is_caught_up(&self.0.base))
+        self.0.attached.keys.get().is_none_or(|keys| keys.is_caught_up(&self.0.membership))
     }
 
     /// Returns whether this node has passed a barrier of [`Node::keys_barrier`], or has no live peer.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(&self.0.base, barrier))
+        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(&self.0.membership, barrier))
     }
 
     /// Returns whether this node has yet to decide on the keys of [`Node::quarantine_shared_keys`].
@@ -228,7 +228,11 @@ impl<A: Address> Node<A> {
         place: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<usize> {
-        self.attached.keys.get()?.store().save_shared(now.max(self.base.state.now), place, bytes)
+        self.attached.keys.get()?.store().save_shared(
+            now.max(self.membership.state.now),
+            place,
+            bytes,
+        )
     }
 
     /// Adds the shared keys of an earlier life, and returns how many it added, removed ones included. Call it
@@ -273,7 +277,7 @@ impl<A: Address> Node<A> {
     ) -> Result<T, CommandError> {
         self.advance(now);
         let keys = self.attached.keys.get_mut().ok_or(CommandError::NotAttached)?;
-        let outcome = command(keys, &mut self.base);
+        let outcome = command(keys, &mut self.membership);
         self.run_effects();
         Ok(outcome)
     }
@@ -285,13 +289,13 @@ impl<A: Address> Node<A> {
     /// of different members by time. A driver sets it at the start, and again when it was changed.
     pub fn set_wall_clock(&mut self, now: Instant, unix_millis: u64) {
         self.advance(now);
-        let now = self.base.state.now;
+        let now = self.membership.state.now;
         let step = self.wall_clock.set(now, unix_millis);
         if let Some(topics) = self.attached.topics.get_mut() {
             topics.on_clock_step(step);
         }
         if let Some(keys) = self.attached.keys.get_mut() {
-            keys.on_clock_step(&mut self.base, self.wall_clock, step);
+            keys.on_clock_step(&mut self.membership, self.wall_clock, step);
         }
         self.run_effects();
     }
@@ -300,13 +304,17 @@ impl<A: Address> Node<A> {
     /// [`KeysConfig::max_clock_drift`](crate::KeysConfig::max_clock_drift), each with the milliseconds by which its
     /// clock is ahead. A node hears of the clocks of some members, not of all in a large cluster.
     pub fn clock_differences(&self) -> impl Iterator<Item = (NodeId, i64)> {
-        self.attached.keys.get().into_iter().flat_map(|keys| keys.clock_differences(&self.base))
+        self.attached
+            .keys
+            .get()
+            .into_iter()
+            .flat_map(|keys| keys.clock_differences(&self.membership))
     }
 
     /// Returns whether the wall clock of this node seems to be wrong: it differs from those of most members of
     /// which this node has heard.
     #[must_use]
     pub fn is_clock_wrong(&self) -> bool {
-        self.attached.keys.get().is_some_and(|keys| keys.is_clock_wrong(&self.base))
+        self.attached.keys.get().is_some_and(|keys| keys.is_clock_wrong(&self.membership))
     }
 }

@@ -51,7 +51,7 @@ impl<A: Address> Node<A> {
     /// A driver needs this only if the application can still read the node afterwards.
     pub fn shutdown(&mut self) {
         if !self.is_stopped() {
-            self.base.stop(&mut self.attached.all(), false);
+            self.membership.stop(&mut self.attached.all(), false);
             self.next_deadline = None;
         }
     }
@@ -60,7 +60,7 @@ impl<A: Address> Node<A> {
     /// outputs are drained, it produces no more.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
-        self.base.state.is_stopped
+        self.membership.state.is_stopped
     }
 }
 
@@ -71,7 +71,7 @@ impl<A: Address> Node<A> {
     /// alone see [`live_members`](Self::live_members). The order is reproducible and otherwise
     /// unspecified.
     pub fn members(&self) -> impl Iterator<Item = &Member<A>> {
-        self.base.state.table.members()
+        self.membership.state.table.members()
     }
 
     /// Iterates over the live members: up, leaving or suspect. This node is one of them until it has
@@ -83,35 +83,35 @@ impl<A: Address> Node<A> {
     /// Returns a member, if this node knows it.
     #[must_use]
     pub fn member(&self, id: &NodeId) -> Option<&Member<A>> {
-        self.base.state.table.member(id)
+        self.membership.state.table.member(id)
     }
 
     /// Returns the number of live members, without this node.
     #[must_use]
     pub fn live_peer_count(&self) -> usize {
-        self.base.state.table.live().len()
+        self.membership.state.table.live().len()
     }
 
     /// Returns why a member is suspected or dead: the accusers, the probe and the times. Returns
     /// `None` if it is neither, or if at least 256 members died since.
     #[must_use]
     pub fn why(&self, id: &NodeId) -> Option<Verdict> {
-        self.base.detector().why(&self.base.state.table, id)
+        self.membership.detector().why(&self.membership.state.table, id)
     }
 
     /// Returns for how long a member has been dead or has left, as of the last input. The oldest account of that
     /// counts, so the time may have begun before this node joined. Returns `None` if the member is live or unknown.
     #[must_use]
     pub fn absence(&self, id: &NodeId) -> Option<Duration> {
-        let slot = self.base.state.table.visible(id).filter(|slot| !slot.is_hidden())?;
-        (!slot.member.status().is_live()).then(|| slot.age(self.base.state.now))
+        let slot = self.membership.state.table.visible(id).filter(|slot| !slot.is_hidden())?;
+        (!slot.member.status().is_live()).then(|| slot.age(self.membership.state.now))
     }
 
     /// Returns a keyed hash of the whole member table without suspicions. Equal tables of one
     /// cluster have equal fingerprints; different tables collide with probability 2^-64.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        self.base.state.table.records.fingerprint()
+        self.membership.state.table.records.fingerprint()
     }
 
     /// Returns whether the last few members that this node heard from had the same table, and no join, rumour or
@@ -119,7 +119,7 @@ impl<A: Address> Node<A> {
     /// see [`is_clock_wrong`](Self::is_clock_wrong).
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.base.is_settled()
+        self.membership.is_settled()
     }
 
     /// Removes a departed member before its retention is over, here and on all members. The order
@@ -139,7 +139,7 @@ impl<A: Address> Node<A> {
     /// Returns this node as others see it.
     #[must_use]
     pub fn local(&self) -> &Member<A> {
-        &self.base.state.table.local().member
+        &self.membership.state.table.local().member
     }
 
     /// Changes this node's metadata, which all members will see.
@@ -189,7 +189,7 @@ impl<A: Address> Node<A> {
     /// itself seems slow or cut off, and waits longer before it accuses.
     #[must_use]
     pub fn health(&self) -> u8 {
-        self.base.detector().health()
+        self.membership.detector().health()
     }
 
     /// Returns whether no member answers this node: probes of three members in a row have failed (of both peers, in
@@ -200,19 +200,19 @@ impl<A: Address> Node<A> {
     /// [`DetectorKind::Swim`](crate::DetectorKind::Swim).
     #[must_use]
     pub fn is_isolated(&self) -> bool {
-        self.base.detector().is_isolated()
+        self.membership.detector().is_isolated()
     }
 
     /// Returns the counters of this node.
     #[must_use]
     pub fn stats(&self) -> &Stats {
-        &self.base.state.stats
+        &self.membership.state.stats
     }
 
     /// Returns the configuration of this node.
     #[must_use]
     pub fn config(&self) -> &Config {
-        &self.base.state.config
+        &self.membership.state.config
     }
 }
 

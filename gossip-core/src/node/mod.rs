@@ -60,11 +60,11 @@ use crate::{Address, Instant, time};
 /// `std::time::Instant` does not on Linux and macOS. With such a clock the node cannot notice a sleep: its TTLs
 /// and timeouts last longer by the time slept, and its own keys return after they have expired on other members.
 ///
-/// The same seed and the same calls give the same outputs, byte for byte, on every target. A clone is
+/// The same entropy and the same calls give the same outputs, byte for byte, on every target. A clone is
 /// for tests: it draws the same nonces, and two nodes with one id duel.
 #[derive(Clone, Debug)]
 pub struct Node<A = core::net::SocketAddr> {
-    base: Box<Membership<A>>,
+    membership: Box<Membership<A>>,
     attached: Attachments<A>,
     /// The earliest deadline of all layers. Drivers ask for it several times per datagram, and it changes at most once.
     next_deadline: Option<Instant>,
@@ -81,7 +81,7 @@ impl<A: Address> Node<A> {
         command: impl FnOnce(&mut Membership<A>, &mut Protocols<'_, A>) -> T,
     ) -> T {
         self.advance(now);
-        let outcome = command(&mut self.base, &mut self.attached.all());
+        let outcome = command(&mut self.membership, &mut self.attached.all());
         self.run_effects();
         outcome
     }
@@ -91,38 +91,42 @@ impl<A: Address> Node<A> {
     #[inline(never)]
     fn advance(&mut self, now: Instant) {
         let now = now.min(Instant::LAST);
-        if now <= self.base.state.now {
+        if now <= self.membership.state.now {
             return;
         }
-        let before = core::mem::replace(&mut self.base.state.now, now);
+        let before = core::mem::replace(&mut self.membership.state.now, now);
         let Some(deadline) = self.next_deadline.filter(|deadline| *deadline < now) else { return };
         // A pause counts once.
         let late = now.saturating_duration_since(deadline.max(before));
-        if late >= self.base.pause_threshold() {
+        if late >= self.membership.pause_threshold() {
             self.on_pause(late);
         }
     }
 
     #[cold]
     fn on_pause(&mut self, pause: Duration) {
-        self.base.postpone(&mut self.attached.all(), pause);
+        self.membership.postpone(&mut self.attached.all(), pause);
         self.run_effects();
     }
 
     /// Runs the queued effects and computes the next deadline. Every input and command ends with it.
     #[inline(never)]
     fn run_effects(&mut self) {
-        self.base.run_effects(&mut self.attached.all());
+        self.membership.run_effects(&mut self.attached.all());
         self.next_deadline = self.compute_deadline();
     }
 
     fn compute_deadline(&self) -> Option<Instant> {
-        let state = &self.base.state;
+        let state = &self.membership.state;
         if state.is_stopped {
             return None;
         }
         let of = |id| self.attached.get(id)?.next_timeout(state);
-        time::earliest([self.base.next_timeout(), of(ProtocolId::Keys), of(ProtocolId::Topics)])
+        time::earliest([
+            self.membership.next_timeout(),
+            of(ProtocolId::Keys),
+            of(ProtocolId::Topics),
+        ])
     }
 }
 

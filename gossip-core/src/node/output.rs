@@ -24,11 +24,11 @@ impl<A: Address> Node<A> {
         if buf.len() < self.config().datagram_budget {
             return None;
         }
-        let outbox = &self.base.state.transport.outbox;
+        let outbox = &self.membership.state.transport.outbox;
         let paced = outbox.background.next_send();
         let sent = if outbox.is_drained() { None } else { self.write_datagram(buf) };
-        if self.base.on_drained()
-            || self.base.state.transport.outbox.background.next_send() != paced
+        if self.membership.on_drained()
+            || self.membership.state.transport.outbox.background.next_send() != paced
         {
             self.next_deadline = self.compute_deadline();
         }
@@ -41,12 +41,12 @@ impl<A: Address> Node<A> {
     #[inline(never)]
     pub fn poll_request(&mut self, now: Instant, buf: &mut Vec<u8>) -> Option<Request<A>> {
         self.advance(now);
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         let (request, to, mut draft) = state.transport.requests.take_next(&state.table)?;
         let drafts = core::slice::from_mut(&mut draft);
         let (tag, has_rest) =
             self.write_frame(buf, (&request.to, Some(to)), None, Channel::Request, drafts);
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         state.stats.traffic.requests_sent += 1;
         state.transport.requests.on_sent(request.id, tag, has_rest.then_some(draft));
         Some(request)
@@ -55,7 +55,7 @@ impl<A: Address> Node<A> {
     /// Returns the next event, oldest first.
     #[must_use = "an event is returned once"]
     pub fn poll_event(&mut self) -> Option<Event<A>> {
-        self.base.state.events.pop().map(Event::from)
+        self.membership.state.events.pop().map(Event::from)
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout) if no other input comes first.
@@ -73,7 +73,7 @@ impl<A: Address> Node<A> {
     /// and others refuse it.
     #[must_use]
     pub fn empty_frame(&mut self) -> Vec<u8> {
-        let (mut frame, state) = (Vec::new(), &mut self.base.state);
+        let (mut frame, state) = (Vec::new(), &mut self.membership.state);
         let (own, envelopes) = (state.table.local(), self.attached.envelopes());
         let envelope =
             envelopes.begin(state, (&own.member.claim.address, None), None, Channel::Request);
@@ -86,7 +86,7 @@ impl<A: Address> Node<A> {
     #[inline(never)]
     fn write_datagram(&mut self, buf: &mut [u8]) -> Option<(A, usize)> {
         loop {
-            let state = &mut self.base.state;
+            let state = &mut self.membership.state;
             let mut out = state.transport.outbox.pop(state.now, &mut state.stats.repair)?;
             let own = state.table.local().short;
             let is_bulk = out.draft.is_bulk(own);
@@ -99,7 +99,7 @@ impl<A: Address> Node<A> {
             let mut writer = Writer::datagram(buf, state.config.datagram_budget, envelope, own);
             writer.limit(out.max_len);
             let has_rest = self.encode(out.member, &mut out.draft, &mut writer);
-            let state = &mut self.base.state;
+            let state = &mut self.membership.state;
             if writer.is_empty() {
                 // The draft is outdated, or the byte limit leaves it too little room.
                 state.stats.traffic.replies_limited += u64::from(writer.is_limited());
@@ -136,7 +136,7 @@ impl<A: Address> Node<A> {
         channel: Channel,
         drafts: &mut [Draft],
     ) -> (SealTag, bool) {
-        let state = &self.base.state;
+        let state = &self.membership.state;
         let envelope = self.attached.envelopes().begin(state, to, answered, channel);
         let mut writer = Writer::frame(
             buf,
@@ -149,7 +149,7 @@ impl<A: Address> Node<A> {
             has_rest |= self.encode(to.1, draft, &mut writer);
         }
         let (len, sent) = writer.finish();
-        let state = &mut self.base.state;
+        let state = &mut self.membership.state;
         state.stats.traffic.frame_bytes_sent += len as u64;
         count(&mut state.stats, &sent);
         (self.attached.envelopes().finish(state, buf, channel), has_rest)
@@ -158,11 +158,11 @@ impl<A: Address> Node<A> {
     /// Has its protocol write as much of a draft as fits. Returns whether the draft holds a rest.
     fn encode(&mut self, to: Option<NodeId>, draft: &mut Draft, writer: &mut Writer<'_>) -> bool {
         match route::writer(draft) {
-            None => self.base.encode(&mut self.attached.all(), to, draft, writer),
+            None => self.membership.encode(&mut self.attached.all(), to, draft, writer),
             Some(id) => self
                 .attached
                 .get_mut(id)
-                .is_some_and(|protocol| protocol.encode(&mut self.base, to, draft, writer)),
+                .is_some_and(|protocol| protocol.encode(&mut self.membership, to, draft, writer)),
         }
     }
 }

@@ -66,7 +66,7 @@ impl<A: Address> Node<A> {
 
     /// Iterates over the members that own keys.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = &Member<A>> {
-        let (own, stopped) = (self.local().id, self.base.state.is_stopped);
+        let (own, stopped) = (self.local().id, self.membership.state.is_stopped);
         self.members().filter(move |member| match member.status() {
             _ if stopped && member.id == own => false,
             Status::Up | Status::Suspect => true,

@@ -13,7 +13,7 @@ impl<A: Address> Node<A> {
     /// Returns the keys of this node, the primary one first. An open cluster has no key.
     #[must_use]
     pub fn seal_keys(&self) -> Vec<SealKeyStatus> {
-        self.attached.seal.get().map_or(Vec::new(), |seal| seal.key_statuses(&self.base))
+        self.attached.seal.get().map_or(Vec::new(), |seal| seal.key_statuses(&self.membership))
     }
 
     /// Returns the use of the keys: [`SealMode::Plain`] without any.
@@ -87,7 +87,7 @@ impl<A: Address> Node<A> {
     /// [Tell](Self::set_wall_clock) the wall clock first. A machine that returns to one image twice may draw the
     /// same entropy both times.
     pub fn reseed(&mut self, entropy: &[u8; 32]) {
-        let wall = self.wall_clock.get(self.base.state.now).unwrap_or(0);
+        let wall = self.wall_clock.get(self.membership.state.now).unwrap_or(0);
         let fresh =
             Sha256::new_with_prefix(entropy).chain_update(wall.to_le_bytes()).finalize().into();
         if let Some(seal) = self.attached.seal.get_mut() {
@@ -105,8 +105,8 @@ impl<A: Address> Node<A> {
     ) -> Result<(), SealError> {
         self.advance(now);
         let seal = self.attached.seal.get_mut().ok_or(SealError::NotAttached)?;
-        command(seal, &self.base)?;
-        seal.on_keyring_changed(&mut self.base);
+        command(seal, &self.membership)?;
+        seal.on_keyring_changed(&mut self.membership);
         self.run_effects();
         Ok(())
     }

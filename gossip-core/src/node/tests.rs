@@ -43,7 +43,7 @@ mod trust;
 /// The inside of a node, for tests that forge its datagrams or set its state.
 impl Node<u32> {
     fn own_id(&self) -> ShortId {
-        self.base.state.table.local().short
+        self.membership.state.table.local().short
     }
 
     fn store(&self) -> &Store {
@@ -57,17 +57,17 @@ impl Node<u32> {
         answered: Option<Protection>,
         channel: Channel,
     ) -> Envelope {
-        let state = &self.base.state;
+        let state = &self.membership.state;
         let slot = to.and_then(|id| state.table.get(&id)).unwrap_or(state.table.local());
         self.attached.envelopes().begin(state, (&slot.member.claim.address, to), answered, channel)
     }
 
     fn close(&mut self, bytes: &mut [u8], channel: Channel) {
-        self.attached.envelopes().finish(&mut self.base.state, bytes, channel);
+        self.attached.envelopes().finish(&mut self.membership.state, bytes, channel);
     }
 
     fn run(&mut self, effect: Effect<u32>) {
-        self.base.cx().push(effect);
+        self.membership.cx().push(effect);
         self.run_effects();
     }
 }
@@ -91,7 +91,8 @@ fn at(millis: u64) -> Instant {
 fn forge(node: &Node<u32>, sender: u32, write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {
     let mut buf = [0; 65_000];
     let short = HashKey::of_cluster("test").short(&id(sender));
-    let mut writer = Writer::datagram(&mut buf, 65_000, node.base.state.transport.mark, short);
+    let mut writer =
+        Writer::datagram(&mut buf, 65_000, node.membership.state.transport.mark, short);
     write(&mut writer);
     let (len, _) = writer.finish();
     buf[..len].to_vec()
@@ -140,9 +141,9 @@ fn blocked_node_pauses_probes_until_it_sends() {
         assert!(node.poll_timeout().is_none_or(|due| due > now));
     }
     assert!(
-        node.base.state.transport.outbox.control.len() < 40,
+        node.membership.state.transport.outbox.control.len() < 40,
         "{}",
-        node.base.state.transport.outbox.control.len()
+        node.membership.state.transport.outbox.control.len()
     );
     assert!(!drain(&mut node, now).is_empty());
     // No probe failed in between, and now they go on.
@@ -165,7 +166,7 @@ fn rumour_of_blocked_node_waits_however_often_it_is_called() {
         }
         node.handle_timeout(at(1_000 * round));
     }
-    assert!(!node.base.replication.rumors.is_idle());
+    assert!(!node.membership.replication.rumors.is_idle());
     drain(&mut node, at(100_000));
     node.handle_timeout(at(100_500));
     let pushes = drain(&mut node, at(100_500)).len();
@@ -176,12 +177,12 @@ fn rumour_of_blocked_node_waits_however_often_it_is_called() {
 fn fifth_accuser_spreads_no_rumour() {
     let mut node = taught(30, datagrams_only());
     let mut hot = |accuser| {
-        node.base.replication.rumors = Rumors::new(&[0; 32], Set::Members);
+        node.membership.replication.rumors = Rumors::new(&[0; 32], Set::Members);
         let accusation = Accusation::new(claim(9, 0).incarnation, Level::Suspect, ShortId(accuser));
         let record = (0u8, 0u32, id(9), claim(9, 0), Some(&accusation));
         let mut datagram = forge(&node, 1, |writer| _ = writer.put(RECORD, &record));
         node.handle_datagram(at(2), &1, &mut datagram).unwrap();
-        (!node.base.replication.rumors.is_idle(), node.member(&id(9)).unwrap().accusers())
+        (!node.membership.replication.rumors.is_idle(), node.member(&id(9)).unwrap().accusers())
     };
     let told = [50, 40, 30, 20, 10].map(&mut hot);
     assert_eq!(told, [(true, 1), (true, 2), (true, 3), (true, 4), (false, 4)]);
@@ -221,8 +222,15 @@ fn datagram_causes_bounded_work() {
         while writer.put(SYNC, &whole) {}
     });
     node.handle_datagram(at(2), &777, &mut datagram).unwrap();
-    let records: usize =
-        node.base.state.transport.outbox.control.iter().map(|out| counted(&out.draft).1).sum();
+    let records: usize = node
+        .membership
+        .state
+        .transport
+        .outbox
+        .control
+        .iter()
+        .map(|out| counted(&out.draft).1)
+        .sum();
     assert!(records <= 4_096, "{records} records wait");
 }
 
@@ -249,10 +257,17 @@ fn differences_of_one_datagram_are_answered_together() {
             assert!(writer.put(DIGESTS, &Digests { first, digits: 1, digests: [[7; 4]; 16] }));
         }
     });
-    assert!(node.base.state.table.verify(at(1), &id(5), &5));
+    assert!(node.membership.state.table.verify(at(1), &id(5), &5));
     node.handle_datagram(at(2), &5, &mut datagram).unwrap();
-    let outbox: Vec<(&str, usize)> =
-        node.base.state.transport.outbox.control.iter().map(|out| counted(&out.draft)).collect();
+    let outbox: Vec<(&str, usize)> = node
+        .membership
+        .state
+        .transport
+        .outbox
+        .control
+        .iter()
+        .map(|out| counted(&out.draft))
+        .collect();
     assert_eq!(outbox, [("descend", 256), ("want", 18), ("records", 9), ("records", 1)]);
     let sizes: Vec<usize> = drain(&mut node, at(2)).iter().map(|(_, bytes)| *bytes).collect();
     let question = ENVELOPE + 3 + 4 * 18 + CHECKSUM;
@@ -274,13 +289,16 @@ fn counted(draft: &Draft) -> (&'static str, usize) {
 #[test]
 fn slow_request_does_not_delay_sync() {
     let mut node = taught(300, Config::lan());
-    assert!((5..=6).all(|index| node.base.state.table.verify(at(1), &id(index), &index)));
+    assert!((5..=6).all(|index| node.membership.state.table.verify(at(1), &id(index), &index)));
     node.run(Effect::Exchange { set: Set::Members, with: id(5), prefer_request: false });
-    assert!(node.base.state.transport.outbox.control.is_empty(), "a large table takes a request");
+    assert!(
+        node.membership.state.transport.outbox.control.is_empty(),
+        "a large table takes a request"
+    );
     assert_eq!(node.poll_request(at(2), &mut Vec::new()).map(|request| request.to), Some(5));
     node.run(Effect::Exchange { set: Set::Members, with: id(6), prefer_request: false });
-    let Draft::Repair(draft) = &node.base.state.transport.outbox.control[0].draft else {
-        panic!("{:?}", node.base.state.transport.outbox.control)
+    let Draft::Repair(draft) = &node.membership.state.transport.outbox.control[0].draft else {
+        panic!("{:?}", node.membership.state.transport.outbox.control)
     };
     assert!(matches!(draft.content, Content::Sync { first: ShortId(0) }));
     assert!(node.poll_request(at(2), &mut Vec::new()).is_none());
@@ -293,7 +311,7 @@ fn unverified_member_gets_no_sync() {
     let mut sent = 0;
     for round in 0..10 {
         let now = at(3_000 + 400 * round);
-        let target_tag = node.base.state.table.target_tag(&id(0), node.local().incarnation());
+        let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
         let ping = Ping { nonce: 7, target_tag, digest: 7, ring: Ping::NO_RING, keys: 0 };
         let mut datagram = forge(&node, 5, |writer| assert!(writer.put(PING, &ping)));
         received += datagram.len();
@@ -327,18 +345,18 @@ fn requests_and_replies_count_as_contact() {
     let mut node = taught(300, Config::lan());
     let mut frame = forge(&node, 5, |_| ());
     node.handle_request(at(2), &5, &mut frame, &mut Vec::new()).unwrap();
-    assert!(!node.base.detector().has_heard(id(5)), "anybody can say so");
-    assert!(node.base.state.table.verify(at(1), &id(5), &5));
+    assert!(!node.membership.detector().has_heard(id(5)), "anybody can say so");
+    assert!(node.membership.state.table.verify(at(1), &id(5), &5));
     node.handle_request(at(2), &5, &mut frame, &mut Vec::new()).unwrap();
-    assert!(node.base.detector().has_heard(id(5)));
+    assert!(node.membership.detector().has_heard(id(5)));
     // The node at the requested address may be another one now.
     for (replies, heard) in [(7, false), (6, true)] {
-        assert!(node.base.state.table.verify(at(1), &id(6), &6));
+        assert!(node.membership.state.table.verify(at(1), &id(6), &6));
         node.run(Effect::Exchange { set: Set::Members, with: id(6), prefer_request: false });
         let request = node.poll_request(at(3), &mut Vec::new()).unwrap();
         let mut frame = forge(&node, replies, |_| ());
         node.handle_reply(at(3), request.id, &mut frame).unwrap();
-        assert_eq!(node.base.detector().has_heard(id(6)), heard);
+        assert_eq!(node.membership.detector().has_heard(id(6)), heard);
     }
 }
 
@@ -428,7 +446,7 @@ fn leaver_refutes_nothing() {
 /// Lets `by` send accusations and a ping in one datagram. Returns the destinations of the answers,
 /// and the number of refutations.
 fn told(node: &mut Node<u32>, by: u32, accusations: &[Accusation]) -> (Vec<u32>, u64) {
-    let target_tag = node.base.state.table.target_tag(&id(0), node.local().incarnation());
+    let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     let mut datagram = forge(node, by, |writer| {
         accusations.iter().for_each(|accusation| put_record(writer, 0, Some(accusation)));
         writer.put(PING, &Ping { nonce: 1, target_tag, digest: 0, ring: 0, keys: 0 });
@@ -524,8 +542,8 @@ fn accusation_of(node: &Node<u32>, level: Level) -> Vec<u8> {
 
 /// Gives the node evidence of its own that it is in trouble.
 fn trouble(node: &mut Node<u32>, now: Instant) {
-    node.base.state.now = now;
-    node.base.postpone(&mut node.attached.all(), Duration::ZERO);
+    node.membership.state.now = now;
+    node.membership.postpone(&mut node.attached.all(), Duration::ZERO);
 }
 
 #[test]
@@ -588,7 +606,7 @@ fn absence_outlasts_suspicions_and_new_metadata() {
 
 /// Pings the node from member 1, and handles what is due then.
 fn ping_in_ring(node: &mut Node<u32>, now: Instant, ring: u8) {
-    let target_tag = node.base.state.table.target_tag(&id(0), node.local().incarnation());
+    let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     let ping = Ping { nonce: 7, target_tag, digest: 7, ring, keys: 0 };
     let mut datagram = forge(node, 1, |writer| {
         writer.put(PING, &ping);
@@ -637,6 +655,6 @@ fn pause_with_queued_datagrams_counts_once() {
     node.handle_datagram(at(2), &1, &mut datagram).unwrap();
     let late = node.poll_timeout().unwrap() + Duration::from_secs(30);
     node.handle_timeout(late);
-    let moved = node.base.state.transport.outbox.last_drained;
+    let moved = node.membership.state.transport.outbox.last_drained;
     assert!(late.saturating_duration_since(moved) < Duration::from_secs(1), "{moved:?}");
 }

@@ -56,7 +56,7 @@ impl<A: Address> Node<A> {
     pub fn poll_message(&mut self) -> Option<crate::TopicMessage> {
         use crate::events::Report;
 
-        let events = &mut self.base.state.events;
+        let events = &mut self.membership.state.events;
         let Report::Message(..) = events.peek()? else { return None };
         let Report::Message(origin, whole) = events.pop()? else { return None };
         let (topic, sequence, hops) = (whole.topic, whole.number, whole.hops);
@@ -71,8 +71,8 @@ impl<A: Address> Node<A> {
     ) -> Result<T, CommandError> {
         self.advance(now);
         let topics = self.attached.topics.get_mut().ok_or(CommandError::NotAttached)?;
-        self.base.ensure_running()?;
-        let outcome = command(topics, &mut self.base.cx());
+        self.membership.ensure_running()?;
+        let outcome = command(topics, &mut self.membership.cx());
         self.run_effects();
         outcome
     }
@@ -106,7 +106,7 @@ impl<A: Address> Node<A> {
     /// is over, from the next input or deadline on: only these tell the time, from which messages age.
     pub fn cancel_query(&mut self, id: QueryId) {
         if let Some(topics) = self.attached.topics.get_mut() {
-            topics.queries.cancel(&mut self.base.cx(), id);
+            topics.queries.cancel(&mut self.membership.cx(), id);
         }
         self.next_deadline = self.compute_deadline();
     }

@@ -26,12 +26,12 @@ impl<A: Address> Node<A> {
         let members = [self.member(one)?, self.member(other)?];
         let measured = match members.map(|member| member.id == self.local().id) {
             _ if one == other => Some(Duration::ZERO),
-            [true, _] => self.base.detector().rtt(other),
-            [_, true] => self.base.detector().rtt(one),
+            [true, _] => self.membership.detector().rtt(other),
+            [_, true] => self.membership.detector().rtt(one),
             _ => None,
         };
         measured.or_else(|| {
-            self.zone_rtt(members.map(|member| self.base.state.table.zone_from_tag(member)))
+            self.zone_rtt(members.map(|member| self.membership.state.table.zone_from_tag(member)))
         })
     }
 
@@ -48,22 +48,24 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
-        let (own, here) = (self.local().id, self.base.state.table.zone_from_tag(self.local()));
+        let (own, here) =
+            (self.local().id, self.membership.state.table.zone_from_tag(self.local()));
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();
         members.sort_by_cached_key(|member| {
-            let zone = self.base.state.table.zone_from_tag(member);
+            let zone = self.membership.state.table.zone_from_tag(member);
             let shares = |is_same: bool| is_same && here != Zone::NONE;
             let group =
                 [member.id == own, shares(zone == here), shares(zone.region() == here.region())];
-            let rtt = self.base.detector().rtt(&member.id).or_else(|| self.zone_rtt([here, zone]));
+            let rtt =
+                self.membership.detector().rtt(&member.id).or_else(|| self.zone_rtt([here, zone]));
             (group.map(|is_in| !is_in), rtt.unwrap_or(Duration::MAX), scores.get(&member.id))
         });
         members
     }
 
     fn zone_rtt(&self, zones: [Zone; 2]) -> Option<Duration> {
-        between(&self.base.state.table, zones)
+        between(&self.membership.state.table, zones)
     }
 }

@@ -14,7 +14,7 @@ pub(crate) trait Entry {
     fn short(&self) -> ShortId;
 
     /// Returns the record's share of the fingerprint, or zero if it has none.
-    fn share(&self) -> u64;
+    fn fingerprint_share(&self) -> u64;
 
     fn set_share(&mut self, share: u64);
 
@@ -23,7 +23,7 @@ pub(crate) trait Entry {
 
     /// Returns the version of the record in a comparison.
     fn version(&self) -> u32 {
-        self.share() as u32
+        self.fingerprint_share() as u32
     }
 }
 
@@ -204,7 +204,7 @@ impl<E: Entry> Records<E> {
         let advert = version.map(|version| Advert { short, version });
         self.adverts[slot as usize] = advert.map(Advert::to_bytes);
         let entry = self.slot_mut(slot);
-        let before = entry.share();
+        let before = entry.fingerprint_share();
         entry.set_share(share);
         self.trie.change(short, before, share);
     }
@@ -226,7 +226,7 @@ pub(crate) fn only<T>(mut matches: impl Iterator<Item = T>) -> Option<T> {
 
 /// Returns what the trie needs to add up records: the share of the one in a slot.
 fn share<E: Entry>(slots: &[Option<E>]) -> impl Fn(u32) -> u64 {
-    |slot| slots[slot as usize].as_ref().map_or(0, E::share)
+    |slot| slots[slot as usize].as_ref().map_or(0, E::fingerprint_share)
 }
 
 /// Reduces a fingerprint to four bytes.

@@ -80,7 +80,7 @@ impl ReplicatedKeys {
 
     /// Begins to hand the shared keys over to a peer that stays.
     pub(crate) fn hand_over<A: Address>(&mut self, base: &mut Membership<A>) {
-        if self.store.shared != 0 {
+        if self.store.shared_fingerprint != 0 {
             self.convergence.handover = Some(Handover::Running);
             self.convergence.begin_round(&StoreContext::new(base, &self.store));
             self.advance_round(base);

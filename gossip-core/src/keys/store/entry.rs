@@ -159,7 +159,7 @@ impl Entry for StoredKey {
         self.short
     }
 
-    fn share(&self) -> u64 {
+    fn fingerprint_share(&self) -> u64 {
         self.share
     }
 

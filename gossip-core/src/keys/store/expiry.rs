@@ -12,7 +12,7 @@ use crate::{Instant, NodeId};
 
 impl Store {
     /// Removes all keys of an owner, unless they are of this generation. Returns whether there were any.
-    pub(crate) fn void(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
+    pub(crate) fn remove_keys_of(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
         let writer_id = WriterId::Owner(owner);
         let Some(writer) = self.writers.find(writer_id) else { return false };
         if Some(self.writers.get(writer).generation_tag) == generation_tag {
@@ -68,12 +68,12 @@ impl Store {
     fn add_removal_to_history(&mut self, now: Instant, slot: u32) {
         let held = self.records.slot(slot);
         if held.is_shared() && held.is_deleted() && held.stamp <= self.clock.reading(now) {
-            self.history.add_all(now, self.removal(held.key()), held.stamp);
+            self.history.add_all(now, self.removal_sequence(held.key()), held.stamp);
         }
     }
 
     /// Returns the sequence of the versions of a shared key before its last removal.
-    pub(super) fn removal(&self, key: &[u8]) -> Sequence {
+    pub(super) fn removal_sequence(&self, key: &[u8]) -> Sequence {
         Sequence::of_removal(self.cluster.hash(key))
     }
 
@@ -93,7 +93,8 @@ impl Store {
             self.records.overflow();
         }
         if held.is_shared() {
-            self.shared = self.shared.wrapping_sub(held.share());
+            self.shared_fingerprint =
+                self.shared_fingerprint.wrapping_sub(held.fingerprint_share());
         }
         self.expiring.remove(&slot);
         self.tombstones.remove(&slot);
@@ -104,7 +105,7 @@ impl Store {
     fn lifetime(&self, record: &KeyRecord<'_>) -> Option<Duration> {
         let ttl = record
             .ttl
-            .map(|ttl| Duration::from_millis(u64::from(ttl).saturating_add(record.more.0)));
+            .map(|ttl| Duration::from_millis(u64::from(ttl).saturating_add(record.extra_ttl.0)));
         if record.deleted { Some(self.grace) } else { ttl }
     }
 

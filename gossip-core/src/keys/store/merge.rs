@@ -124,10 +124,11 @@ impl Store {
     /// 49.7 days of it.
     fn merge_age(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         let Some(known) = self.timing(slot).map(|timing| timing.age(now)) else { return };
-        let (known_more, age) = (self.more(slot, millis(known), now), self.clamped_age(record));
-        if age > known || record.more > known_more {
-            let (age, more) = (millis(age.max(known)), record.more.max(known_more));
-            self.set_expiry(now, slot, &KeyRecord { age, more, ..*record });
+        let (known_extra, age) =
+            (self.extra_ttl(slot, millis(known), now), self.clamped_age(record));
+        if age > known || record.extra_ttl > known_extra {
+            let (age, extra_ttl) = (millis(age.max(known)), record.extra_ttl.max(known_extra));
+            self.set_expiry(now, slot, &KeyRecord { age, extra_ttl, ..*record });
         }
     }
 
@@ -144,7 +145,8 @@ impl Store {
     /// Returns whether this node has seen a version, or a later removal of its key.
     pub(crate) fn has_seen(&self, record: &KeyRecord<'_>) -> bool {
         let has = |of| self.history.has(of, record.stamp);
-        has(record.writer.sequence()) || record.writer.is_shared() && has(self.removal(record.key))
+        has(record.writer.sequence())
+            || record.writer.is_shared() && has(self.removal_sequence(record.key))
     }
 
     fn merge_zombie(
@@ -188,8 +190,12 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let value = Value::Whole(&[]);
-        let (ttl, more) = (None, ExtraTtl(0));
-        self.put(now, writer_id, &KeyRecord { age: 0, deleted: true, ttl, more, value, ..*record })
+        let (ttl, extra_ttl) = (None, ExtraTtl(0));
+        self.put(
+            now,
+            writer_id,
+            &KeyRecord { age: 0, deleted: true, ttl, extra_ttl, value, ..*record },
+        )
     }
 
     /// Puts a record with a new version into its place.
@@ -383,7 +389,8 @@ impl Store {
         };
         let share = if held.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
         if held.is_shared() {
-            self.shared = self.shared.wrapping_sub(held.share()).wrapping_add(share);
+            self.shared_fingerprint =
+                self.shared_fingerprint.wrapping_sub(held.fingerprint_share()).wrapping_add(share);
         }
         self.records.update_share(slot, share, (share != 0).then_some((share >> 48) as u16));
     }

@@ -97,7 +97,7 @@ pub(crate) struct Store {
     /// Bytes of all keys and values, tombstones included.
     bytes: usize,
     /// Fingerprint of the shared keys and their tombstones.
-    pub(crate) shared: u64,
+    pub(crate) shared_fingerprint: u64,
     /// The number and bytes of all keys, and the limits for the writes of this node and of others.
     usage: Usage,
     /// The number and bytes of the shared keys that this node created.
@@ -128,13 +128,13 @@ impl Store {
             clock: Clock::default(),
             cluster,
             bytes: 0,
-            shared: 0,
+            shared_fingerprint: 0,
             usage: Usage::default(),
             created: Usage::default(),
             limits,
             limits_of_others: limits.of_others(),
             grace: keys.grace,
-            linger: config.notice(keys.grace),
+            linger: config.min_spread_time(keys.grace),
             own,
             counter: 0,
             quarantine: None,
@@ -221,7 +221,7 @@ impl Store {
             stamp: held.stamp,
             deleted: held.is_deleted(),
             ttl: timing.and_then(|timing| timing.ttl),
-            more: self.more(slot, age, now),
+            extra_ttl: self.extra_ttl(slot, age, now),
             key: held.key(),
             value: Value::Whole(held.value()),
         })
@@ -232,7 +232,7 @@ impl Store {
     }
 
     /// Returns how much longer a key lives than its TTL and its age imply, if that was longer than 2^32 ms.
-    fn more(&self, slot: u32, age: u32, now: Instant) -> ExtraTtl {
+    fn extra_ttl(&self, slot: u32, age: u32, now: Instant) -> ExtraTtl {
         match self.expiring.entry(&slot) {
             Some((end, &Timing { ttl: Some(u32::MAX), .. })) => {
                 let nominal_end = now + Duration::from_millis((u32::MAX - age).into());

@@ -44,13 +44,13 @@ impl Replica for Store {
     }
 
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
-        self.records.sorted_slots(short, Entry::share)
+        self.records.sorted_slots(short, Entry::fingerprint_share)
     }
 
     fn write(&self, writer: &mut Writer<'_>, slot: u32, round: u8, now: Instant) -> bool {
         let record = self.record(slot, round, now);
         let signature = Rest(self.records.slot(slot).signature());
-        record.is_none_or(|record| writer.put(KEY, &(record, signature, record.more)))
+        record.is_none_or(|record| writer.put(KEY, &(record, signature, record.extra_ttl)))
     }
 
     fn write_without_value(
@@ -62,6 +62,6 @@ impl Replica for Store {
     ) -> bool {
         let Some(record) = self.record(slot, round, now) else { return true };
         let value = Value::Absent(u32::try_from(record.value.len()).unwrap_or(u32::MAX));
-        !record.deleted && writer.put(KEY, &(KeyRecord { value, ..record }, record.more))
+        !record.deleted && writer.put(KEY, &(KeyRecord { value, ..record }, record.extra_ttl))
     }
 }

@@ -80,7 +80,7 @@ fn append(bytes: &mut Vec<u8>, record: &KeyRecord<'_>) {
     let longest = KeyRecord::OVERHEAD + record.key.len() + record.value.len();
     bytes.resize(start + longest, 0);
     let written =
-        postcard::to_slice(&(record, record.more), &mut bytes[start..]).expect("it has room");
+        postcard::to_slice(&(record, record.extra_ttl), &mut bytes[start..]).expect("it has room");
     let len = written.len();
     bytes[start - LENGTH..start].copy_from_slice(&(len as u32).to_le_bytes());
     bytes.truncate(start + len);
@@ -122,7 +122,11 @@ pub(crate) fn with_added_age(record: KeyRecord<'_>, away: Duration) -> KeyRecord
     let age = away.saturating_add(Duration::from_millis(record.age.into()));
     // An age beyond 32 bits shortens the part of the TTL that is beyond them.
     let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
-    KeyRecord { age: millis(age), more: ExtraTtl(record.more.0.saturating_sub(excess)), ..record }
+    KeyRecord {
+        age: millis(age),
+        extra_ttl: ExtraTtl(record.extra_ttl.0.saturating_sub(excess)),
+        ..record
+    }
 }
 
 #[cfg(test)]
@@ -143,7 +147,7 @@ mod tests {
             stamp: u64::MAX,
             deleted: false,
             ttl: Some(u32::MAX),
-            more: ExtraTtl(u64::MAX),
+            extra_ttl: ExtraTtl(u64::MAX),
             key,
             value: Value::Whole(&[7; 300]),
         }
@@ -164,7 +168,7 @@ mod tests {
     fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
         let after = |away| {
             let record = with_added_age(record(b"a"), away);
-            (record.age, record.more)
+            (record.age, record.extra_ttl)
         };
         assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, ExtraTtl(u64::MAX)));
         assert_eq!(after(Duration::from_secs(7)), (u32::MAX, ExtraTtl(u64::MAX - 2_000)));

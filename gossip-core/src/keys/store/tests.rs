@@ -63,7 +63,7 @@ impl Update {
             stamp: self.stamp << 8 | u64::from(self.key),
             deleted: self.deleted,
             ttl: self.ttl.filter(|_| !self.deleted),
-            more: ExtraTtl(0),
+            extra_ttl: ExtraTtl(0),
             key: &[self.key],
             value: Value::Whole(if self.deleted { &[] } else { &self.value }),
         };
@@ -105,7 +105,7 @@ fn check_sums(store: &Store) {
     let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
     let all: Vec<&StoredKey> = slots.collect();
     assert_eq!(store.bytes, all.iter().map(|held| held.len()).sum::<usize>());
-    let shares = all.iter().fold(0u64, |sum, held| sum.wrapping_add(held.share()));
+    let shares = all.iter().fold(0u64, |sum, held| sum.wrapping_add(held.fingerprint_share()));
     assert_eq!(store.records.fingerprint(), shares);
     assert_eq!(store.records.len(), all.len());
     let usage = all.iter().fold(Usage::default(), |sum, held| sum + held.usage());
@@ -186,7 +186,7 @@ proptest! {
             update.merge(&mut store);
         }
         for owner in 0..3 {
-            store.void(NodeId::from_u128(owner), None);
+            store.remove_keys_of(NodeId::from_u128(owner), None);
             check_sums(&store);
         }
         for slot in 0..store.records.slots() as u32 {
@@ -215,7 +215,7 @@ fn owner_supersedes_what_it_did_not_write() {
         stamp,
         deleted: false,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key,
         value: Value::Whole(b"forged"),
     };
@@ -285,7 +285,7 @@ fn record_without_value_and_with_another_ttl_changes_nothing() {
         stamp: 1,
         deleted: false,
         ttl: Some(1_000),
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(b"1"),
     };
@@ -330,7 +330,7 @@ fn no_peer_expires_a_tombstone_at_once() {
         stamp: 1,
         deleted: true,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(&[]),
     };
@@ -415,7 +415,7 @@ fn write_beyond_the_last_stamp_hides_no_later_one() {
         stamp: (1 << 63) - (1 << 30),
         deleted: false,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"a",
         value: Value::Whole(b"forged"),
     };
@@ -433,9 +433,18 @@ fn writer_of_minor_version_0_loses_no_key() {
     for (key, stamp) in writes.into_iter().rev() {
         let writer = KeyWriter::Last { short: ShortId(1), counts: false };
         let value = Value::Whole(b"1");
-        let (round, more) = (NOT_A_RUMOR, ExtraTtl(0));
-        let record =
-            KeyRecord { round, age: 0, writer, stamp, deleted: false, ttl: None, more, key, value };
+        let (round, extra_ttl) = (NOT_A_RUMOR, ExtraTtl(0));
+        let record = KeyRecord {
+            round,
+            age: 0,
+            writer,
+            stamp,
+            deleted: false,
+            ttl: None,
+            extra_ttl,
+            key,
+            value,
+        };
         let merged = store.merge(NOW, WriterId::Last(ShortId(1)), &record);
         assert!(matches!(merged, KeyMerge::Changed(_)), "{merged:?}");
     }

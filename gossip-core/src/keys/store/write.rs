@@ -139,7 +139,7 @@ impl Store {
         }
         let key = own.key.to_vec();
         let value = (!own.deleted).then(|| self.records.slot(slot).value().to_vec());
-        let ttl = own.ttl.map(|ttl| u64::from(ttl.saturating_sub(own.age)) + own.more.0);
+        let ttl = own.ttl.map(|ttl| u64::from(ttl.saturating_sub(own.age)) + own.extra_ttl.0);
         self.write(now, Scope::Shared, &key, value.as_deref(), ttl).ok()?
     }
 
@@ -184,7 +184,7 @@ impl Store {
         ttl: Option<u64>,
     ) -> KeyRecord<'a> {
         let short = ttl.map(|ttl| u32::try_from(ttl).unwrap_or(u32::MAX));
-        let more = ExtraTtl(ttl.zip(short).map_or(0, |(ttl, short)| ttl - u64::from(short)));
+        let extra_ttl = ExtraTtl(ttl.zip(short).map_or(0, |(ttl, short)| ttl - u64::from(short)));
         KeyRecord {
             round: NOT_A_RUMOR,
             age: 0,
@@ -198,7 +198,7 @@ impl Store {
             stamp,
             deleted: value.is_none(),
             ttl: short,
-            more,
+            extra_ttl,
             key,
             value: Value::Whole(value.unwrap_or_default()),
         }

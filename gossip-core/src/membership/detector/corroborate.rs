@@ -2,8 +2,8 @@
 
 use super::FailureDetector;
 use super::suspicion::{ACCUSERS_NEEDED, Evaluation};
+use super::suspicion_timeout::min_suspicion_timeout;
 use super::target::ProbeTarget;
-use super::timeout::min_suspicion_timeout;
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;

@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::timing::ack_timeout;
+use super::probe_timeout::ack_timeout;
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::util::rtt::Rtt;

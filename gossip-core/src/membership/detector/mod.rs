@@ -12,6 +12,7 @@ mod health;
 mod isolation;
 pub(crate) mod message;
 mod probe;
+pub(crate) mod probe_timeout;
 mod quorum;
 mod relay;
 mod replaced;
@@ -19,9 +20,8 @@ mod rings;
 pub(crate) mod rules;
 mod schedule;
 mod suspicion;
+mod suspicion_timeout;
 mod target;
-mod timeout;
-pub(crate) mod timing;
 mod verdict;
 
 use core::time::Duration;

@@ -5,10 +5,10 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::FailureDetector;
+use super::probe_timeout::{Timing, expected_ack_time};
 use super::quorum::is_reachable;
 use super::relay::relay_nonce;
 use super::target::ProbeTarget;
-use super::timing::{Timing, expected_ack_time};
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;

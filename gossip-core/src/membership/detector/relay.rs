@@ -1,6 +1,6 @@
 //! Probes on behalf of other members.
 
-use super::timing::ack_timeout;
+use super::probe_timeout::ack_timeout;
 use super::{FailureDetector, MAX_RELAYS};
 use crate::member::Table;
 use crate::membership::context::Context;

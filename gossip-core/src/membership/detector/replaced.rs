@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::FailureDetector;
 use super::suspicion::{Suspicion, announce_suspicion};
-use super::timeout::suspicion_timeout_for;
+use super::suspicion_timeout::suspicion_timeout_for;
 use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::{Address, FailedProbe, Incarnation, NodeId};

@@ -19,11 +19,11 @@ use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::Probe;
+use super::probe_timeout::{ack_timeout, direct_timeout, expected_ack_time};
 use super::quorum::{QUORUM_SIZE, is_reachable};
 use super::rings::notify_watchers;
+use super::suspicion_timeout::{announce_delay, flap_delay, suspicion_timeout_for};
 use super::target::ProbeTarget;
-use super::timeout::{announce_delay, flap_delay, suspicion_timeout_for};
-use super::timing::{ack_timeout, direct_timeout, expected_ack_time};
 use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;

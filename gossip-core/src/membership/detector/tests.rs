@@ -304,7 +304,7 @@ fn until_accused(
 
 /// Returns how long an accuser keeps a suspicion private.
 fn announce_delay(world: &mut World) -> Duration {
-    timeout::announce_delay(&world.cx())
+    suspicion_timeout::announce_delay(&world.cx())
 }
 
 #[test]

@@ -644,7 +644,7 @@ fn every_message<'a>(
         stamp: u64::from(nonce),
         deleted: flag,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"key",
         value: if flag { Value::Whole(&[]) } else { Value::Absent(digest) },
     };

@@ -21,7 +21,7 @@ fn cluster<const N: usize>(
     let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
     for index in 1..members {
         let claim = tagged(index, 0, tags(index));
-        node.base.state.table.merge(Instant::ORIGIN, id(index), &claim, None, Duration::ZERO);
+        node.membership.state.table.merge(Instant::ORIGIN, id(index), &claim, None, Duration::ZERO);
     }
     node
 }

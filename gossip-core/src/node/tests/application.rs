@@ -19,13 +19,13 @@ fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
     let mut datagram = forge(node, index, |writer| {
         writer.put(RECORD, &record);
     });
-    node.handle_datagram(node.base.state.now, &index, &mut datagram).unwrap();
+    node.handle_datagram(node.membership.state.now, &index, &mut datagram).unwrap();
 }
 
 #[test]
 fn live_members_leave_out_departed_ones() {
     let mut node = taught(2, Config::lan());
-    let left = node.base.state.now;
+    let left = node.membership.state.now;
     hear(&mut node, 1, &Claim { phase: Phase::Left, ..claim(1, 1) });
     let ids = |members: Vec<&Member<u32>>| {
         let mut ids: Vec<_> = members.iter().map(|member| member.id()).collect();
@@ -44,7 +44,7 @@ fn live_members_leave_out_departed_ones() {
         drain(&mut node, due);
     }
     assert!(!ids(node.live_members().collect()).contains(&id(0)));
-    let since = node.base.state.now.saturating_duration_since(left);
+    let since = node.membership.state.now.saturating_duration_since(left);
     assert!(since > Duration::from_millis(1), "{since:?}");
     assert_eq!(node.absence(&id(1)), Some(since));
 }
@@ -147,7 +147,7 @@ fn tags_of_absent_node_add_up() {
     node.set_tag(at(1_020), "one", "1").unwrap();
     node.set_tag(at(1_020), "two", "2").unwrap();
     assert_eq!(node.local().tags().count(), 0, "a new claim would end the absence");
-    assert_eq!(node.base.meta(), b"\xfftag\xffone\xff1\xfftwo\xff2");
+    assert_eq!(node.membership.meta(), b"\xfftag\xffone\xff1\xfftwo\xff2");
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn announcement_of_the_first_release_ends_the_silence() {
         let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).key_ring(key);
         let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
         let member = Claim { versions, ..claim(1, 0) };
-        node.base.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
+        node.membership.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
         node.run(Effect::Annotated { id: id(1), annotation: Annotation::Keyring });
         assert_eq!(node.keys().records(), announcements, "beside {versions:?}");
     }

@@ -55,7 +55,7 @@ const ON_CLAIMS: [Attack; 12] = [
     }),
     ("ids that stand before a victim in all rings", |cluster| {
         let (table, victim) =
-            (&cluster.nodes[LIAR].base.state.table, cluster.nodes[VICTIM].own_id());
+            (&cluster.nodes[LIAR].membership.state.table, cluster.nodes[VICTIM].own_id());
         let shorts: Vec<_> =
             (0..250).map(|number| table.short(&newcomer(cluster, number).0)).collect();
         for ring in 0..RINGS {
@@ -104,7 +104,7 @@ const ON_TRAFFIC: [Attack; 6] = [
     }),
     ("a flood of payloads", |cluster| {
         let (from, target_tag) =
-            (cluster.id(2), cluster.nodes[VICTIM].base.state.table.local_tag());
+            (cluster.id(2), cluster.nodes[VICTIM].membership.state.table.local_tag());
         let payload = Payload { from, target_tag, bytes: &[7; 1_000], number: 0 };
         (0..100).for_each(|_| cluster.lie(VICTIM, PAYLOAD, &payload));
     }),
@@ -134,7 +134,7 @@ fn elsewhere(cluster: &Cluster, of: usize) -> Claim<u32, Meta> {
 
 /// Returns the id of a process that the liar makes up, with the identity that it needs in a signed cluster.
 fn newcomer(cluster: &Cluster, number: u32) -> (NodeId, Option<Identity>) {
-    if cluster.nodes[LIAR].base.state.table.proofs.is_none() {
+    if cluster.nodes[LIAR].membership.state.table.proofs.is_none() {
         return (id(1_000 + number), None);
     }
     let identity = Identity::new([100 + (number % 100) as u8; 32]);

@@ -21,7 +21,7 @@ fn pair(budgets: [usize; 2]) -> [Node<u32>; 2] {
 
 /// Gives all datagrams of a node to the other one. Returns their lengths.
 fn carry(nodes: &mut [Node<u32>; 2], from: u32) -> Vec<usize> {
-    let (now, mut buf, mut lengths) = (nodes[0].base.state.now, [0; 65_000], Vec::new());
+    let (now, mut buf, mut lengths) = (nodes[0].membership.state.now, [0; 65_000], Vec::new());
     while let Some(transmit) = nodes[from as usize].poll_transmit(now, &mut buf) {
         let len = transmit.bytes.len();
         nodes[1 - from as usize].handle_datagram(now, &from, &mut buf[..len]).unwrap();
@@ -32,7 +32,7 @@ fn carry(nodes: &mut [Node<u32>; 2], from: u32) -> Vec<usize> {
 
 fn publish(node: &mut Node<u32>, count: u8, len: usize) {
     for number in 0..count {
-        node.publish(node.base.state.now, NEWS, &vec![number; len], Order::Fifo).unwrap();
+        node.publish(node.membership.state.now, NEWS, &vec![number; len], Order::Fifo).unwrap();
     }
 }
 
@@ -46,7 +46,7 @@ fn numbers(node: &mut Node<u32>) -> Vec<u8> {
 
 /// Asserts that the publisher waits for no receipt.
 fn assert_acknowledged(publisher: &mut Node<u32>) {
-    publisher.handle_timeout(publisher.base.state.now + Duration::from_millis(100));
+    publisher.handle_timeout(publisher.membership.state.now + Duration::from_millis(100));
     assert_eq!(publisher.stats().broadcast.handed_over, 0);
 }
 
@@ -66,8 +66,8 @@ fn unverified_member_gets_its_receipts_together() {
     let mut nodes = pair([BUDGET; 2]);
     nodes[1] = node(1, datagrams_only());
     let own = nodes[0].local().clone();
-    nodes[1].base.state.table.merge(at(0), own.id, &own.claim, None, Duration::ZERO);
-    nodes[1].advance(nodes[0].base.state.now);
+    nodes[1].membership.state.table.merge(at(0), own.id, &own.claim, None, Duration::ZERO);
+    nodes[1].advance(nodes[0].membership.state.now);
     nodes[1].next_deadline = nodes[1].compute_deadline();
     publish(&mut nodes[0], 12, 1_000);
     assert_eq!([carry(&mut nodes, 0).len(), carry(&mut nodes, 1).len()], [12, 1]);

@@ -167,7 +167,7 @@ impl Cluster {
     /// Returns the proofs that the liar can put behind a claim of another member: no proof, that of the true
     /// claim, and its own signature with either key. An open cluster has no proofs.
     pub(crate) fn proofs(&self, of: usize, claim: &Claim<u32, Meta>) -> Vec<Vec<u8>> {
-        let Some(proofs) = &self.nodes[LIAR].base.state.table.proofs else {
+        let Some(proofs) = &self.nodes[LIAR].membership.state.table.proofs else {
             return vec![Vec::new()];
         };
         let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
@@ -189,7 +189,7 @@ impl Cluster {
     /// Returns the short id of a node, and its signature under the accusation of a member's present claim.
     pub(crate) fn signature(&self, by: usize, accused: usize) -> Accuser {
         let fields = (self.id(accused), self.claim(accused).incarnation);
-        let proofs = self.nodes[by].base.state.table.proofs.as_deref();
+        let proofs = self.nodes[by].membership.state.table.proofs.as_deref();
         let sign =
             |proofs: &crate::signed::Proofs| proofs.sign(Statement::Accusation, &fields, &[]);
         (self.nodes[by].own_id(), proofs.map_or([0; 64], sign))
@@ -201,7 +201,7 @@ impl Cluster {
         let mut accusation = Accusation::anonymous(claim.incarnation, level);
         let mut accusers = accusers.to_vec();
         accusers.sort_unstable();
-        let proofs = self.nodes[LIAR].base.state.table.proofs.as_deref();
+        let proofs = self.nodes[LIAR].membership.state.table.proofs.as_deref();
         let mut proof =
             proofs.map_or(Vec::new(), |proofs| proofs.proof_bytes(&self.id(accused), &[]));
         for (short, signature) in accusers {

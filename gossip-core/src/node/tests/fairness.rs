@@ -22,7 +22,7 @@ const COUNT: u32 = 3_000;
 /// Sends one request for a hundred records.
 fn want(node: &mut Node<u32>, from: u32, now: Instant) {
     let mut items =
-        in_order(&node.base.state.table.records).map(|slot| slot.short).take(100).collect();
+        in_order(&node.membership.state.table.records).map(|slot| slot.short).take(100).collect();
     let mut datagram = forge(node, from, |writer| {
         assert!(!write_want(writer, Set::Members, &mut items, &mut Vec::new()));
     });
@@ -48,10 +48,10 @@ fn deliver(node: &mut Node<u32>, joiner: u32, known: &mut BTreeMap<ShortId, u32>
         if to != joiner {
             continue;
         }
-        let (_, bytes) = wire::open(&buf[..len], node.base.state.transport.mark).unwrap();
+        let (_, bytes) = wire::open(&buf[..len], node.membership.state.transport.mark).unwrap();
         for (_, _, message) in messages(bytes, 0) {
             if let Message::<u32>::Member(MemberMessage::Record(record)) = message {
-                let slot = node.base.state.table.get(&record.id).unwrap();
+                let slot = node.membership.state.table.get(&record.id).unwrap();
                 known.insert(slot.short, slot.version());
             }
         }
@@ -63,7 +63,7 @@ fn millis_to_join(is_flooded: bool) -> u64 {
     let config = datagrams_only().with(|config| config.repair.bytes_per_second = 1 << 18);
     let mut node = taught(COUNT, config);
     for index in [1, 2] {
-        assert!(node.base.state.table.verify(at(1), &id(index), &index));
+        assert!(node.membership.state.table.verify(at(1), &id(index), &index));
     }
     let mut known = BTreeMap::new();
     for millis in 0..60_000 {
@@ -102,11 +102,11 @@ fn answers_to(node: &mut Node<u32>, kind: u8, body: &impl Serialize) -> usize {
 #[test]
 fn datagram_full_of_questions_gets_few_answers() {
     let mut node = taught(30, Config::lan());
-    assert!(node.base.state.table.verify(at(1), &id(1), &1));
+    assert!(node.membership.state.table.verify(at(1), &id(1), &1));
     node.set_key(at(2), Scope::Shared, b"large", &[7; 50_000], None).unwrap();
     drain(&mut node, at(2));
     assert_eq!(answers_to(&mut node, JOIN, &Join { nonce: 1 }), 1);
-    let target_tag = node.base.state.table.local_tag();
+    let target_tag = node.membership.state.table.local_tag();
     let ping = Ping { nonce: 1, target_tag, digest: 0, ring: Ping::NO_RING, keys: 0 };
     assert_eq!(answers_to(&mut node, PING, &ping), 4);
     let of_another_life = Ping { target_tag: target_tag + 1, ..ping };
@@ -120,9 +120,11 @@ fn datagram_full_of_questions_gets_few_answers() {
 #[test]
 fn datagram_full_of_requests_gets_64_kb() {
     let mut node = taught(1, datagrams_only());
-    assert!(node.base.state.table.verify(at(1), &id(1), &1));
-    let origin =
-        OriginName { short: node.own_id(), generation_tag: node.base.state.table.local_tag() };
+    assert!(node.membership.state.table.verify(at(1), &id(1), &1));
+    let origin = OriginName {
+        short: node.own_id(),
+        generation_tag: node.membership.state.table.local_tag(),
+    };
     for sequence in 1..=300 {
         node.publish(at(2), Topic::new("news"), &[7; 488], Order::Fifo).unwrap();
         drain(&mut node, at(2));
@@ -151,7 +153,7 @@ fn datagram_full_of_requests_gets_64_kb() {
 #[test]
 fn join_gets_three_times_its_bytes_at_a_verified_address() {
     let mut node = taught(30, datagrams_only());
-    assert!(node.base.state.table.verify(at(1), &id(1), &1));
+    assert!(node.membership.state.table.verify(at(1), &id(1), &1));
     let mut datagram = forge(&node, 1, |writer| assert!(writer.put(JOIN, &Join { nonce: 1 })));
     node.handle_datagram(at(2), &1, &mut datagram).unwrap();
     assert!(bytes_to(&drain(&mut node, at(2)), 1) <= 3 * datagram.len());

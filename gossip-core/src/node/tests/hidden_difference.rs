@@ -12,7 +12,7 @@ use crate::replica::Entry;
 fn teach(node: &mut Node<u32>, member: u32, meta: u32) {
     let mut told = claim(member, 0);
     told.meta = Meta::from_slice(&meta.to_be_bytes());
-    node.base.state.table.merge(at(1), id(member), &told, None, Duration::ZERO);
+    node.membership.state.table.merge(at(1), id(member), &told, None, Duration::ZERO);
 }
 
 /// Returns two metadata with which the record of a member has one version, the lesser first.
@@ -21,7 +21,7 @@ pub(super) fn colliding_metas(member: u32) -> [u32; 2] {
     let mut known = BTreeMap::new();
     for meta in 0.. {
         teach(&mut node, member, meta);
-        let version = node.base.state.table.get(&id(member)).unwrap().version();
+        let version = node.membership.state.table.get(&id(member)).unwrap().version();
         if let Some(before) = known.insert(version, meta) {
             return [before, meta];
         }
@@ -40,7 +40,7 @@ fn records_with_one_version_are_exchanged_whole() {
         let mut datagram = forge(&node, 1 - own, |writer| put_record(writer, 1 - own, None));
         node.handle_datagram(at(1), &(1 - own), &mut datagram).unwrap();
         teach(&mut node, 9, metas[own as usize]);
-        node.base.replication.reconciler.catch_up(&node.base.state.cx());
+        node.membership.replication.reconciler.catch_up(&node.membership.state.cx());
         node
     });
     for millis in 2..5_000 {
@@ -59,8 +59,8 @@ fn records_with_one_version_are_exchanged_whole() {
 #[test]
 fn equal_list_earns_whole_records_once() {
     let mut node = taught(300, datagrams_only());
-    assert!((5..=6).all(|index| node.base.state.table.verify(at(1), &id(index), &index)));
-    let slot = node.base.state.table.get(&id(9)).unwrap();
+    assert!((5..=6).all(|index| node.membership.state.table.verify(at(1), &id(index), &index)));
+    let slot = node.membership.state.table.get(&id(9)).unwrap();
     let (short, version) = (slot.short, slot.version());
     let items = [short.0.to_le_bytes(), version.to_le_bytes()].concat();
     let sync = Sync { first: short, last: short, items: Items(&items) };
@@ -68,7 +68,7 @@ fn equal_list_earns_whole_records_once() {
         let mut datagram = forge(&node, from, |writer| assert!(writer.put(SYNC, &sync)));
         node.handle_datagram(at(2), &from, &mut datagram).unwrap();
         let answer: Vec<_> = node
-            .base
+            .membership
             .state
             .transport
             .outbox
@@ -76,7 +76,7 @@ fn equal_list_earns_whole_records_once() {
             .iter()
             .map(|out| counted(&out.draft))
             .collect();
-        node.base.state.transport.outbox.control.clear();
+        node.membership.state.transport.outbox.control.clear();
         answer
     };
     // Member 7 is not verified.

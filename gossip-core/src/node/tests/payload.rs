@@ -12,7 +12,7 @@ fn payload(node: &Node<u32>, sender: u32, from: u32) -> Vec<u8> {
 }
 
 fn numbered(node: &Node<u32>, sender: u32, from: u32, number: u16) -> Vec<u8> {
-    let target_tag = node.base.state.table.target_tag(&id(0), node.local().incarnation());
+    let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     let payload = Payload { from: id(from), target_tag, bytes: b"for 0", number };
     forge(node, sender, |writer| assert!(writer.put(PAYLOAD, &payload)))
 }
@@ -29,7 +29,7 @@ fn received(node: &mut Node<u32>) -> Vec<NodeId> {
 #[test]
 fn payload_for_another_life_is_refused() {
     let mut node = taught(1, Config::lan());
-    let target_tag = node.base.state.table.target_tag(&id(0), node.local().incarnation());
+    let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     for (target_tag, expected) in [(target_tag + 1, vec![]), (target_tag, vec![id(1)])] {
         let payload = Payload { from: id(1), target_tag, bytes: b"for 0", number: 0 };
         let mut datagram = forge(&node, 1, |writer| assert!(writer.put(PAYLOAD, &payload)));
@@ -63,7 +63,7 @@ fn request_delivers_payload_of_envelopes_member_only() {
         // A connection comes from any port.
         node.handle_request(at(2), &777, &mut frame, &mut reply).unwrap();
         assert_eq!(received(&mut node), if taken { vec![id(from)] } else { vec![] });
-        let (_, messages) = wire::open(&reply, node.base.state.transport.mark).unwrap();
+        let (_, messages) = wire::open(&reply, node.membership.state.transport.mark).unwrap();
         assert_eq!(wire::frames(messages).count(), usize::from(taken), "an ack, if it was taken");
     }
 }
@@ -84,8 +84,8 @@ fn unverified_source_is_limited_until_it_answers() {
     // Each accepted payload earned a ping. Its ack lifts the limit.
     let pings = drain(&mut node, at(2)).iter().filter(|(to, _)| *to == 1).count();
     assert_eq!(pings, 64);
-    let nonce = node.base.state.table.cookie(&id(1), 0);
-    let digest = node.base.state.table.records.digest();
+    let nonce = node.membership.state.table.cookie(&id(1), 0);
+    let digest = node.membership.state.table.records.digest();
     let ack = Ack { nonce, digest, acquainted: true, appointment: Ack::NO_APPOINTMENT, keys: 0 };
     let mut datagram = forge(&node, 1, |writer| assert!(writer.put(ACK, &ack)));
     node.handle_datagram(at(3), &1, &mut datagram).unwrap();
@@ -108,7 +108,7 @@ fn refused_payload_may_come_again() {
 fn payloads_hide_no_membership_event() {
     let mut node = taught(1, Config::lan().with(|config| config.queues.max_events = 16));
     events(&mut node);
-    node.base.state.table.verify(at(1), &id(1), &1);
+    node.membership.state.table.verify(at(1), &id(1), &1);
     for _ in 0..100 {
         let mut datagram = payload(&node, 1, 1);
         node.handle_datagram(at(2), &1, &mut datagram).unwrap();

@@ -85,7 +85,7 @@ fn death_takes_signatures_of_known_members() {
     let accusers = [2, 3].map(|by| cluster.signature(by, VICTIM));
     assert_eq!(accusers.len(), ACCUSERS_NEEDED);
     let mut newcomer = cluster.nodes[WITNESS].clone();
-    newcomer.base.state.table.proofs.as_mut().unwrap().remove(&cluster.id(3));
+    newcomer.membership.state.table.proofs.as_mut().unwrap().remove(&cluster.id(3));
     core::mem::swap(&mut cluster.nodes[WITNESS], &mut newcomer);
     cluster.accuse(VICTIM, Level::Dead, &accusers);
     assert_ne!(cluster.status(VICTIM), Status::Dead, "one accuser has no known key");
@@ -182,7 +182,7 @@ fn wrong_signature_ends_the_checks_of_a_datagram() {
     let record = (0u8, 0u32, cluster.id(VICTIM), lie, None::<Accusation>, Rest(&proof));
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
     let mut writer =
-        Writer::datagram(&mut buf, 1_200, liar.base.state.transport.mark, liar.own_id());
+        Writer::datagram(&mut buf, 1_200, liar.membership.state.transport.mark, liar.own_id());
     while writer.put(RECORD, &record) {}
     let (len, _) = writer.finish();
     cluster.nodes[WITNESS].handle_datagram(cluster.now, &4, &mut buf[..len]).unwrap();
@@ -204,7 +204,7 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
     let stranger = Node::new(Instant::ORIGIN, local, datagrams_only(), [index; 32]).unwrap();
     let (id, claim) = (stranger.local().id, &stranger.local().claim);
     let claim = Claim { phase, ..claim.clone() };
-    let proofs = stranger.base.state.table.proofs.as_ref().unwrap();
+    let proofs = stranger.membership.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
     let proof = [&signature, &proofs.proof_bytes(&id, &[])[64..]].concat();
     assert!(writer.put(RECORD, &(0u8, age, id, claim, None::<Accusation>, Rest(&proof))));
@@ -217,7 +217,7 @@ fn refused_records_cost_one_check() {
     let mut cluster = Cluster::new();
     let (liar, mut buf) = (&cluster.nodes[LIAR], vec![0; 65_000]);
     let mut writer =
-        Writer::datagram(&mut buf, 65_000, liar.base.state.transport.mark, liar.own_id());
+        Writer::datagram(&mut buf, 65_000, liar.membership.state.transport.mark, liar.own_id());
     for index in 100..200 {
         put_stranger(&mut writer, index, Phase::Left, u32::MAX);
     }
@@ -239,7 +239,7 @@ fn full_table_takes_a_live_member_behind_a_departed_one() {
     assert_eq!(cluster.status(3), Status::Dead);
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 2_000]);
     let mut writer =
-        Writer::datagram(&mut buf, 2_000, liar.base.state.transport.mark, liar.own_id());
+        Writer::datagram(&mut buf, 2_000, liar.membership.state.transport.mark, liar.own_id());
     put_stranger(&mut writer, 100, Phase::Left, 0);
     let live = [101, 102, 103].map(|index| put_stranger(&mut writer, index, Phase::Up, 0));
     let (len, _) = writer.finish();
@@ -270,11 +270,11 @@ fn conflict_takes_a_second_holder_of_the_key() {
     let mut cluster = Cluster::new();
     let mut copy = cluster.nodes[VICTIM].clone();
     copy.set_address(cluster.now, ELSEWHERE).unwrap();
-    let slot = copy.base.state.table.local();
+    let slot = copy.membership.state.table.local();
     let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
     let mut writer =
-        Writer::datagram(&mut buf, 1_200, liar.base.state.transport.mark, liar.own_id());
-    let table = &copy.base.state.table;
+        Writer::datagram(&mut buf, 1_200, liar.membership.state.transport.mark, liar.own_id());
+    let table = &copy.membership.state.table;
     assert!(crate::member::message::write_record(&mut writer, table, slot, 0, cluster.now));
     let (len, _) = writer.finish();
     cluster.nodes[VICTIM].handle_datagram(cluster.now, &4, &mut buf[..len]).unwrap();

@@ -49,7 +49,7 @@ fn lies_at_last_epoch_are_surpassed_everywhere() {
     }
     // Nodes that heard none of the lies believe the node, whether they knew it or not.
     for other in &mut others {
-        let (table, slot) = (&node.base.state.table, node.base.state.table.local());
+        let (table, slot) = (&node.membership.state.table, node.membership.state.table.local());
         let mut datagram =
             forge(&node, 0, |writer| assert!(write_record(writer, table, slot, NOT_A_RUMOR, now)));
         other.handle_datagram(now, &0, &mut datagram).unwrap();
@@ -171,7 +171,8 @@ fn death_without_known_accusers_is_a_suspicion() {
 #[test]
 fn only_relays_that_were_asked_can_vouch() {
     let mut node = taught(9, datagrams_only());
-    (1..=9).for_each(|index| assert!(node.base.state.table.verify(at(1), &id(index), &index)));
+    (1..=9)
+        .for_each(|index| assert!(node.membership.state.table.verify(at(1), &id(index), &index)));
     let mut buf = [0; 65_000];
     let (mut direct, mut asked) = (Vec::new(), Vec::new());
     let mut now = at(1);
@@ -179,8 +180,10 @@ fn only_relays_that_were_asked_can_vouch() {
         now = node.poll_timeout().unwrap();
         node.handle_timeout(now);
         while let Some(transmit) = node.poll_transmit(now, &mut buf) {
-            let (to, (_, body)) =
-                (transmit.to, wire::open(transmit.bytes, node.base.state.transport.mark).unwrap());
+            let (to, (_, body)) = (
+                transmit.to,
+                wire::open(transmit.bytes, node.membership.state.transport.mark).unwrap(),
+            );
             for (_, _, message) in crate::node::decode::messages::<u32>(body, 0) {
                 match message {
                     Message::Detector(DetectorMessage::Ping(ping)) => direct.push((to, ping.nonce)),
@@ -212,7 +215,7 @@ fn only_relays_that_were_asked_can_vouch() {
     for node in [&mut silent, &mut node] {
         while node.poll_timeout().is_some_and(|at| at <= later) {
             node.handle_timeout(node.poll_timeout().unwrap());
-            drain(node, node.base.state.now);
+            drain(node, node.membership.state.now);
         }
     }
     assert_eq!(failed(&silent), failed(&node) + 1);

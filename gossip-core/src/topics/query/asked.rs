@@ -1,4 +1,4 @@
-//! The questions of other members, and the answers of this node.
+//! The table of the questions that this node was asked, and of the answers that it keeps for a retry.
 
 use alloc::boxed::Box;
 use core::time::Duration;

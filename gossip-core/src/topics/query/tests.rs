@@ -1,9 +1,12 @@
 //! Queries by themselves.
 
 use super::*;
+use crate::events::query::QuestionId;
 use crate::member::Claim;
+use crate::membership::effect::Effect;
 use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::Draft;
+use crate::transport::draft::QueryDraft;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -11,7 +11,7 @@ fn owned_key() -> KeyRecord<'static> {
         stamp: 300,
         deleted: false,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"service/web",
         value: Value::Whole(b"up"),
     }
@@ -60,8 +60,8 @@ fn vector_key_shared_without_value() {
 #[test]
 fn vector_key_signed_for_months() {
     let vector = include_str!("../../../../tests/vectors/key_signed_for_months.hex");
-    let record = KeyRecord { ttl: Some(u32::MAX), more: ExtraTtl(1_000), ..owned_key() };
-    let body = (record, Rest(&[0x99; 64]), record.more);
+    let record = KeyRecord { ttl: Some(u32::MAX), extra_ttl: ExtraTtl(1_000), ..owned_key() };
+    let body = (record, Rest(&[0x99; 64]), record.extra_ttl);
     check_put(vector, KEY, &body, Message::Store(KeysMessage::Key(record)));
 }
 
@@ -193,9 +193,9 @@ fn vector_key_hashes() {
         let merged = store.merge(Instant::ORIGIN, writer_id, &record);
         let KeyMerge::Changed(change) = merged else { panic!("{merged:?}") };
         let held = store.records.slot(change.slot);
-        shares.push((held.short(), held.share()));
+        shares.push((held.short(), held.fingerprint_share()));
         let advert = store.records.advert(change.slot).unwrap();
-        assert_eq!(advert.version, (held.share() >> 48) as u16);
+        assert_eq!(advert.version, (held.fingerprint_share() >> 48) as u16);
     }
     let [(owned, whole), (_, deleted), (short, last)] = shares[..] else { panic!("{shares:?}") };
     let computed = [

@@ -19,8 +19,14 @@ fn newcomer_learns_members_with_changed_certificates() {
     for victim in (0..COUNT).filter(|victim| ![WITNESS, LIAR].contains(victim)) {
         cluster.nodes[victim].set_meta(cluster.now, b"new").unwrap();
         let (id, claim) = (cluster.id(victim), cluster.claim(victim));
-        let proof =
-            cluster.nodes[victim].base.state.table.proofs.as_ref().unwrap().proof_bytes(&id, &[]);
+        let proof = cluster.nodes[victim]
+            .membership
+            .state
+            .table
+            .proofs
+            .as_ref()
+            .unwrap()
+            .proof_bytes(&id, &[]);
         let wrong = [&proof[..97], &[7; 64]].concat();
         let missing = [&proof[..64], &[0], &proof[65..97]].concat();
         let lie = if victim % 2 == 0 { wrong } else { missing };

@@ -15,7 +15,7 @@ fn keys_of_another_member_are_refused() {
     cluster.nodes[VICTIM].set_key(now, Scope::Own, b"role", b"primary", None).unwrap();
     cluster.run_for(2_000);
     let victim = cluster.id(VICTIM);
-    let generation_tag = cluster.nodes[VICTIM].base.state.table.local_tag();
+    let generation_tag = cluster.nodes[VICTIM].membership.state.table.local_tag();
     let short = cluster.nodes[VICTIM].own_id();
     let record = KeyRecord {
         round: 0,
@@ -24,11 +24,11 @@ fn keys_of_another_member_are_refused() {
         stamp: 1 << 62,
         deleted: false,
         ttl: None,
-        more: ExtraTtl(0),
+        extra_ttl: ExtraTtl(0),
         key: b"role",
         value: KeyValue::Whole(b"standby"),
     };
-    let proofs = cluster.nodes[LIAR].base.state.table.proofs.as_ref().unwrap();
+    let proofs = cluster.nodes[LIAR].membership.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Key, &record.signed(), b"standby");
     let absent = KeyRecord { value: KeyValue::Absent(7), ..record };
     for to in [VICTIM, WITNESS] {
@@ -60,12 +60,14 @@ fn messages_of_another_member_are_refused() {
     let now = cluster.now;
     cluster.nodes[LIAR].publish(now, topic, b"false", Order::Fifo).unwrap();
     let (victim, liar, mut buf) = (&cluster.nodes[VICTIM], &cluster.nodes[LIAR], [0; 1_200]);
-    let origin =
-        OriginName { short: victim.own_id(), generation_tag: victim.base.state.table.local_tag() };
-    let proofs = liar.base.state.table.proofs.clone().unwrap();
+    let origin = OriginName {
+        short: victim.own_id(),
+        generation_tag: victim.membership.state.table.local_tag(),
+    };
+    let proofs = liar.membership.state.table.proofs.clone().unwrap();
     let sent = cluster.nodes[LIAR].poll_transmit(now, &mut buf).unwrap();
     let (_, messages) =
-        wire::open(sent.bytes, cluster.nodes[LIAR].base.state.transport.mark).unwrap();
+        wire::open(sent.bytes, cluster.nodes[LIAR].membership.state.transport.mark).unwrap();
     let (_, body) = wire::frames(messages).next().unwrap().unwrap();
     let copy = MessageCopy { origin, sequence: 100, ..MessageCopy::read(body).unwrap() };
     let signature = proofs.sign(Statement::Copy, &copy.signed(), copy.payload);

@@ -43,7 +43,7 @@ fn accusation(
     for node in cluster.nodes.iter().filter(|_| rng.below(2) == 0) {
         accusation.merge(&Accusation::new(accused, level, node.own_id()));
     }
-    let proofs = cluster.nodes[LIAR].base.state.table.proofs.as_ref().unwrap();
+    let proofs = cluster.nodes[LIAR].membership.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Accusation, &(id, accused), &[]);
     let count = accusation.accusers.as_slice().len();
     (accusation, signature.repeat(count))

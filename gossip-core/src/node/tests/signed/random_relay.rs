@@ -105,7 +105,7 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&seed.to_le_bytes());
     let [mut load, mut lies] = ["load", "lies"].map(|name| Rng::new(&entropy, name));
-    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].base.state.transport.mark);
+    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].membership.state.transport.mark);
     let loss = [0, 0, 1, 5][load.below(4)];
     let mut way = |from: usize, _to: usize, bytes: &mut Vec<u8>| {
         if lies.below(100) < loss {

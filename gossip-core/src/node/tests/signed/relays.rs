@@ -12,7 +12,7 @@ fn receives_message_in_spite_of_false_age(cluster: &mut Cluster) {
     let topic = Topic::new("news");
     cluster.nodes[WITNESS].subscribe(topic);
     let (now, stamp, mut buf) =
-        (cluster.now, cluster.nodes[VICTIM].base.state.transport.mark, [0; 1_200]);
+        (cluster.now, cluster.nodes[VICTIM].membership.state.transport.mark, [0; 1_200]);
     cluster.nodes[VICTIM].publish(now, topic, b"news", Order::Fifo).unwrap();
     let sent = cluster.nodes[VICTIM].clone().poll_transmit(now, &mut buf).unwrap();
     let (_, messages) = wire::open(sent.bytes, stamp).unwrap();
@@ -85,8 +85,14 @@ fn signature_and_hashes_do_not_depend_on_the_form_of_a_record() {
     let mut cluster = Cluster::new();
     cluster.nodes[VICTIM].set_meta(cluster.now, b"new").unwrap();
     let (victim, claim) = (cluster.id(VICTIM), cluster.claim(VICTIM));
-    let proof =
-        cluster.nodes[VICTIM].base.state.table.proofs.as_ref().unwrap().proof_bytes(&victim, &[]);
+    let proof = cluster.nodes[VICTIM]
+        .membership
+        .state
+        .table
+        .proofs
+        .as_ref()
+        .unwrap()
+        .proof_bytes(&victim, &[]);
     let head = (0u8, 0u32, victim, claim.incarnation, claim.phase, claim.versions);
     // The address of the victim is 0, and the rest has an unknown form.
     let (addresses, meta) = (Bytes(&[0, 0xe1, 0xe2]), Bytes(&claim.meta));

@@ -31,7 +31,7 @@ fn tamper(cluster: &mut Cluster, change: impl Fn(KeyRecord<'_>) -> KeyRecord<'_>
     let slot = store.find(WriterId::Owner(cluster.id(VICTIM)), LEASE).unwrap();
     let record = change(store.record(slot, NOT_A_RUMOR, cluster.now).unwrap());
     let signature = Rest(store.records.slot(slot).signature());
-    let body = postcard::to_extend(&(record, signature, record.more), Vec::new()).unwrap();
+    let body = postcard::to_extend(&(record, signature, record.extra_ttl), Vec::new()).unwrap();
     cluster.lie(WITNESS, KEY, &Rest(&body));
 }
 
@@ -50,7 +50,7 @@ fn crash_unheard_by_witness(cluster: &mut Cluster) {
 fn liar_does_not_extend_a_ttl() {
     let mut cluster = Cluster::new();
     set(&mut cluster, LEASE, b"mine", Some(TTL));
-    tamper(&mut cluster, |record| KeyRecord { more: ExtraTtl(86_400_000), ..record });
+    tamper(&mut cluster, |record| KeyRecord { extra_ttl: ExtraTtl(86_400_000), ..record });
     assert!(shown(&cluster, LEASE).is_some());
     cluster.down.push(VICTIM);
     cluster.run_for(11_000);
@@ -111,7 +111,7 @@ fn history_of_another_member_hides_no_key_of_a_dead_owner() {
     cluster.nodes[WITNESS].run(Effect::Accuse { id: victim, accusation: dead.clone() });
     cluster.nodes[WITNESS].run_effects();
     assert_eq!(cluster.status(VICTIM), Status::Dead);
-    let Node { base, attached, .. } = &mut cluster.nodes[WITNESS];
+    let Node { membership: base, attached, .. } = &mut cluster.nodes[WITNESS];
     attached.keys.get_mut().unwrap().learn_history(base, &extracts);
     cluster.run_for(5_000);
     assert!(shown(&cluster, b"next").is_some());

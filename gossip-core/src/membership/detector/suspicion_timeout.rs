@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::timing::direct_timeout;
+use super::probe_timeout::direct_timeout;
 use crate::member::{Accusers, Phase};
 use crate::membership::context::Context;
 use crate::{Address, Config, NodeId};

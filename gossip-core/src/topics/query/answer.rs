@@ -1,0 +1,107 @@
+//! The side that answers: a question reaches the application, and its answer goes straight back to the asker.
+
+use core::time::Duration;
+
+use super::asked::{AnswerError, Outcome};
+use super::message::{Answer, Question};
+use super::{Queries, max_answer, max_datagram_answer};
+use crate::events::query::{QueryEvent, QuestionId};
+use crate::membership::context::Context;
+use crate::membership::effect::Effect;
+use crate::transport::draft::QueryDraft;
+use crate::transport::requests::RequestKind;
+use crate::{Address, CommandError, Event, Instant, NodeId};
+
+/// Longest time for which a node delays an answer, whatever the asker says.
+const MAX_SPREAD: Duration = Duration::from_secs(5);
+
+impl Queries {
+    /// Handles a question of a member, or of this node itself.
+    pub(crate) fn on_question<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        question: Question<'_>,
+    ) {
+        let Question { id, topic, spread, timeout, payload } = question;
+        let key = QuestionId { from, id };
+        let due = if spread == 0 {
+            cx.now
+        } else {
+            cx.now + self.rng.within(MAX_SPREAD.min(Duration::from_millis(spread.into())))
+        };
+        let timeout = Duration::from_millis(timeout.into());
+        match self.asked.on_question(cx.now, key, due, timeout) {
+            Outcome::New => {}
+            Outcome::Known { answered } => {
+                cx.stats.query.repeated += 1;
+                if answered {
+                    self.send_answer(cx, key);
+                }
+                return;
+            }
+            Outcome::Over => return,
+            Outcome::Refused => {
+                cx.stats.query.refused += 1;
+                return;
+            }
+        }
+        cx.stats.query.questions += 1;
+        if self.topics.binary_search(&topic).is_ok() {
+            let payload = payload.into();
+            cx.emit(Event::Query(QueryEvent::Asked { question: key, topic, from, payload }));
+        } else {
+            // Nobody here answers on this topic.
+            let _ = self.answer(cx, key, None);
+        }
+    }
+
+    /// Sends an answer, or declines.
+    pub(crate) fn answer<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        question: QuestionId,
+        answer: Option<&[u8]>,
+    ) -> Result<(), CommandError> {
+        if answer.is_some_and(|answer| answer.len() > max_answer(cx.config)) {
+            return Err(CommandError::TooLarge { limit: max_answer(cx.config) });
+        }
+        let may_send = self.asked.store_answer(cx.now, question, answer);
+        match may_send {
+            Ok(true) => self.send_answer(cx, question),
+            Ok(false) => {}
+            Err(AnswerError::Over) => return Err(CommandError::QuestionOver),
+            Err(AnswerError::Full) => return Err(CommandError::Busy),
+        }
+        Ok(())
+    }
+
+    /// Sends an answer to the asker: over a stream if it is too large for a datagram.
+    pub(super) fn send_answer<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        question: QuestionId,
+    ) {
+        let Some(answer) = self.kept_answer(&question) else { return };
+        let (to, len) = (question.from, answer.map_or(0, <[u8]>::len));
+        if to == cx.table.local().member.id {
+            let payload = answer.unwrap_or_default().to_vec();
+            let answer = Answer { id: question.id, declined: answer.is_none(), payload: &payload };
+            self.on_answer(cx, to, answer);
+        } else if len > max_datagram_answer(cx.config) {
+            cx.push(Effect::Request { to, kind: RequestKind::Answer(question) });
+        } else {
+            cx.send(to, QueryDraft::Answer(question));
+        }
+    }
+
+    /// Returns whether the asker of a question waits for the answer of this node.
+    pub(crate) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
+        self.asked.is_open(now, question)
+    }
+
+    /// Returns the answer to a question, `None` in it if this node declined.
+    pub(crate) fn kept_answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
+        self.asked.answer(question)
+    }
+}
