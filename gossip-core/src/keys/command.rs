@@ -146,7 +146,7 @@ impl ReplicatedKeys {
         step: i64,
     ) {
         self.store.clock.set(wall_clock);
-        self.clocks.on_step(&mut base.cx(), step);
+        self.clocks.on_wall_clock_step(&mut base.cx(), step);
     }
 
     /// Draws a new name for the writes of shared keys.

@@ -1,7 +1,8 @@
 //! The wall clocks of other members, compared with that of this node.
 //!
 //! A wrong clock harms no key: its stamps are greater or smaller than they should be, and others continue from the
-//! greatest. But then an earlier write can win over a later one, and operators should know.
+//! greatest. But then an earlier write can win over a later one, and operators should know. This file compares and
+//! reports; [`handle`](super::handle) adopts the clock of a peer, and refuses stamps that older members would refuse.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -70,7 +71,7 @@ impl PeerClocks {
 
     /// Asks for the clocks of others after a step of this node's own. It was set, or the machine slept and the
     /// others have advanced as well.
-    pub(crate) fn on_step<A: Address>(&mut self, cx: &mut Context<'_, A>, step: i64) {
+    pub(crate) fn on_wall_clock_step<A: Address>(&mut self, cx: &mut Context<'_, A>, step: i64) {
         if !self.exceeds_drift(step) {
             return;
         }
@@ -88,8 +89,8 @@ impl PeerClocks {
     ) {
         if self.due <= cx.now && write_clock(cx, false, writer) {
             self.sent += 1;
-            let is_known = self.sent >= MAX_CLOCKS;
-            self.due = cx.now + if is_known { SEND_INTERVAL } else { Duration::ZERO };
+            let is_burst_over = self.sent >= MAX_CLOCKS;
+            self.due = cx.now + if is_burst_over { SEND_INTERVAL } else { Duration::ZERO };
         }
     }
 

@@ -67,7 +67,7 @@ impl ReplicatedKeys {
         };
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         self.store.clock.observe(now, stamp);
-        if self.convergence.take_lacks_clock() {
+        if self.convergence.take_needs_restamp() {
             for slot in 0..self.store.records.slots() as u32 {
                 if let Some(change) = self.store.restamp_write(now, slot, stamp, drift) {
                     self.on_key_change(base, change, Some(0), None);
@@ -153,12 +153,12 @@ impl ReplicatedKeys {
     ) -> bool {
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         let is_ahead = self.store.clock.is_ahead(now, stamp, drift);
-        if is_ahead && self.old_peers.0 <= now {
-            let has_old =
+        if is_ahead && self.old_peers_recheck_at <= now {
+            self.has_old_peers =
                 base.state.table.live().any(|slot| !slot.member.claim.supports_histories());
-            self.old_peers = (now + Duration::from_secs(1), has_old);
+            self.old_peers_recheck_at = now + Duration::from_secs(1);
         }
-        is_ahead && self.old_peers.1
+        is_ahead && self.has_old_peers
     }
 
     /// Handles the outcome of merging a record from the wire.

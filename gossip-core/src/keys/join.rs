@@ -41,7 +41,7 @@ impl ReplicatedKeys {
         self.is_first_search &= self.is_catching_up();
         if stamp.0.is_some() {
             // During the search it may have agreed with other newcomers, and taken their clock.
-            self.convergence.lacks_clock |= self.is_first_search && self.lacks_seed();
+            self.convergence.needs_restamp |= self.is_first_search && self.lacks_seed();
             self.seed_search = None;
         } else if let Some(SeedSearch { retry_at, empty }) = &mut self.seed_search
             && empty.len() < MAX_EMPTY
@@ -67,7 +67,7 @@ impl ReplicatedKeys {
     fn begin_seed_search(&mut self) {
         if self.seed_search.is_none() {
             self.is_first_search =
-                self.convergence.lacks_clock || (self.is_first_search && self.is_catching_up());
+                self.convergence.needs_restamp || (self.is_first_search && self.is_catching_up());
             self.seed_search = Some(SeedSearch::default());
         }
     }

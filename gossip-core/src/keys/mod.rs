@@ -64,8 +64,9 @@ pub(crate) struct ReplicatedKeys {
     seed_search: Option<SeedSearch>,
     /// Whether this node was new to the cluster when its last search for a seed began.
     is_first_search: bool,
-    /// Whether there are live members of minor version 0, and until when that answer is cached.
-    old_peers: (Instant, bool),
+    /// Whether there are live members of minor version 0. It is cached until `old_peers_recheck_at`.
+    has_old_peers: bool,
+    old_peers_recheck_at: Instant,
     store_full_reported: bool,
 }
 
@@ -90,7 +91,8 @@ impl ReplicatedKeys {
             survey: Survey::new(entropy),
             seed_search: None,
             is_first_search: false,
-            old_peers: (now, false),
+            has_old_peers: false,
+            old_peers_recheck_at: now,
             store_full_reported: false,
         }
     }

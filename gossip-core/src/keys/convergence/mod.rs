@@ -62,7 +62,7 @@ pub(crate) struct Convergence {
     rng: Rng,
     freshness: Freshness,
     /// Whether the node has neither had the keys of a cluster nor received its hybrid clock.
-    pub(super) lacks_clock: bool,
+    pub(super) needs_restamp: bool,
     /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
     pub(super) seed: Option<NodeId>,
     /// Whether a member with keys has ever admitted this node.
@@ -85,7 +85,7 @@ impl Convergence {
         Self {
             rng: Rng::new(entropy, "convergence"),
             freshness: Freshness::Behind,
-            lacks_clock: true,
+            needs_restamp: true,
             seed: None,
             had_seed_with_keys: false,
             round: None,
@@ -100,8 +100,8 @@ impl Convergence {
     }
 
     /// Returns whether this node may have written without knowing the clock of the cluster, which it knows from now on.
-    pub(crate) fn take_lacks_clock(&mut self) -> bool {
-        core::mem::take(&mut self.lacks_clock)
+    pub(crate) fn take_needs_restamp(&mut self) -> bool {
+        core::mem::take(&mut self.needs_restamp)
     }
 
     /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
@@ -189,7 +189,7 @@ impl Convergence {
 
     /// Notes that the last few peers had the same keys as this node.
     fn on_agreement(&mut self, now: Instant) {
-        self.lacks_clock &= self.seed.is_some();
+        self.needs_restamp &= self.seed.is_some();
         if self.freshness == Freshness::Behind {
             self.freshness = Freshness::Quiet;
         }
@@ -250,7 +250,7 @@ impl Convergence {
             return;
         }
         if is_confirmed {
-            (self.passed_barrier, self.lacks_clock) = (self.covered_barrier, false);
+            (self.passed_barrier, self.needs_restamp) = (self.covered_barrier, false);
             self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
         }
         if cx.table.peer_count(Group::Keys) == 0 {

@@ -133,11 +133,11 @@ impl<A: Address> Membership<A> {
         source: &mut Source<'_, A>,
         reply: &mut Reply,
     ) {
-        let by_request = source.via == Via::Reply;
+        let via_stream = source.via == Via::Reply;
         let appointment = (ack.appointment != Ack::NO_APPOINTMENT)
             .then(|| Duration::from_millis(u64::from(ack.appointment)));
         let cx = &mut self.state.cx();
-        let probed = self.detector.on_ack(cx, ack.nonce, by_request, appointment);
+        let probed = self.detector.on_ack(cx, ack.nonce, via_stream, appointment);
         if let Some(id) = probed {
             self.detector.ping_other_groups(&mut self.state.cx(), &id);
             protocols.notify(self, Notice::Probed { id });
@@ -161,9 +161,9 @@ impl<A: Address> Membership<A> {
         self.detector.on_reached(&mut self.state.cx());
         let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
-        let is_here = !by_request && table.verify(now, &id, source.address);
+        let is_here = !via_stream && table.verify(now, &id, source.address);
         // A node behind a NAT answers from elsewhere.
-        let is_reached = is_here || !by_request && table.verify_by_cookie(now, &id, ack.nonce);
+        let is_reached = is_here || !via_stream && table.verify_by_cookie(now, &id, ack.nonce);
         if is_reached {
             if !was_verified {
                 self.detector.on_verified(&mut self.state.cx(), &id);
@@ -180,7 +180,7 @@ impl<A: Address> Membership<A> {
                     .for_each(|mapping| self.state.transport.outbox.unverified.validate(mapping));
             }
             protocols.notify(self, Notice::Reached { id });
-        } else if !by_request && !was_verified {
+        } else if !via_stream && !was_verified {
             self.ping_behind_nat(id);
         }
         if is_here {

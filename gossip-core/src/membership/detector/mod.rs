@@ -31,7 +31,7 @@ use health::LocalHealth;
 use isolation::Isolation;
 use probe::Probe;
 use quorum::Quorum;
-use relay::Relay;
+use relay::ForwardedProbe;
 pub(crate) use rings::RINGS;
 #[cfg(all(test, feature = "signed"))]
 pub(crate) use rings::distance as ring_distance;
@@ -60,7 +60,7 @@ pub(crate) struct FailureDetector {
     rng: Rng,
     schedule: Schedule,
     probes: Deadlines<u32, Probe>,
-    relays: Deadlines<u32, Relay>,
+    forwarded: Deadlines<u32, ForwardedProbe>,
     suspicions: Deadlines<NodeId, Suspicion>,
     verdicts: Verdicts,
     /// When the next death that nobody has signed is worth a probe.
@@ -78,7 +78,7 @@ impl FailureDetector {
             schedule: Schedule::new(now, config, &mut rng),
             rng,
             probes: Deadlines::new(secret),
-            relays: Deadlines::new(secret),
+            forwarded: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Verdicts::new(secret),
             next_unsigned_probe: now,
@@ -127,7 +127,7 @@ impl FailureDetector {
 
     fn extend_deadlines(&mut self, pause: Duration) {
         self.probes.postpone(pause, |probe| probe.postpone(pause));
-        self.relays.postpone(pause, |_| ());
+        self.forwarded.postpone(pause, |_| ());
         self.suspicions.postpone(pause, |suspicion| suspicion.postpone(pause));
         self.isolation.postpone(pause);
         self.schedule.postpone(pause);
@@ -246,7 +246,7 @@ impl FailureDetector {
         let probing =
             time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), self_check]);
         let suspicions = self.suspicions.next().filter(|_| !defers_verdicts(state));
-        time::earliest([probing.filter(|_| !state.is_blocked), self.relays.next(), suspicions])
+        time::earliest([probing.filter(|_| !state.is_blocked), self.forwarded.next(), suspicions])
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
@@ -257,8 +257,8 @@ impl FailureDetector {
         {
             self.on_probe_timeout(cx, nonce, probe);
         }
-        while let Some((nonce, relay)) = self.relays.pop(cx.now) {
-            self.on_relay_timeout(cx, nonce, relay);
+        while let Some((nonce, probe)) = self.forwarded.pop(cx.now) {
+            self.on_forwarded_timeout(cx, nonce, probe);
         }
         while !defers_verdicts && let Some((id, suspicion)) = self.suspicions.pop(cx.now) {
             self.on_suspicion_timeout(cx, id, suspicion);

@@ -261,7 +261,7 @@ impl FailureDetector {
         &mut self,
         cx: &mut Context<'_, A>,
         nonce: u32,
-        by_request: bool,
+        via_stream: bool,
         appointment: Option<Duration>,
     ) -> Option<NodeId> {
         let is_retry =
@@ -271,23 +271,22 @@ impl FailureDetector {
         if !cx.rules.accepts_late_acks && self.probes.get(&nonce).is_some_and(is_late) {
             return None;
         }
-        if self.relays.get(&nonce).is_some() || self.probes.get(&nonce).is_some() {
+        if self.forwarded.get(&nonce).is_some() || self.probes.get(&nonce).is_some() {
             self.on_reached(cx);
         }
-        if let Some(relay) = self.relays.remove(&nonce) {
-            cx.send(relay.origin, DetectorDraft::IndirectAck { nonce: relay.nonce });
-            return Some(relay.target);
+        if let Some(target) = self.forward_ack(cx, nonce) {
+            return Some(target);
         }
         let probe = self.probes.remove(&nonce)?;
         self.health.improve(1);
-        cx.stats.detector.probes_rescued_by_request += u64::from(by_request);
+        cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
-        let is_first = !is_retry && !by_request;
+        let is_first = !is_retry && !via_stream;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
         if let Some(rtt) = rtt {
             cx.paths.on_answer(rtt);
         }
-        if self.schedule.on_ack(cx, probe.target, rtt, appointment, by_request) {
+        if self.schedule.on_ack(cx, probe.target, rtt, appointment, via_stream) {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));
         }
         self.clear_evidence(cx, &id);

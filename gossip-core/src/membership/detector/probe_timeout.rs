@@ -51,10 +51,10 @@ impl Timing {
         if wait <= self.gap {
             return self;
         }
-        let (timeout, further) = (self.length / 2, u32::from(self.pings - 1));
+        let (timeout, retries) = (self.length / 2, u32::from(self.pings - 1));
         let direct = timeout.max(wait + timeout / 5);
         let relayed = (2 * wait).clamp(timeout, timeout * 3 / 2);
-        let gap = (direct - wait) / further.max(1);
+        let gap = (direct - wait) / retries.max(1);
         Self { first_gap: wait, gap, length: direct + relayed, ..self }
     }
 }

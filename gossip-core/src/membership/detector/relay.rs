@@ -20,7 +20,7 @@ pub(super) fn relay_nonce<A: Address>(table: &Table<A>, relay: &NodeId, nonce: u
 
 /// A ping that this node sent on behalf of another member.
 #[derive(Clone, Debug)]
-pub(crate) struct Relay {
+pub(crate) struct ForwardedProbe {
     /// The member that requested the ping, and the nonce of its request.
     pub(super) origin: NodeId,
     pub(super) nonce: u32,
@@ -37,28 +37,39 @@ impl FailureDetector {
         target: NodeId,
         nonce: u32,
     ) {
-        if self.relays.len() >= MAX_RELAYS {
+        if self.forwarded.len() >= MAX_RELAYS {
             cx.stats.detector.relays_dropped += 1;
             return;
         }
         let ours = self.rng.next_u32();
-        let relay = Relay { origin, nonce, target, nacked: false };
-        self.relays.set(ours, cx.now + cx.rules.nack_after, relay);
+        let probe = ForwardedProbe { origin, nonce, target, nacked: false };
+        self.forwarded.set(ours, cx.now + cx.rules.nack_after, probe);
         cx.push(Effect::Ping { to: target, nonce: ours, attach: None, ring: None });
     }
 
-    pub(super) fn on_relay_timeout<A: Address>(
+    /// Passes an ack on to the member that requested the ping. Returns the target, if the ack is for such a ping.
+    pub(super) fn forward_ack<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         ours: u32,
-        relay: Relay,
+    ) -> Option<NodeId> {
+        let probe = self.forwarded.remove(&ours)?;
+        cx.send(probe.origin, DetectorDraft::IndirectAck { nonce: probe.nonce });
+        Some(probe.target)
+    }
+
+    pub(super) fn on_forwarded_timeout<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        ours: u32,
+        probe: ForwardedProbe,
     ) {
-        if relay.nacked {
+        if probe.nacked {
             return;
         }
-        cx.send(relay.origin, DetectorDraft::Nack { nonce: relay.nonce });
+        cx.send(probe.origin, DetectorDraft::Nack { nonce: probe.nonce });
         // An ack that comes after all is still passed on.
         let at = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
-        self.relays.set(ours, at, Relay { nacked: true, ..relay });
+        self.forwarded.set(ours, at, ForwardedProbe { nacked: true, ..probe });
     }
 }

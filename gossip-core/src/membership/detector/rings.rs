@@ -204,7 +204,7 @@ impl Rings {
         target: ProbeTarget,
         rtt: Option<Duration>,
         appointment: Option<Duration>,
-        by_request: bool,
+        via_stream: bool,
     ) -> bool {
         let Some(ring) = target.ring.map(usize::from) else { return false };
         let watched = &mut self.watched[ring];
@@ -220,7 +220,7 @@ impl Rings {
             self.deadlines[ring] = cx.now + wait.max(cx.config.detector.probe_interval / 2);
         }
         let acks = &mut watched.request_only_acks;
-        *acks = if by_request { acks.saturating_add(1) } else { 0 };
+        *acks = if via_stream { acks.saturating_add(1) } else { 0 };
         *acks == 2
     }
 
@@ -453,7 +453,7 @@ mod tests {
         let cx = world.cx();
         rings.consider_watching(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
         let target = ProbeTarget { id: id(1), ring: Some(3), rtt: Rtt::UNKNOWN };
-        let mut answer = |by_request| rings.on_ack(&cx, target, None, None, by_request);
+        let mut answer = |via_stream| rings.on_ack(&cx, target, None, None, via_stream);
         assert_eq!(
             [true, true, true, false, true, true].map(&mut answer),
             [false, true, false, false, false, true]

@@ -96,11 +96,11 @@ impl Schedule {
         target: ProbeTarget,
         rtt: Option<Duration>,
         appointment: Option<Duration>,
-        by_request: bool,
+        via_stream: bool,
     ) -> bool {
         match self {
             Self::Shuffled(_) => false,
-            Self::Rings(rings) => rings.on_ack(cx, target, rtt, appointment, by_request),
+            Self::Rings(rings) => rings.on_ack(cx, target, rtt, appointment, via_stream),
         }
     }
 

@@ -105,11 +105,11 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
 fn ack_by_datagram_or_request_ends_probe() {
     let mut world = World::new(lifeguard(), 1);
     let mut detector = detector(&world);
-    for by_request in [false, true] {
+    for via_stream in [false, true] {
         let (target, nonce) = target_of(&next(&mut world, &mut detector));
         world.wait(3);
-        assert_eq!(detector.on_ack(&mut world.cx(), nonce, by_request, None), Some(target));
-        assert_eq!(detector.on_ack(&mut world.cx(), nonce, by_request, None), None, "only once");
+        assert_eq!(detector.on_ack(&mut world.cx(), nonce, via_stream, None), Some(target));
+        assert_eq!(detector.on_ack(&mut world.cx(), nonce, via_stream, None), None, "only once");
     }
     assert_eq!(detector.on_ack(&mut world.cx(), 12_345, false, None), None);
     assert_eq!((world.stats.detector.probes, world.stats.detector.probes_failed), (2, 0));
@@ -212,13 +212,13 @@ fn relay_forwards_ack_even_after_its_nack() {
     detector.on_ping_request(&mut world.cx(), id(1), id(2), 77);
     let (target, nonce) = target_of(&world.effects());
     assert_eq!(target, id(2));
-    world.now = detector.relays.next().unwrap();
+    world.now = detector.forwarded.next().unwrap();
     detector.on_timeout(&mut world);
     assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     world.wait(100);
     assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(id(2)));
     assert_eq!(world.effects(), [sent(DetectorDraft::IndirectAck { nonce: 77 })]);
-    assert_eq!(detector.relays.len(), 0);
+    assert_eq!(detector.forwarded.len(), 0);
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn relay_of_watchers_sends_nack_in_time() {
     detector.on_ping_request(&mut world.cx(), id(1), id(2), 77);
     world.effects();
     let requested = world.now;
-    world.now = detector.relays.next().unwrap();
+    world.now = detector.forwarded.next().unwrap();
     detector.on_timeout(&mut world);
     assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     // The nack arrives within the second round of the shortest probe.
@@ -250,7 +250,7 @@ fn relays_are_limited() {
     detector.on_timeout(&mut world);
     world.wait(10_000);
     detector.on_timeout(&mut world);
-    assert_eq!(detector.relays.len(), 0);
+    assert_eq!(detector.forwarded.len(), 0);
 }
 
 /// Returns a detector that watches its peers in eight rings, the target of its first probe, and the
