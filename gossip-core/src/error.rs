@@ -136,7 +136,7 @@ impl Display for CommandError {
                 f.write_str("the asker waits no longer, or the question was answered")
             }
             Self::NotAttached => f.write_str(
-                "this node was built without the protocol: add `.keys()` or `.topics()` to its builder",
+                "the protocol is not attached: keys need `.keys()` on the builder, messages and queries `.topics()`",
             ),
             Self::Malformed => f.write_str("the bytes hold no exported keys"),
             Self::Busy => f.write_str(

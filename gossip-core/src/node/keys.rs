@@ -29,7 +29,7 @@ pub struct Value<'a> {
 }
 
 /// The replicated keys, as this node knows them. [`Node::keys`] returns it. On a node without the protocol it
-/// is empty, and has converged.
+/// is empty, and counts as settled and caught up: there is nothing to wait for, but it holds no copy for others.
 #[derive(Debug)]
 pub struct Keys<'a, A>(&'a Node<A>);
 
@@ -112,7 +112,7 @@ impl<'a, A: Address> Keys<'a, A> {
         self.0.attached.keys.get().is_none_or(|keys| keys.is_caught_up(&self.0.membership))
     }
 
-    /// Returns whether this node has passed a barrier of [`Node::keys_barrier`], or has no live peer.
+    /// Returns whether this node has passed a barrier of [`Node::keys_barrier`], or knows that no live peer has keys.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
         self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(&self.0.membership, barrier))
@@ -211,6 +211,8 @@ impl<A: Address> Node<A> {
     ///
     /// Own keys are left out. They tell facts about a life, such as a port that is open, and a new life
     /// cannot know whether they still hold. A restored lie is worse than a short absence.
+    ///
+    /// A node without the protocol appends nothing, so do not overwrite an earlier export with the result.
     ///
     /// This takes as long as there are keys. [`export_shared_page`](Self::export_shared_page) does it in steps.
     pub fn export_shared_keys(&self, now: Instant, bytes: &mut Vec<u8>) {

@@ -20,7 +20,8 @@ impl<A: Address> Node<A> {
     ///
     /// Returns `None` for an unknown member, for one without a zone that this node does not watch, and in the seconds
     /// until a new region is measured. Within a region it does so for some seconds, too, when another member begins to
-    /// measure there.
+    /// measure there. The RTTs between zones travel as [keys](crate::NodeBuilder::keys): this node needs them, and so
+    /// does one member of each region.
     #[must_use]
     pub fn rtt(&self, one: &NodeId, other: &NodeId) -> Option<Duration> {
         let members = [self.member(one)?, self.member(other)?];
