@@ -197,6 +197,8 @@ impl<A: Address> Node<A> {
 
     /// Opens an envelope and reads all of its content once, so that a refused datagram or frame changes nothing. Counts
     /// the records that are skipped because they are known.
+    // This and `receive` have other callers too, but each datagram would pay for the calls.
+    #[inline(always)]
     fn open<'b>(
         &mut self,
         bytes: &'b mut [u8],
@@ -237,6 +239,7 @@ impl<A: Address> Node<A> {
     }
 
     /// Handles all messages of a datagram or request.
+    #[inline(always)]
     fn receive(&mut self, opened: &Opened<'_>, source: &mut Source<'_, A>, reply: &mut Reply) {
         if let Some(id) = source.member.filter(|_| source.is_verified) {
             self.membership.on_heard(id);

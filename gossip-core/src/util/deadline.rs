@@ -70,6 +70,10 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        if self.values.is_empty() {
+            // The map would hash the key first.
+            return None;
+        }
         let (_, value) = self.values.remove(key)?;
         self.prune();
         Some(value)

@@ -49,15 +49,21 @@ impl HashKey {
         SipHasher13::new_with_keys(self.0, self.1).hash(bytes)
     }
 
-    /// Returns the [hash](Self::hash) of an id. Whole words take half the time.
+    /// Returns the [hash](Self::hash) of an id.
     #[inline]
     pub(crate) fn hash_id(self, id: &NodeId) -> u64 {
+        self.hasher_after(id).finish()
+    }
+
+    /// Returns a hasher that has taken an id. Whole words take half the time of a slice.
+    #[inline]
+    fn hasher_after(self, id: &NodeId) -> SipHasher13 {
         let mut hasher = SipHasher13::new_with_keys(self.0, self.1);
         for word in id.as_bytes().as_chunks().0 {
             // A hasher takes the bytes of a number as they are in memory.
             hasher.write_u64(u64::from_ne_bytes(*word));
         }
-        hasher.finish()
+        hasher
     }
 
     /// Returns the hash of a short id for hash tables.
@@ -77,17 +83,16 @@ impl HashKey {
 
     /// Returns the short id of a node.
     pub(crate) fn short(self, id: &NodeId) -> ShortId {
-        ShortId(self.hash(&id.0) as u32)
+        ShortId(self.hash_id(id) as u32)
     }
 
     /// Returns the tag by which a ping names its target: one generation of one node.
     pub(crate) fn target_tag(self, id: &NodeId, incarnation: Incarnation) -> u32 {
         let (epoch, nonce) = incarnation.generation();
-        let mut bytes = [0; 28];
-        bytes[..16].copy_from_slice(&id.0);
-        bytes[16..24].copy_from_slice(&epoch.get().to_le_bytes());
-        bytes[24..].copy_from_slice(&nonce.to_le_bytes());
-        self.hash(&bytes) as u32
+        let mut hasher = self.hasher_after(id);
+        hasher.write_u64(epoch.get().to_le());
+        hasher.write_u32(nonce.to_le());
+        hasher.finish() as u32
     }
 }
 
