@@ -62,3 +62,22 @@ fn a_single_link_that_is_broken_one_way_kills_nobody() {
     assert_eq!(sim.false_deaths(), 0);
     assert!(sim.all_know_all());
 }
+
+/// Nodes 1 and 2 learn of each other while their link is cut, so each backs off from the other's unverified address.
+#[test]
+fn ack_over_a_stream_ends_the_backoff_from_an_unverified_address() {
+    let mut sim = Sim::cluster(3, SimConfig::new(1), &Config::lan());
+    sim.cut(|from, to| from != 0 && to != 0);
+    sim.join_all(Duration::ZERO);
+    sim.run_for(Duration::from_secs(100));
+    assert!(sim.all_know_all());
+
+    sim.heal();
+    sim.leave(0);
+    sim.run_for(Duration::from_secs(10));
+    let rescued = |sim: &Sim| sim.node(1).stats().detector.probes_rescued_by_request;
+    let before = rescued(&sim);
+    sim.run_for(Duration::from_secs(20));
+    assert!(sim.knows(1, 2));
+    assert_eq!(rescued(&sim), before, "probes still need streams");
+}

@@ -180,8 +180,8 @@ impl<A: Address> Membership<A> {
                     .for_each(|mapping| self.state.transport.outbox.unverified.validate(mapping));
             }
             protocols.notify(self, Notice::Reached { id });
-        } else if !via_stream && !was_verified {
-            self.ping_behind_nat(id);
+        } else if !was_verified {
+            self.ping_unverified(id);
         }
         if is_here {
             reply.bytes = None;
@@ -205,9 +205,9 @@ impl<A: Address> Membership<A> {
         protocols.notify(self, Notice::Digest { from, digest });
     }
 
-    /// Pings a member that answered a probe from another address than it claims. The bound on unverified addresses
-    /// would withhold that, since nothing ever comes from the address that it claims.
-    fn ping_behind_nat(&mut self, id: NodeId) {
+    /// Pings a member that answered a probe over a stream, or from behind a NAT. The bound on unverified addresses
+    /// would withhold that, since no datagram has come from the address that it claims.
+    fn ping_unverified(&mut self, id: NodeId) {
         let table = &self.state.table;
         let Some(slot) = table.get(&id) else { return };
         self.state
