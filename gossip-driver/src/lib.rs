@@ -115,5 +115,7 @@ pub mod api {
     pub use crate::wait::Pending;
 }
 
+#[doc(no_inline)]
+pub use adapter::*;
 #[doc(hidden)]
-pub use {adapter::*, api::*};
+pub use api::*;
