@@ -121,6 +121,7 @@ mod id;
 pub mod inspect;
 mod journal;
 mod keys;
+pub mod lease;
 mod member;
 mod membership;
 mod node;

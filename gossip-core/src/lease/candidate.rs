@@ -1,0 +1,310 @@
+//! The side of a candidate: it asks for the leases that it wants, and renews those that it holds.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::message::{self, Action, NameHash, Request};
+use super::round::{Round, Tally};
+use super::{Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
+use crate::topics::query::max_question;
+use crate::util::rng::Rng;
+use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic, time};
+
+/// Number of durations without a majority of seats after which a candidate warns.
+const WARN_AFTER: u32 = 3;
+
+#[derive(Clone, Debug)]
+pub(super) struct Candidate {
+    duration: Duration,
+    topic: Topic,
+    rng: Rng,
+    process: u64,
+    /// The number of the last request.
+    number: u64,
+    /// The greatest term that this node has proposed, or a seat has named.
+    greatest_term: u64,
+    wanted: BTreeMap<NameHash, Wanted>,
+    rounds: Vec<Round>,
+    /// The leases whose grants the next request releases.
+    releases: Vec<NameHash>,
+    /// When those are sent.
+    release_at: Option<Instant>,
+}
+
+/// A lease that this node wants or holds.
+#[derive(Clone, Debug)]
+struct Wanted {
+    name: Box<str>,
+    tenure: Option<Tenure>,
+    /// When to send the next request. `None` while an attempt to acquire is open.
+    ask_at: Option<Instant>,
+    /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
+    is_vacated: bool,
+    /// When to warn unless a majority of the seats decides before. `None` after the warning.
+    warn_at: Option<Instant>,
+}
+
+impl Candidate {
+    pub(super) fn new(duration: Duration, topic: Topic, entropy: &[u8; 32]) -> Self {
+        let mut rng = Rng::new(entropy, "lease");
+        Self {
+            duration,
+            topic,
+            process: rng.next_u64(),
+            rng,
+            number: 0,
+            greatest_term: 0,
+            wanted: BTreeMap::new(),
+            rounds: Vec::new(),
+            releases: Vec::new(),
+            release_at: None,
+        }
+    }
+
+    pub(super) fn acquire(&mut self, now: Instant, name: &str) -> Result<(), LeaseError> {
+        let hash = NameHash::new(name);
+        match self.wanted.get(&hash) {
+            Some(wanted) if *wanted.name == *name => return Ok(()),
+            Some(_) => return Err(LeaseError::Name),
+            None if self.wanted.len() >= Leases::MAX_LEASES => return Err(LeaseError::TooMany),
+            None => {}
+        }
+        let (name, warn_at) = (name.into(), Some(now + self.duration * WARN_AFTER));
+        let wanted = Wanted { name, tenure: None, ask_at: Some(now), is_vacated: false, warn_at };
+        self.wanted.insert(hash, wanted);
+        Ok(())
+    }
+
+    pub(super) fn release<A: Address>(&mut self, cx: &mut Context<'_, A>, name: &str) {
+        let hash = NameHash::new(name);
+        if self.wanted.get(&hash).is_some_and(|wanted| *wanted.name == *name) {
+            self.wanted.remove(&hash);
+            directory::announce_holder(cx.node, cx.now.monotonic, name, None);
+            self.release_grants(cx.now.monotonic, hash);
+        }
+    }
+
+    pub(super) fn tenure(&self, name: &str) -> Option<Tenure> {
+        self.wanted.get(&NameHash::new(name)).filter(|wanted| *wanted.name == *name)?.tenure
+    }
+
+    /// Becomes another process for the seats. The old grants are left to expire: a copy may still count on them.
+    pub(super) fn reseed<A: Address>(&mut self, cx: &mut Context<'_, A>, entropy: &[u8; 32]) {
+        self.rng = Rng::new(entropy, "lease");
+        self.process = self.rng.next_u64() ^ cx.now.wall;
+        self.rounds
+            .iter_mut()
+            .flat_map(|round| &mut round.tallies)
+            .for_each(|it| it.is_closed = true);
+        for wanted in self.wanted.values_mut() {
+            wanted.lose(cx);
+            wanted.ask_at = Some(cx.now.monotonic);
+        }
+    }
+
+    /// Asks soon for a lease whose holder has ended, rather than when its grants would have expired.
+    pub(super) fn on_key<A: Address>(&mut self, node: &Node<A>, now: Instant, event: &KeyEvent) {
+        let name = match event {
+            KeyEvent::Removed { owner: Some(_), key } => match directory::lease_of(key) {
+                Some(name) => Some(name),
+                None => return,
+            },
+            // The event does not say which keys the member had.
+            KeyEvent::Voided { .. } => None,
+            _ => return,
+        };
+        let ask_at = now + self.rng.within(self.duration / 16);
+        for wanted in self.wanted.values_mut().filter(|wanted| wanted.tenure.is_none()) {
+            let is_vacated = name.map_or_else(
+                || directory::holder(node, &wanted.name).is_none(),
+                |name| *wanted.name == *name,
+            );
+            if is_vacated {
+                wanted.is_vacated = true;
+                wanted.ask_at = wanted.ask_at.map(|planned| planned.min(ask_at));
+            }
+        }
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        let of = |it: &Wanted| time::earliest([it.ask_at, it.tenure.as_ref().map(Tenure::end)]);
+        self.wanted.values().filter_map(of).chain(self.release_at).min()
+    }
+
+    pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.expire(cx);
+        let now = cx.now.monotonic;
+        let is_due = |wanted: &Wanted| wanted.ask_at.is_some_and(|at| at <= now);
+        // All renewals share one request.
+        let renews = self.wanted.values().any(|wanted| wanted.tenure.is_some() && is_due(wanted));
+        let term = cx.now.wall.max(self.greatest_term.saturating_add(1));
+        let mut items = Vec::new();
+        for (&name, wanted) in &mut self.wanted {
+            match wanted.tenure {
+                Some(tenure) if renews => {
+                    items.push((name, Action::Renew { term: tenure.term() }));
+                    wanted.ask_at = Some(now + self.duration / 8);
+                }
+                None if is_due(wanted) => {
+                    items.push((name, Action::Acquire { term }));
+                    (wanted.ask_at, wanted.is_vacated, self.greatest_term) = (None, false, term);
+                }
+                _ => {}
+            }
+        }
+        // In a request of their own, whose number is below that of a new attempt.
+        let releases: Vec<_> =
+            self.releases.drain(..).map(|name| (name, Action::Release)).collect();
+        self.release_at = None;
+        let room = (max_question(cx.node.config()) - Request::OVERHEAD) / Request::MAX_ITEM;
+        for items in releases.chunks(room).chain(items.chunks(room)) {
+            self.begin_round(cx, items);
+        }
+    }
+
+    /// Ends the tenures that were not renewed in time.
+    fn expire<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let has_ended = |it: &Wanted| it.tenure.is_some_and(|tenure| !tenure.is_held(cx.now));
+        let ended = self.wanted.iter().filter(|(_, wanted)| has_ended(wanted));
+        for name in ended.map(|(name, _)| *name).collect::<Vec<_>>() {
+            self.wanted.entry(name).and_modify(|wanted| wanted.lose(cx));
+            self.release_grants(cx.now.monotonic, name);
+        }
+    }
+
+    /// Releases what seats have granted of a lease so far, and counts on none of it any more.
+    fn release_grants(&mut self, now: Instant, name: NameHash) {
+        let tallies = self.rounds.iter_mut().flat_map(|round| &mut round.tallies);
+        tallies.filter(|tally| tally.name == name).for_each(|tally| tally.is_closed = true);
+        self.releases.push(name);
+        self.release_at.get_or_insert(now);
+    }
+
+    fn begin_round<A: Address>(&mut self, cx: &mut Context<'_, A>, items: &[(NameHash, Action)]) {
+        self.number += 1;
+        let Self { process, number, topic, .. } = *self;
+        let duration = self.duration.as_millis() as u32;
+        let request = message::encode(&Request { process, number, duration }, items);
+        let seats: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
+        let (targets, seats) = (seats.len(), Targets::Members(seats));
+        let tallies = items.iter().map(|&(name, action)| Tally::new(name, action)).collect();
+        match cx.node.query(cx.now.monotonic, topic, &request, &seats, self.duration / 4) {
+            Ok(query) => self.rounds.push(Round { query, asked: cx.now, targets, tallies }),
+            Err(_) => self.plan_retries(cx, tallies, 0),
+        }
+    }
+
+    /// Handles the answer of a seat. Returns whether the query is a round.
+    pub(super) fn on_reply<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        query: QueryId,
+        answer: &[u8],
+    ) -> bool {
+        let Some(index) = self.rounds.iter().position(|it| it.query == query) else { return false };
+        // A tenure that has lapsed must not resume: another member may have had a greater term since.
+        self.expire(cx);
+        let round = &mut self.rounds[index];
+        round.count(cx.now.monotonic, answer, self.duration);
+        let renew_at =
+            round.asked.monotonic + self.duration / 8 + self.rng.within(self.duration / 8);
+        for tally in round.tallies.iter_mut().filter(|it| !it.is_closed && it.granted.is_majority())
+        {
+            let (Action::Acquire { term } | Action::Renew { term }) = tally.action else {
+                continue;
+            };
+            let tenure = Tenure::new(term, round.asked, self.duration);
+            if let Some(wanted) =
+                self.wanted.get_mut(&tally.name).filter(|_| tenure.is_held(cx.now))
+            {
+                wanted.hold(cx, tenure, renew_at);
+                wanted.warn_at = Some(cx.now.monotonic + self.duration * WARN_AFTER);
+                tally.is_closed = true;
+            }
+        }
+        true
+    }
+
+    /// Handles the end of a query. Returns whether it was a round.
+    pub(super) fn end_round<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        query: QueryId,
+    ) -> bool {
+        let Some(index) = self.rounds.iter().position(|it| it.query == query) else { return false };
+        let Round { tallies, targets, .. } = self.rounds.remove(index);
+        self.plan_retries(cx, tallies, targets);
+        true
+    }
+
+    /// Ends all rounds, because the events of their queries may be lost.
+    pub(super) fn end_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some(&Round { query, .. }) = self.rounds.last() {
+            cx.node.cancel_query(query);
+            self.end_round(cx, query);
+        }
+    }
+
+    /// Plans the next attempt for each lease that a round with this number of `targets` has failed to acquire.
+    fn plan_retries<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        tallies: Vec<Tally>,
+        targets: usize,
+    ) {
+        let now = cx.now.monotonic;
+        // Candidates that asked at the same time would split the seats again.
+        let jitter = self.rng.within(self.duration / 16);
+        let is_attempt = |it: &Tally| !it.is_closed && matches!(it.action, Action::Acquire { .. });
+        for tally in tallies.into_iter().filter(is_attempt) {
+            self.greatest_term = self.greatest_term.max(tally.greatest_term);
+            let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
+            let retry_at = tally.retry_at.unwrap_or(now + self.duration / 8);
+            wanted.ask_at = Some(if wanted.is_vacated { now } else { retry_at.max(now) } + jitter);
+            if tally.decided.is_majority() {
+                wanted.warn_at = Some(now + self.duration * WARN_AFTER);
+            } else if wanted.warn_at.take_if(|at| *at <= now).is_some() {
+                let (name, count) = (wanted.name.to_string(), cx.directory.count(cx.node));
+                let missing = (0..count).filter(|seat| !tally.decided.contains(*seat)).collect();
+                cx.events.push_back(LeaseEvent::Warning(LeaseWarning::NoMajority {
+                    name,
+                    count,
+                    missing,
+                }));
+            }
+            // A seat that stayed silent may have granted, too.
+            if tally.granted.len() > 0 || tally.decided.len() < targets {
+                self.release_grants(now, tally.name);
+            }
+        }
+    }
+}
+
+impl Wanted {
+    /// Begins or extends the tenure.
+    fn hold<A: Address>(&mut self, cx: &mut Context<'_, A>, tenure: Tenure, renew_at: Instant) {
+        match self.tenure {
+            // The answers to a later renewal came first.
+            Some(held) if held.end() >= tenure.end() => return,
+            Some(_) => {}
+            None => {
+                let (name, term) = (self.name.to_string(), tenure.term());
+                directory::announce_holder(cx.node, cx.now.monotonic, &name, Some(term));
+                cx.events.push_back(LeaseEvent::Acquired { name, term });
+            }
+        }
+        (self.tenure, self.ask_at) = (Some(tenure), Some(renew_at));
+    }
+
+    /// Ends the tenure, if there is one.
+    fn lose<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if let Some(tenure) = self.tenure.take() {
+            directory::announce_holder(cx.node, cx.now.monotonic, &self.name, None);
+            cx.events
+                .push_back(LeaseEvent::Lost { name: self.name.to_string(), term: tenure.term() });
+        }
+    }
+}

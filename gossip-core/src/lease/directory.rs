@@ -1,0 +1,104 @@
+//! The own keys by which members announce their seats and leases. Safety rests on neither.
+
+use alloc::collections::BTreeSet;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use core::str::FromStr;
+
+use super::Seat;
+use crate::{Address, CommandError, Instant, KeyEvent, Member, Node, NodeId, Scope};
+
+/// The key of a seat. Its value is like `0/3`.
+const SEAT_KEY: &[u8] = b"gossip/seat";
+
+/// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
+const HOLDER_PREFIX: &[u8] = b"gossip/lease/";
+
+/// The members that have announced a seat, so that no request has to look at all members.
+#[derive(Clone, Debug)]
+pub(super) struct Directory(BTreeSet<NodeId>);
+
+impl Directory {
+    pub(super) fn new<A: Address>(node: &Node<A>) -> Self {
+        let ids = node.members().map(Member::id);
+        Self(ids.filter(|id| seat_of(node, id).is_some()).collect())
+    }
+
+    pub(super) fn on_key<A: Address>(&mut self, node: &Node<A>, event: &KeyEvent) {
+        let owner = match event {
+            KeyEvent::Changed { owner: Some(owner), key }
+            | KeyEvent::Removed { owner: Some(owner), key }
+                if **key == *SEAT_KEY =>
+            {
+                owner
+            }
+            KeyEvent::Voided { owner } => owner,
+            _ => return,
+        };
+        if seat_of(node, owner).is_some() {
+            self.0.insert(*owner);
+        } else {
+            self.0.remove(owner);
+        }
+    }
+
+    /// Iterates over the live members with a seat.
+    pub(super) fn seats<A: Address>(&self, node: &Node<A>) -> impl Iterator<Item = (NodeId, Seat)> {
+        let is_live = |id: &&NodeId| node.member(id).is_some_and(|it| it.status().is_live());
+        self.0.iter().filter(is_live).filter_map(|id| Some((*id, seat_of(node, id)?)))
+    }
+
+    /// Returns the greatest count that any known member has announced, dead ones included.
+    pub(super) fn count<A: Address>(&self, node: &Node<A>) -> usize {
+        self.0.iter().filter_map(|id| seat_of(node, id)).map(Seat::count).max().unwrap_or(0)
+    }
+}
+
+/// Announces the seat of this node, unless it is announced.
+pub(super) fn announce_seat<A: Address>(
+    node: &mut Node<A>,
+    now: Instant,
+    seat: Seat,
+) -> Result<(), CommandError> {
+    if seat_of(node, &node.local().id()) == Some(seat) {
+        return Ok(());
+    }
+    node.set_key(now, Scope::Own, SEAT_KEY, seat.to_string().as_bytes(), None)
+}
+
+/// Announces that this node holds a lease in a term, or no longer. Without room for the key there is no hint.
+pub(super) fn announce_holder<A: Address>(
+    node: &mut Node<A>,
+    now: Instant,
+    name: &str,
+    term: Option<u64>,
+) {
+    let key = holder_key(name);
+    _ = match term {
+        Some(term) => node.set_key(now, Scope::Own, &key, term.to_string().as_bytes(), None),
+        None => node.remove_key(now, Scope::Own, &key).map(drop),
+    };
+}
+
+pub(super) fn holder<A: Address>(node: &Node<A>, name: &str) -> Option<(NodeId, u64)> {
+    let key = holder_key(name);
+    let ids = node.live_members().map(Member::id);
+    ids.filter_map(|id| Some((id, parse(node, &id, &key)?))).max_by_key(|&(_, term)| term)
+}
+
+/// Returns the name of the lease that a key announces.
+pub(super) fn lease_of(key: &[u8]) -> Option<&str> {
+    str::from_utf8(key.strip_prefix(HOLDER_PREFIX)?).ok()
+}
+
+fn holder_key(name: &str) -> Vec<u8> {
+    [HOLDER_PREFIX, name.as_bytes()].concat()
+}
+
+fn seat_of<A: Address>(node: &Node<A>, member: &NodeId) -> Option<Seat> {
+    parse(node, member, SEAT_KEY)
+}
+
+fn parse<A: Address, T: FromStr>(node: &Node<A>, owner: &NodeId, key: &[u8]) -> Option<T> {
+    str::from_utf8(node.keys().get(owner, key)?.value).ok()?.parse().ok()
+}

@@ -1,0 +1,134 @@
+//! The side of a seat: what it has promised, and to whom.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::message::{Action, Decision, NameHash, Request};
+use super::{Clocks, Leases, Seat};
+use crate::Instant;
+
+/// The grants of one seat. It only answers, and has no timer.
+#[derive(Clone, Debug)]
+pub(super) struct Grants {
+    seat: Seat,
+    duration: Duration,
+    /// The last grant of each name. Those that have ended stay until their room is needed.
+    grants: BTreeMap<NameHash, Grant>,
+    /// When all grants that this seat may have forgotten have ended.
+    silent_until: Instant,
+    /// Whether `min_term` has been raised above the terms of those grants.
+    has_min_term: bool,
+    /// A new holder's term must exceed this, whatever the name.
+    min_term: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Grant {
+    process: u64,
+    /// The number of the last request of that process for this name.
+    number: u64,
+    /// The greatest term of this name.
+    term: u64,
+    end: Instant,
+    /// Whether the process has said that it holds the lease. If not, it may lack a majority and release the grant soon.
+    is_renewed: bool,
+}
+
+impl Grants {
+    pub(super) fn new(now: Instant, seat: Seat, duration: Duration) -> Self {
+        let (grants, silent_until) = (BTreeMap::new(), now + duration);
+        Self { seat, duration, grants, silent_until, has_min_term: false, min_term: 0 }
+    }
+
+    pub(super) fn seat(&self) -> Seat {
+        self.seat
+    }
+
+    /// Grants nothing for one duration, because the memory of this process may be out of date.
+    pub(super) fn fall_silent(&mut self, now: Instant) {
+        (self.silent_until, self.has_min_term) = (now + self.duration, false);
+    }
+
+    pub(super) fn is_silent(&self, now: Instant) -> bool {
+        now < self.silent_until
+    }
+
+    /// Decides on a request. Returns `None` if the candidate would hold a lease for longer than this seat keeps it.
+    pub(super) fn decide(
+        &mut self,
+        now: Clocks,
+        request: &Request,
+        items: &[(NameHash, Action)],
+    ) -> Option<Vec<Decision>> {
+        if Duration::from_millis(request.duration.into()) > self.duration {
+            return None;
+        }
+        if !core::mem::replace(&mut self.has_min_term, true) {
+            // Terms follow the wall clock, and the forgotten ones are a whole duration older than the end of the silence.
+            let since = now.monotonic.saturating_duration_since(self.silent_until);
+            self.min_term = self.min_term.max(now.wall.saturating_sub(since.as_millis() as u64));
+        }
+        if self.grants.len() + items.len() > Leases::MAX_GRANTS {
+            self.evict_ended(now.monotonic);
+        }
+        let decisions = items.iter().map(|&(name, action)| match action {
+            Action::Acquire { term } => self.grant(now.monotonic, request, name, term, false),
+            Action::Renew { term } => self.grant(now.monotonic, request, name, term, true),
+            Action::Release => self.release(now.monotonic, request, name),
+        });
+        Some(decisions.collect())
+    }
+
+    fn grant(
+        &mut self,
+        now: Instant,
+        &Request { process, number, .. }: &Request,
+        name: NameHash,
+        term: u64,
+        is_renewed: bool,
+    ) -> Decision {
+        let last = self.grants.get(&name);
+        match last {
+            Some(last) if last.process != process && now < last.end => {
+                let left = last.end.saturating_duration_since(now);
+                let wait = if last.is_renewed { left } else { left.min(self.duration / 8) };
+                return Decision::Refused { wait: wait.as_micros().div_ceil(1_000) as u32 };
+            }
+            // A later request has overtaken this one.
+            Some(last) if last.process == process && number < last.number => {
+                return Decision::Refused { wait: 0 };
+            }
+            None if self.grants.len() >= Leases::MAX_GRANTS => return Decision::Full,
+            _ => {}
+        }
+        let greatest = last.map_or(0, |last| last.term).max(self.min_term);
+        // A holder keeps its term, also with a seat that has restarted since.
+        if !is_renewed && term <= greatest {
+            return Decision::StaleTerm { greatest };
+        }
+        let (term, end) = (term.max(greatest), now + self.duration);
+        self.grants.insert(name, Grant { process, number, term, end, is_renewed });
+        Decision::Granted
+    }
+
+    /// Ends a grant, unless it was made for a later request: the candidate may count on that one.
+    fn release(&mut self, now: Instant, request: &Request, name: NameHash) -> Decision {
+        if let Some(grant) = self.grants.get_mut(&name)
+            && grant.process == request.process
+            && grant.number < request.number
+        {
+            (grant.number, grant.end) = (request.number, now);
+        }
+        Decision::Released
+    }
+
+    fn evict_ended(&mut self, now: Instant) {
+        self.grants.retain(|_, grant| {
+            if grant.end <= now {
+                self.min_term = self.min_term.max(grant.term);
+            }
+            now < grant.end
+        });
+    }
+}

@@ -1,0 +1,72 @@
+//! A round: one request to all seats, and what they have answered so far.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::message::{self, Action, Decision, NameHash, Reply};
+use super::seat::Votes;
+use super::{Clocks, Seat};
+use crate::{Instant, QueryId, time};
+
+#[derive(Clone, Debug)]
+pub(super) struct Round {
+    pub(super) query: QueryId,
+    /// When the request was sent. A tenure counts from then, because every grant begins later.
+    pub(super) asked: Clocks,
+    /// Number of members that were asked.
+    pub(super) targets: usize,
+    /// One for each item of the request.
+    pub(super) tallies: Vec<Tally>,
+}
+
+/// The decisions on one lease.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tally {
+    pub(super) name: NameHash,
+    pub(super) action: Action,
+    /// Whether further decisions do not count: a majority has granted, or a later request releases the grants.
+    pub(super) is_closed: bool,
+    pub(super) granted: Votes,
+    /// The seats that have granted or refused.
+    pub(super) decided: Votes,
+    /// The earliest time at which a seat that refused may grant.
+    pub(super) retry_at: Option<Instant>,
+    /// The greatest term that a refusal has named.
+    pub(super) greatest_term: u64,
+}
+
+impl Tally {
+    pub(super) fn new(name: NameHash, action: Action) -> Self {
+        let (granted, decided) = (Votes::default(), Votes::default());
+        let is_closed = action == Action::Release;
+        Self { name, action, is_closed, granted, decided, retry_at: None, greatest_term: 0 }
+    }
+}
+
+impl Round {
+    /// Counts the answer of a seat. A wait of more than `max_wait` is cut short.
+    pub(super) fn count(&mut self, now: Instant, answer: &[u8], max_wait: Duration) {
+        let Some((Reply { ordinal, count }, decisions)) = message::decode(answer) else {
+            return;
+        };
+        let Ok(seat) = Seat::new(ordinal.into(), count.into()) else { return };
+        for (tally, decision) in self.tallies.iter_mut().zip(decisions) {
+            let wait = match decision {
+                Decision::Granted => {
+                    tally.granted.insert(seat);
+                    None
+                }
+                Decision::Refused { wait } => {
+                    Some(Duration::from_millis(wait.into()).min(max_wait))
+                }
+                Decision::StaleTerm { greatest } => {
+                    tally.greatest_term = tally.greatest_term.max(greatest);
+                    Some(Duration::ZERO)
+                }
+                Decision::Full | Decision::Released => continue,
+            };
+            tally.decided.insert(seat);
+            tally.retry_at = time::earliest([tally.retry_at, wait.map(|wait| now + wait)]);
+        }
+    }
+}

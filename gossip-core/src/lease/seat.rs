@@ -1,0 +1,126 @@
+//! Seats, and what counts as a majority of them.
+
+use core::fmt::{self, Display};
+use core::str::FromStr;
+
+use super::{LeaseError, MAX_SEATS};
+
+/// One of the fixed seats whose majority grants leases. It is written and parsed as `0/3`, for the first of three.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Seat {
+    ordinal: u8,
+    count: u8,
+}
+
+impl Seat {
+    /// The greatest number of seats: 15.
+    pub const MAX_COUNT: usize = MAX_SEATS;
+
+    /// Returns the seat with this ordinal, counted from 0, of `count` seats.
+    ///
+    /// # Errors
+    ///
+    /// [`LeaseError::Seat`] unless `ordinal` is below `count`, and `count` is at most [`MAX_COUNT`](Self::MAX_COUNT).
+    pub const fn new(ordinal: usize, count: usize) -> Result<Self, LeaseError> {
+        if ordinal >= count || count > Self::MAX_COUNT {
+            return Err(LeaseError::Seat);
+        }
+        Ok(Self { ordinal: ordinal as u8, count: count as u8 })
+    }
+
+    /// Returns the ordinal, counted from 0.
+    #[must_use]
+    pub const fn ordinal(self) -> usize {
+        self.ordinal as usize
+    }
+
+    /// Returns the number of seats.
+    #[must_use]
+    pub const fn count(self) -> usize {
+        self.count as usize
+    }
+
+    /// Returns whether two majorities could miss each other if both seats granted. Those of n and n + 1 always meet.
+    pub(super) fn conflicts_with(self, other: Self) -> bool {
+        self.ordinal == other.ordinal || self.count.abs_diff(other.count) > 1
+    }
+}
+
+impl Display for Seat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.ordinal, self.count)
+    }
+}
+
+impl FromStr for Seat {
+    type Err = LeaseError;
+
+    fn from_str(text: &str) -> Result<Self, LeaseError> {
+        let number = |text: &str| text.trim().parse().map_err(|_| LeaseError::Seat);
+        let (ordinal, count) = text.split_once('/').ok_or(LeaseError::Seat)?;
+        Self::new(number(ordinal)?, number(count)?)
+    }
+}
+
+/// A set of seats: the count that each ordinal has named.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Votes([Option<u8>; Seat::MAX_COUNT]);
+
+impl Votes {
+    pub(super) fn insert(&mut self, seat: Seat) {
+        self.0[seat.ordinal()] = Some(seat.count);
+    }
+
+    pub(super) fn contains(&self, ordinal: usize) -> bool {
+        self.0[ordinal].is_some()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.iter().flatten().count()
+    }
+
+    /// Returns whether these seats are more than half of some count that none of them exceeds.
+    ///
+    /// The seats say how many they are, not the candidate: its view of them may be stale while their count changes.
+    pub(super) fn is_majority(&self) -> bool {
+        let counts = || self.0.iter().flatten();
+        counts().any(|&count| {
+            counts().filter(|&&other| other <= count).count() > usize::from(count) / 2
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    #[test]
+    fn seat_is_written_as_it_is_parsed() {
+        assert_eq!(" 2 / 3".parse::<Seat>().unwrap().to_string(), "2/3");
+        for text in ["", "1", "3/3", "0/0", "-1/3", "0/16", "0/3/5", "256/257"] {
+            assert_eq!(text.parse::<Seat>(), Err(LeaseError::Seat), "{text}");
+        }
+    }
+
+    /// Tries each mix of the counts n and n + 1, and each way to split the seats in two.
+    #[test]
+    fn majorities_meet_while_the_count_changes() {
+        for count in 1..=6 {
+            for larger in 0..1_u32 << count {
+                let is_larger = |ordinal: usize| ordinal == count || larger >> ordinal & 1 == 1;
+                let is_majority = |side: u32| {
+                    let mut votes = Votes::default();
+                    for ordinal in (0..=count).filter(|ordinal| side >> ordinal & 1 == 1) {
+                        let count = count + usize::from(is_larger(ordinal));
+                        votes.insert(Seat::new(ordinal, count).unwrap());
+                    }
+                    votes.is_majority()
+                };
+                assert!(is_majority(!0));
+                assert!((0..2 << count).all(|side| !(is_majority(side) && is_majority(!side))));
+            }
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The time for which a node holds a lease, by both of its clocks.
+
+use core::time::Duration;
+
+use crate::Instant;
+
+/// A reading of both clocks of a machine.
+///
+/// A monotonic clock may stand still while its machine sleeps, so a lease also ends by the wall clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Clocks {
+    /// The time of the node.
+    pub monotonic: Instant,
+    /// The wall clock, in milliseconds since 1970.
+    pub wall: u64,
+}
+
+impl Clocks {
+    /// Returns a reading. A machine without a wall clock passes 0: its monotonic clock must then count sleep, and terms
+    /// may fall when a majority of such seats restarts.
+    #[must_use]
+    pub const fn new(monotonic: Instant, wall: u64) -> Self {
+        Self { monotonic, wall }
+    }
+}
+
+/// An unbroken period in which one node holds a lease. Each renewal extends it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tenure {
+    term: u64,
+    /// When the node sent the last request that a majority granted.
+    asked: Clocks,
+    length: Duration,
+}
+
+impl Tenure {
+    /// Returns a tenure that ends before the seats' grants do, even if this node's clock is slower by a tenth.
+    pub(super) fn new(term: u64, asked: Clocks, duration: Duration) -> Self {
+        Self { term, asked, length: duration * 9 / 10 }
+    }
+
+    /// Returns the fencing token: greater than that of every earlier tenure of this lease, on any member.
+    ///
+    /// Across restarts of seats that holds only while all wall clocks differ by less than the lease's duration.
+    #[must_use]
+    pub const fn term(&self) -> u64 {
+        self.term
+    }
+
+    /// Returns whether the tenure lasts at this time.
+    #[must_use]
+    pub fn is_held(&self, now: Clocks) -> bool {
+        !self.remaining(now).is_zero()
+    }
+
+    /// Returns the time until the tenure ends, unless it is renewed.
+    #[must_use]
+    pub fn remaining(&self, now: Clocks) -> Duration {
+        let by_monotonic = now.monotonic.saturating_duration_since(self.asked.monotonic);
+        let by_wall = Duration::from_millis(now.wall.saturating_sub(self.asked.wall));
+        self.length.saturating_sub(by_monotonic.max(by_wall))
+    }
+
+    /// Returns the end by the monotonic clock.
+    pub(super) fn end(&self) -> Instant {
+        self.asked.monotonic + self.length
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tenure_ends_by_the_faster_clock() {
+        let clocks = |millis: u64, wall| Clocks::new(Instant::from_micros(1_000 * millis), wall);
+        let tenure = Tenure::new(7, clocks(1_000, 50_000), Duration::from_secs(4));
+        let remaining = |millis, wall| tenure.remaining(clocks(millis, wall)).as_millis();
+        assert_eq!(remaining(2_000, 51_000), 2_600);
+        assert_eq!(remaining(4_600, 0), 0, "the wall clock was set back");
+        assert_eq!(remaining(1_000, 53_600), 0, "the machine slept");
+    }
+}
