@@ -195,6 +195,26 @@ pub enum SeedError {
     Stopped,
 }
 
+/// What a node still lacked when [`Gossip::ready`](crate::Gossip::ready) gave up. Unless it has stopped, the node keeps
+/// trying.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
+#[non_exhaustive]
+pub enum NotReady {
+    /// The node has seeds, but no live peer. They are down or unreachable, or refuse this node:
+    /// [`Warning::NoSeed`](crate::Warning::NoSeed) has the reason for each.
+    #[error("not ready in time: no other member was found through the seeds")]
+    NoMember,
+    /// The node has a live peer, but the member table keeps changing, or a join still waits for a silent seed.
+    #[error("not ready in time: the members have not converged, or a join still waits for a seed")]
+    MembersNotConverged,
+    /// The members have converged, but the exchange of keys has not finished.
+    #[error("not ready in time: the keys have not converged")]
+    KeysNotConverged,
+    /// The node is leaving or has stopped.
+    #[error("not ready: this node is leaving or has stopped")]
+    Stopped,
+}
+
 /// An error with all its sources, for one line of a log or terminal:
 /// `cannot bind 127.0.0.1:7946 in UDP: address already in use`.
 #[derive(Clone, Copy, Debug)]
@@ -218,7 +238,7 @@ macro_rules! debug_as_report {
     )*};
 }
 
-debug_as_report!(Error, AddressError, SetAddressError, SnapshotError, SeedError);
+debug_as_report!(Error, AddressError, SetAddressError, SnapshotError, SeedError, NotReady);
 
 #[cfg(test)]
 mod tests {

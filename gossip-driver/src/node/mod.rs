@@ -6,6 +6,8 @@ pub(crate) mod engine;
 pub(crate) mod handle;
 pub(crate) mod owners;
 pub(crate) mod prepare;
+mod readiness;
+mod ready;
 pub(crate) mod watch;
 
 use std::net::SocketAddr;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, JoinId, NodeId};
 
+use super::own::OwnSeeds;
 use crate::{Report, SeedError};
 
 /// The outcome of one seed of a join.
@@ -61,11 +62,12 @@ pub(crate) struct Joins {
     next: u64,
     /// Time for the resolution of names. The core has the same timeout for the seeds.
     timeout: Duration,
+    pub(crate) own_seeds: OwnSeeds,
 }
 
 impl Joins {
-    pub(crate) fn new(timeout: Duration) -> Self {
-        Self { in_progress: BTreeMap::new(), next: 0, timeout }
+    pub(crate) fn new(own: NodeId, timeout: Duration) -> Self {
+        Self { in_progress: BTreeMap::new(), next: 0, timeout, own_seeds: OwnSeeds::new(own) }
     }
 
     /// Begins a join through `seeds`. Returns its ticket.
@@ -74,7 +76,9 @@ impl Joins {
         self.next += 1;
         let deadline = now + self.timeout;
         let seeds = seeds.into_iter().map(|seed| (seed, Progress::Resolving { deadline }));
-        self.in_progress.insert(ticket, seeds.collect());
+        let seeds: Vec<_> = seeds.collect();
+        self.own_seeds.on_join(seeds.len());
+        self.in_progress.insert(ticket, seeds);
         ticket
     }
 
@@ -85,6 +89,7 @@ impl Joins {
 
     /// Notes that a seed is resolved, and that `id` is the core's join through its addresses.
     pub(crate) fn asked(&mut self, now: Instant, slot: SeedSlot, id: JoinId) {
+        self.own_seeds.on_asked(id);
         // The core answers within the timeout. Twice that covers an answer lost to a full queue.
         let deadline = now + 2 * self.timeout;
         if let Some(progress) = self.resolving(slot) {
@@ -105,6 +110,7 @@ impl Joins {
         id: JoinId,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
     ) {
+        self.own_seeds.on_finished(id, outcomes);
         let is_it = |p: &Progress| matches!(p, Progress::Asked { id: asked, .. } if *asked == id);
         let mut seeds = self.in_progress.values_mut().flatten();
         if let Some((_, progress)) = seeds.find(|(_, progress)| is_it(progress)) {
@@ -178,7 +184,7 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(3);
 
     fn joins(seeds: &[&str]) -> (Joins, u64) {
-        let mut joins = Joins::new(TIMEOUT);
+        let mut joins = Joins::new(NodeId::from_u128(1), TIMEOUT);
         let ticket = joins.begin(Instant::ORIGIN, seeds.iter().map(ToString::to_string));
         (joins, ticket)
     }

@@ -2,6 +2,7 @@
 
 mod engine;
 pub(crate) mod joins;
+mod own;
 pub(crate) mod probes;
 pub(crate) mod resolve;
 #[cfg(feature = "srv")]
@@ -120,6 +121,11 @@ impl Seeds {
     /// Iterates over all known addresses.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         self.seeds.iter().flat_map(|seed| &seed.addresses).chain(&self.restored).copied()
+    }
+
+    /// Iterates over the addresses of each seed. A name has none until it resolves.
+    pub(crate) fn address_lists(&self) -> impl Iterator<Item = &[SocketAddr]> {
+        self.seeds.iter().map(|seed| seed.addresses.as_slice()).chain(self.restored.chunks(1))
     }
 
     /// Returns the members of a former life, as long as they serve as seeds.

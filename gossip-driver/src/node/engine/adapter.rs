@@ -116,6 +116,7 @@ impl Engine {
         let deadlines = [
             state.node.poll_timeout(),
             state.joins.deadline(),
+            state.readiness.deadline(),
             state.seeds.deadline(),
             state.seed_probes.deadline(),
             state.snapshot_writer.as_ref().and_then(SnapshotWriter::deadline),

@@ -13,6 +13,7 @@ use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::keys::watchers::KeyWatchers;
 use crate::node::address::LocalAddress;
+use crate::node::readiness::Readiness;
 use crate::queries::queues::QueryQueues;
 use crate::requests::member_addresses::MemberAddresses;
 use crate::seeds::Seeds;
@@ -33,6 +34,7 @@ pub(crate) struct State {
     was_shut_down: bool,
     pub(crate) joins: Joins,
     pub(crate) seeds: Seeds,
+    pub(crate) readiness: Readiness,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
     wall_clock_monitor: WallClockMonitor,
@@ -65,12 +67,13 @@ impl State {
         seeds: Vec<String>,
         restored: Vec<SocketAddr>,
     ) -> Self {
-        let config = node.config().clone();
+        let (id, config) = (node.local().id(), node.config().clone());
         Self {
             node,
             driver: DriverState::Running,
             was_shut_down: false,
-            joins: Joins::new(config.join.timeout),
+            joins: Joins::new(id, config.join.timeout),
+            readiness: Readiness::default(),
             subscribers: Subscribers::default(),
             key_watchers: KeyWatchers::default(),
             topic_subscribers: TopicSubscribers::default(),
@@ -193,7 +196,7 @@ impl Protocol for State {
     fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
         self.drain_events(now);
         let served = self.serve_publishers(now);
-        let wakes_driver = !served.is_empty();
+        let wakes_driver = self.advance_readiness(now) || !served.is_empty();
         let mut notifiers = self.topic_subscribers.take_due();
         notifiers.extend(served);
         if take(&mut self.has_delivered) {

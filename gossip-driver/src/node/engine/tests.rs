@@ -1,6 +1,7 @@
 //! Nodes of the driver in virtual time, without an adapter.
 
 mod queries;
+mod ready;
 mod topics;
 
 use std::io::{Read as _, Write as _};

@@ -1,0 +1,131 @@
+//! Readiness.
+
+use super::*;
+use crate::{NotReady, Snapshot};
+
+const LONG: Duration = Duration::from_secs(60);
+
+/// Returns the outcome if the wait is over.
+fn outcome(pending: &mut Pending<Result<(), NotReady>>) -> Option<Result<(), NotReady>> {
+    let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
+    match std::pin::Pin::new(pending).poll(&mut cx) {
+        std::task::Poll::Ready(outcome) => Some(outcome),
+        std::task::Poll::Pending => None,
+    }
+}
+
+fn joiner() -> (SocketAddr, Prepared) {
+    start("127.0.0.9:7946", |builder| builder.seeds([SEED]))
+}
+
+#[test]
+fn node_without_other_seeds_is_ready_at_once() {
+    for seeds in [&[][..], &[SEED]] {
+        let (_, node) = start(SEED, |builder| builder.seeds(seeds));
+        drop(node.handle.join(seeds));
+        assert!(node.handle.is_ready());
+        assert_eq!(outcome(&mut node.handle.ready(Duration::ZERO)), Some(Ok(())));
+    }
+}
+
+#[test]
+fn join_that_timed_out_does_not_make_ready() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    let members = vec![SEED.parse().unwrap()];
+    Snapshot::new(NodeId::from_u128(7), gossip_core::Epoch::default(), members)
+        .save(&file)
+        .unwrap();
+    let nodes = vec![
+        joiner(),
+        start("127.0.0.2:7946", |builder| builder.seeds(["127.0.0.2:7946", SEED])),
+        start("127.0.0.3:7946", |builder| builder.snapshot(&file)),
+        start("127.0.0.4:7946", |builder| builder),
+    ];
+    drop(gossip(&nodes, 3).join([SEED]));
+    let mut waits: Vec<_> = nodes.iter().map(|(_, node)| node.handle.ready(LONG)).collect();
+    run(&nodes, LONG / 2);
+    assert!(nodes.iter().all(|(_, node)| node.handle.is_settled() && !node.handle.is_ready()));
+    assert!(waits.iter_mut().all(|wait| outcome(wait).is_none()));
+    run(&nodes, LONG / 2);
+    assert!(waits.iter_mut().all(|wait| outcome(wait) == Some(Err(NotReady::NoMember))));
+}
+
+#[test]
+fn node_is_ready_with_all_keys_while_all_nodes_write() {
+    let mut nodes = cluster(3, &Config::lan());
+    for number in 0..1_000 {
+        gossip(&nodes, 1).keys().set(Scope::Shared, format!("old/{number}"), [0; 500]).unwrap();
+    }
+    nodes.push(joiner());
+    let mut wait = gossip(&nodes, 3).ready(LONG);
+    let ready = (0_u32..).find_map(|step| {
+        for (_, node) in &nodes {
+            node.handle.keys().set(Scope::Own, "load", step.to_le_bytes()).unwrap();
+        }
+        run(&nodes, STEP);
+        outcome(&mut wait)
+    });
+    assert_eq!(ready, Some(Ok(())));
+    let joiner = gossip(&nodes, 3);
+    assert!(joiner.is_ready() && joiner.live_peer_count() == 3);
+    assert_eq!(joiner.keys().all().iter().filter(|key| key.owner.is_none()).count(), 1_000);
+}
+
+#[test]
+fn late_seed_makes_ready_with_its_keys() {
+    let mut nodes = vec![joiner()];
+    let mut wait = gossip(&nodes, 0).ready(Duration::MAX);
+    run(&nodes, LONG);
+    nodes.push(start(SEED, |builder| builder));
+    nodes[1].1.guard.engine().link.clock.advance_wall_clock(LONG);
+    gossip(&nodes, 1).keys().set(Scope::Shared, "a", "1").unwrap();
+    let ready = (0..100).find_map(|_| {
+        run(&nodes, STEP);
+        outcome(&mut wait)
+    });
+    assert_eq!(ready, Some(Ok(())));
+    assert!(gossip(&nodes, 0).keys().get_shared("a").is_some());
+}
+
+#[test]
+fn error_names_what_is_missing() {
+    let mut nodes = cluster(2, &Config::lan());
+    run(&nodes, LONG);
+    // No datagram is carried, so the peer does not confirm the keys.
+    assert_eq!(
+        outcome(&mut gossip(&nodes, 1).ready(Duration::ZERO)),
+        Some(Err(NotReady::KeysNotConverged))
+    );
+    nodes.push(start("127.0.0.9:7946", |builder| builder.seeds([SEED, "127.0.0.8:7946"])));
+    let (mut short, mut long) = (gossip(&nodes, 2).ready(5 * STEP), gossip(&nodes, 2).ready(LONG));
+    run(&nodes, LONG);
+    assert_eq!(outcome(&mut short), Some(Err(NotReady::MembersNotConverged)));
+    assert_eq!(outcome(&mut long), Some(Ok(())));
+
+    let mut wait = gossip(&nodes, 2).ready(LONG);
+    drop(gossip(&nodes, 2).leave());
+    assert_eq!(outcome(&mut wait), Some(Err(NotReady::Stopped)));
+    assert!(!gossip(&nodes, 2).is_ready());
+}
+
+#[test]
+fn readiness_outlasts_changes_but_not_the_last_peer() {
+    let mut nodes = cluster(2, &Config::lan());
+    run(&nodes, LONG);
+    gossip(&nodes, 1).set_tag("a", "1").unwrap();
+    assert!(gossip(&nodes, 1).is_ready() && !gossip(&nodes, 1).is_settled());
+    drop(nodes.remove(0));
+    run(&nodes, 5 * LONG);
+    assert_eq!((gossip(&nodes, 0).live_peer_count(), gossip(&nodes, 0).is_ready()), (0, false));
+}
+
+#[test]
+fn dropped_wait_leaves_no_deadline() {
+    let (_, node) = joiner();
+    let deadline = || node.guard.engine().shared.view(|state| state.readiness.deadline());
+    let wait = node.handle.ready(LONG);
+    assert!(deadline().is_some());
+    drop(wait);
+    assert_eq!(deadline(), None);
+}
