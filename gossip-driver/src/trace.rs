@@ -81,6 +81,9 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
         | Warning::Unreadable { from, .. } => {
             warn!(%node, %from, "{warning}");
         }
+        Warning::FileNotWritten { path, .. } => warn!(%node, file = %path.display(), "{warning}"),
+        // The start has logged it.
+        Warning::FileDamaged { .. } => {}
     }
 }
 

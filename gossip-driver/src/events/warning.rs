@@ -2,10 +2,11 @@
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use gossip_core::{JoinError, Reject};
 
-/// Something in the surroundings of this node that keeps it from its cluster. The node goes on, and
+/// Something in the surroundings of this node that keeps it from its cluster or its files. The node goes on, and
 /// logs the same with level `WARN`.
 ///
 /// A warning comes once, and not again with each retry. It comes again if the reason changes, or if
@@ -51,6 +52,21 @@ pub enum Warning {
         /// The addresses of those members.
         hubs: Vec<SocketAddr>,
     },
+    /// The [snapshot](crate::Builder::snapshot) or the [keys file](crate::Builder::keys_file) cannot be written: the
+    /// disk is full, for instance. The node retries every few seconds, and a restart meanwhile finds older contents.
+    FileNotWritten {
+        /// The file, as configured.
+        path: PathBuf,
+        /// The action that failed, with the error of the system.
+        reason: String,
+    },
+    /// The snapshot or the keys file was damaged or of another cluster at the start, and was moved aside.
+    ///
+    /// It is logged at the start. Subscribers get it five seconds later, so that a program has time to subscribe.
+    FileDamaged {
+        /// The file, as configured.
+        path: PathBuf,
+    },
 }
 
 impl Display for Warning {
@@ -84,6 +100,12 @@ impl Display for Warning {
                 f,
                 "this member is behind a symmetric NAT, and the public members at {hubs:?} are full; \
                  add a public member, or raise `max_leaves` on them"
+            ),
+            Self::FileNotWritten { reason, .. } => f.write_str(reason),
+            Self::FileDamaged { path } => write!(
+                f,
+                "the file {} was damaged or of another cluster at the start, and was moved aside",
+                path.display()
             ),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::mem::{Discriminant, discriminant};
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, NodeId, Reject};
@@ -23,6 +24,8 @@ const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);
 pub(crate) struct WarningFilter {
     seeds: BoundedMap<SocketAddr, JoinError>,
     names: BoundedMap<String, String>,
+    /// The files whose last write failed, with the reason.
+    files: BoundedMap<PathBuf, String>,
     /// The hubs that have had no room for a member of a swarm, and whether it has warned of that.
     full: BoundedMap<SocketAddr, ()>,
     has_warned_of_full_hubs: bool,
@@ -76,6 +79,20 @@ impl WarningFilter {
     /// Notes that a name resolves.
     pub(crate) fn on_resolved(&mut self, seed: &str) {
         self.names.0.retain(|(name, _)| name != seed);
+    }
+
+    /// Notes the outcome of writing a file. Returns the warning about a failure, if it is new.
+    pub(crate) fn on_file_write(
+        &mut self,
+        path: &Path,
+        failure: Option<String>,
+    ) -> Option<Warning> {
+        let Some(reason) = failure else {
+            self.files.0.retain(|(failed, _)| failed != path);
+            return None;
+        };
+        let is_new = self.files.insert(path.to_owned(), reason.clone());
+        is_new.then(|| Warning::FileNotWritten { path: path.to_owned(), reason })
     }
 
     /// Returns the warning about a datagram that was refused, if it is foreign and its source is new
@@ -179,6 +196,25 @@ mod tests {
         assert!(is_new(filter.on_unresolved("a:1", "no server".into())));
         filter.on_resolved("a:1");
         assert!(is_new(filter.on_unresolved("a:1", "no server".into())));
+    }
+
+    #[test]
+    fn file_is_reported_until_reason_changes_or_write_succeeds() {
+        let mut filter = WarningFilter::default();
+        let writes = [
+            ("keys", Some("full"), true),
+            ("keys", Some("full"), false),
+            ("snapshot", Some("full"), true),
+            ("snapshot", None, false),
+            ("keys", Some("full"), false),
+            ("keys", Some("read-only"), true),
+            ("keys", None, false),
+            ("keys", Some("read-only"), true),
+        ];
+        for (step, (path, failure, is_new)) in writes.into_iter().enumerate() {
+            let warning = filter.on_file_write(path.as_ref(), failure.map(str::to_owned));
+            assert_eq!(warning.is_some(), is_new, "step {step}");
+        }
     }
 
     #[test]

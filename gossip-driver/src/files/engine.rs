@@ -1,13 +1,14 @@
 //! The part of the engine for files: they are written off the driver's thread.
 
-use std::path::PathBuf;
+use std::error::Error;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::node::engine::Engine;
+use crate::node::engine::{Engine, State};
 use crate::seeds::resolve::spawn_thread;
-use crate::{Snapshot, trace};
+use crate::{Report, Snapshot, Warning};
 
 /// Time between two pages of keys, for the driver.
 const PAGE_PAUSE: Duration = Duration::from_micros(100);
@@ -37,11 +38,9 @@ impl Engine {
         let _turn = self.lock_files();
         let Some((path, snapshot)) = self.next_snapshot() else { return };
         let result = snapshot.save(&path);
-        if let Err(error) = &result {
-            trace::snapshot(self.id(), error);
-        }
         // The command wakes the driver, which otherwise does not know of the next period.
         self.shared.command(|state, now| {
+            state.report_write(&path, result.as_ref().err());
             if let Some(snapshot_writer) = &mut state.snapshot_writer {
                 snapshot_writer.finish_write(now, snapshot, result);
             }
@@ -66,14 +65,29 @@ impl Engine {
             thread::sleep(PAGE_PAUSE);
         }
         let result = export.save(&file);
-        if let Err(error) = &result {
-            trace::keys_file(self.id(), error);
-        }
         // The command wakes the driver, which otherwise does not know of the next period.
         self.shared.command(|state, now| {
+            state.report_write(file.path(), result.as_ref().err());
             if let Some(writer) = &mut state.keys_writer {
                 writer.finish_write(now, begin.elapsed(), result);
             }
         });
+    }
+}
+
+impl State {
+    /// Warns of a file that cannot be written, once for each reason.
+    fn report_write(&mut self, path: &Path, error: Option<&(impl Error + 'static)>) {
+        let failure = error.map(|error| Report(error).to_string());
+        self.warnings.extend(self.warning_filter.on_file_write(path, failure));
+    }
+
+    /// Warns of the files that were damaged at the start, when their first check is due. Nobody could subscribe before
+    /// the start.
+    pub(crate) fn report_damaged_files(&mut self, now: gossip_core::Instant) {
+        let snapshot = self.snapshot_writer.as_mut().and_then(|writer| writer.take_damaged(now));
+        let keys = self.keys_writer.as_mut().and_then(|writer| writer.take_damaged(now));
+        let damaged = snapshot.into_iter().chain(keys);
+        self.warnings.extend(damaged.map(|path| Warning::FileDamaged { path }));
     }
 }

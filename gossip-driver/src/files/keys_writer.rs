@@ -1,5 +1,7 @@
 //! The schedule on which a running node writes its shared keys, and their return at the start.
 
+use std::mem::take;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +30,8 @@ pub(crate) struct KeysWriter {
     has_quarantined_file: bool,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     deadline: Option<Instant>,
+    /// Whether the file was damaged at the start, until subscribers are told.
+    was_damaged: bool,
     /// The last error.
     pub(crate) error: Option<Arc<KeysFileError>>,
 }
@@ -78,6 +82,7 @@ impl KeysWriter {
             written: None,
             has_quarantined_file: false,
             deadline: Some(now + CHECK_INTERVAL),
+            was_damaged: false,
             error: None,
         };
         match writer.restore(clock, node) {
@@ -86,7 +91,7 @@ impl KeysWriter {
             Err(error) => {
                 trace::keys_file(node.local().id(), &error);
                 trace::keys_moved_aside(node.local().id(), &writer.file.move_aside()?);
-                writer.error = Some(Arc::new(error));
+                (writer.was_damaged, writer.error) = (true, Some(Arc::new(error)));
                 if writer.file.restore_moved()? {
                     match writer.restore(clock, node) {
                         Ok(restored) => trace::keys_restored(node.local().id(), restored),
@@ -168,6 +173,12 @@ impl KeysWriter {
     /// Returns when to call [`is_stale`](Self::is_stale).
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.deadline
+    }
+
+    /// Returns the file if it was damaged at the start: once, when the first check is due.
+    pub(crate) fn take_damaged(&mut self, now: Instant) -> Option<PathBuf> {
+        let is_due = self.deadline.is_some_and(|deadline| deadline <= now);
+        (is_due && take(&mut self.was_damaged)).then(|| self.file.path().to_owned())
     }
 
     /// Returns whether to write the file now.

@@ -1,5 +1,6 @@
 //! The schedule on which a running node writes its snapshot.
 
+use std::mem::take;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,6 +19,8 @@ pub(crate) struct SnapshotWriter {
     checked: Option<(u64, usize)>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     deadline: Option<Instant>,
+    /// Whether the file was damaged at the start, until subscribers are told.
+    was_damaged: bool,
     /// The last error.
     pub(crate) error: Option<Arc<SnapshotError>>,
 }
@@ -31,12 +34,25 @@ impl SnapshotWriter {
         error: Option<SnapshotError>,
     ) -> Self {
         let deadline = Some(now + Snapshot::PERIOD);
-        Self { path, written, checked: None, deadline, error: error.map(Arc::new) }
+        Self {
+            path,
+            written,
+            checked: None,
+            deadline,
+            was_damaged: error.is_some(),
+            error: error.map(Arc::new),
+        }
     }
 
     /// Returns when to call [`is_stale`](Self::is_stale).
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.deadline
+    }
+
+    /// Returns the file if it was damaged at the start: once, when the first check is due.
+    pub(crate) fn take_damaged(&mut self, now: Instant) -> Option<PathBuf> {
+        let is_due = self.deadline.is_some_and(|deadline| deadline <= now);
+        (is_due && take(&mut self.was_damaged)).then(|| self.path.clone())
     }
 
     /// Returns whether to write the file now.

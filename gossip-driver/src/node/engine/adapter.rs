@@ -137,6 +137,7 @@ impl Engine {
             if state.seeds.expire(now, state.node.live_peer_count() == 0) {
                 state.apply_seeds(now, Vec::new());
             }
+            state.report_damaged_files(now);
             let seed_probes = state.take_seed_probes(now);
             let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
             let restored = seeds.restored();

@@ -1,5 +1,6 @@
 //! Nodes of the driver in virtual time, without an adapter.
 
+mod files;
 mod queries;
 mod ready;
 mod topics;
