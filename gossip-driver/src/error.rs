@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gossip_core::lease::LeaseError;
 pub use gossip_core::{CommandError, ConfigError, JoinError};
 
 /// Reason why a node or a member of a swarm could not be started.
@@ -63,6 +64,10 @@ pub enum Error {
     /// The file of [`Builder::keys_file`](crate::Builder::keys_file) can be neither read nor written.
     #[error(transparent)]
     KeysFile(#[from] KeysFileError),
+    /// The [seat](crate::Builder::seat) or the [duration of leases](crate::Builder::lease_duration) is out of its
+    /// bounds.
+    #[error(transparent)]
+    Lease(#[from] LeaseError),
     /// The system refused something else: random numbers, a thread, the event loop.
     #[error("the system refused")]
     System(#[source] io::Error),

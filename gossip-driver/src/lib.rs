@@ -46,6 +46,7 @@ pub mod events;
 pub mod fence;
 pub mod files;
 pub mod keys;
+pub mod lease;
 pub mod metrics;
 mod node;
 #[doc(hidden)]
@@ -103,6 +104,7 @@ pub mod api {
     pub use crate::fence::*;
     pub use crate::files::*;
     pub use crate::keys::*;
+    pub use crate::lease::*;
     pub use crate::members::*;
     pub use crate::metrics::{ConnectionStats, Stats};
     pub use crate::node::builder::Options;

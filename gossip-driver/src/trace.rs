@@ -74,7 +74,9 @@ pub(crate) fn started(started: &Node, bound: SocketAddr, cluster: &str, seeds: &
 
 pub(crate) fn warning(node: NodeId, warning: &Warning) {
     match warning {
-        Warning::NoSeed { .. } | Warning::NoRoom { .. } => warn!(%node, "{warning}"),
+        Warning::NoSeed { .. } | Warning::NoRoom { .. } | Warning::Lease(_) => {
+            warn!(%node, "{warning}");
+        }
         Warning::Unresolved { seed, .. } => warn!(%node, seed, "{warning}"),
         Warning::OtherCluster { from }
         | Warning::OtherVersion { from, .. }

@@ -125,12 +125,19 @@ pub(crate) struct WallClockMonitor {
     origin: Option<u64>,
     /// The microseconds that the machine had slept by then.
     slept: u64,
+    /// The wall clock at the last poll, or 0 if it was not set.
+    last_reading: u64,
 }
 
 impl WallClockMonitor {
     pub(crate) fn new(clock: &Clock) -> Self {
-        let origin = clock.wall().map(|wall| wall_origin(clock.now(), wall));
-        Self { due: clock.now() + SYNC_INTERVAL, origin, slept: clock.suspend.suspended_micros() }
+        let (now, wall, slept) = (clock.now(), clock.wall(), clock.suspend.suspended_micros());
+        let origin = wall.map(|wall| wall_origin(now, wall));
+        Self { due: now + SYNC_INTERVAL, origin, slept, last_reading: wall.unwrap_or(0) }
+    }
+
+    pub(crate) fn last_reading(&self) -> u64 {
+        self.last_reading
     }
 
     /// Returns the wall clock and whether it has jumped: at once after a step, and otherwise once in a while.
@@ -140,13 +147,15 @@ impl WallClockMonitor {
         clock: &Clock,
     ) -> Option<(u64, bool)> {
         let wall = clock.wall()?;
+        self.last_reading = wall;
         let origin = wall_origin(now, wall);
         let slept = clock.suspend.cached_suspended_micros();
         let has_slept = slept - self.slept > JUMP_MILLIS * 1_000;
         let step = self.origin.map_or(u64::MAX, |known| known.abs_diff(origin));
         let has_jumped = has_slept || step > JUMP_MILLIS;
         (has_jumped || step > STEP_MILLIS || self.due <= now).then(|| {
-            *self = Self { due: now + SYNC_INTERVAL, origin: Some(origin), slept };
+            *self =
+                Self { due: now + SYNC_INTERVAL, origin: Some(origin), slept, last_reading: wall };
             (wall, has_jumped)
         })
     }

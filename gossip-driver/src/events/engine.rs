@@ -14,6 +14,9 @@ impl State {
     /// Publishes the events of the node, and the warnings.
     pub(crate) fn drain_events(&mut self, now: Instant) {
         while let Some(event) = self.next_event() {
+            if self.deliver_to_leases(&event, now) {
+                continue;
+            }
             self.track_event(&event, now);
             match event {
                 Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
@@ -106,8 +109,11 @@ impl State {
             }
             // The memory of this process may have been copied or restored. Others then refuse its old
             // nonces.
-            Event::Local(LocalEvent::Conflict { .. })
-            | Event::Detector(DetectorEvent::Isolated) => self.reseed(),
+            Event::Detector(DetectorEvent::Isolated) => self.reseed(),
+            Event::Local(LocalEvent::Conflict { .. }) => {
+                self.reseed();
+                self.reseed_leases(now);
+            }
             _ => {}
         }
     }

@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use gossip_core::lease::LeaseWarning;
 use gossip_core::{JoinError, Reject};
 
 /// Something in the surroundings of this node that keeps it from its cluster or its files. The node goes on, and
@@ -67,6 +68,8 @@ pub enum Warning {
         /// The file, as configured.
         path: PathBuf,
     },
+    /// Leases are not granted: seats are missing, or in conflict.
+    Lease(LeaseWarning),
 }
 
 impl Display for Warning {
@@ -101,6 +104,7 @@ impl Display for Warning {
                 "this member is behind a symmetric NAT, and the public members at {hubs:?} are full; \
                  add a public member, or raise `max_leaves` on them"
             ),
+            Self::Lease(warning) => Display::fmt(warning, f),
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(
                 f,

@@ -1,10 +1,11 @@
 //! The options of a node.
 
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 #[cfg(feature = "signed")]
 use gossip_core::Identity;
+use gossip_core::lease::Leases;
 use gossip_core::{Config, Epoch, KeyRing, NodeId, Tags};
 
 /// The options of a node, collected by a [`Builder`].
@@ -23,6 +24,8 @@ pub struct Options {
     pub(crate) seeds: Vec<String>,
     pub(crate) snapshot: Option<PathBuf>,
     pub(crate) keys_file: Option<PathBuf>,
+    pub(crate) seat: Option<(usize, usize)>,
+    pub(crate) lease_duration: Duration,
     pub(crate) time: fn() -> Instant,
 }
 
@@ -62,6 +65,8 @@ impl<S> Builder<S> {
             seeds: Vec::new(),
             snapshot: None,
             keys_file: None,
+            seat: None,
+            lease_duration: Leases::DURATION,
             time: Instant::now,
         };
         Self { options, start }
@@ -226,6 +231,27 @@ impl<S> Builder<S> {
     /// a life, such as a port that is open, and a restored lie is worse than a short absence.
     pub fn keys_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.options.keys_file = Some(file.into());
+        self
+    }
+
+    /// Gives the node one of `count` seats, whose majority grants [leases](crate::Gossip::lease). `ordinal` counts from
+    /// 0. Three seats tolerate the failure of one, and five that of two; there may be up to 15. No seat by default: any
+    /// member can hold a lease without one.
+    ///
+    /// **No two processes may have the same ordinal**, so take it from the host's configuration or a StatefulSet. To
+    /// change `count`, change it by one and restart the seats one by one.
+    pub fn seat(mut self, ordinal: usize, count: usize) -> Self {
+        self.options.seat = Some((ordinal, count));
+        self
+    }
+
+    /// Sets the duration of [leases](crate::Gossip::lease): 100 ms to 1 h, and 4 s by default. A crashed holder blocks
+    /// its lease for that long, and a seat grants nothing for that long after its start.
+    ///
+    /// It must be at least eight RTTs, and equal on all members. To lengthen it, restart the seats first. To shorten
+    /// it, restart the other members first, and then stop all seats for the old duration.
+    pub fn lease_duration(mut self, duration: Duration) -> Self {
+        self.options.lease_duration = duration;
         self
     }
 

@@ -11,8 +11,8 @@ use crate::metrics::Metric;
 use crate::node::address::advertisable;
 use crate::node::engine::{State, members};
 use crate::{
-    ConnectionStats, Engine, Error, Events, Keys, Member, Node, Owners, Pending, Query, Questions,
-    Seal, SeedOutcome, SetAddressError, SnapshotError, TopicHandle, Watch,
+    ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, Member, Node, Owners, Pending,
+    Query, Questions, Seal, SeedOutcome, SetAddressError, SnapshotError, TopicHandle, Watch,
 };
 
 /// The handle of a running node. Threads and tasks share it by cloning.
@@ -349,16 +349,26 @@ impl Gossip {
     }
 }
 
-/// **Placement**: choosing members by key or by RTT.
+/// **Placement**: choosing members by lease, by key or by RTT.
 impl Gossip {
+    /// Returns a lease by its name, for work that only one member may do at a time. Some members need a
+    /// [`seat`](crate::Builder::seat).
+    #[must_use = "nothing is asked before `acquire`"]
+    pub fn lease(&self, name: &str) -> LeaseHandle {
+        LeaseHandle::new(self.engine(), name)
+    }
+
     /// Returns the owner of a key, which all nodes with the same members agree on; see
     /// [`Node::owner_of`](gossip_core::Node::owner_of). A node that is leaving or has stopped, for any reason, owns
     /// nothing: it names another member, or `None` if it knows no other.
     ///
+    /// While views differ, as in a partition, a key has several owners. Work that must not run twice needs a
+    /// [`lease`](Self::lease).
+    ///
     /// ```no_run
     /// # fn run(gossip: gossip_driver::Gossip) {
-    /// if gossip.owner_of("clean up").is_some_and(|owner| owner.id() == gossip.id()) {
-    ///     println!("this node cleans up");
+    /// if gossip.owner_of("user 7").is_some_and(|owner| owner.id() == gossip.id()) {
+    ///     println!("this node caches user 7");
     /// }
     /// # }
     /// ```

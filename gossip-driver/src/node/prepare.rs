@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use gossip_core::lease::{Clocks, Leases, Seat};
 use gossip_core::{Epoch, Local, NodeId};
 
 use crate::adapter::driven::{Driven, DriverGuard};
@@ -149,6 +150,12 @@ impl Options {
         if let Some(wall) = clock.wall() {
             node.set_wall_clock(clock.now(), wall);
         }
+        let mut leases =
+            Leases::new(&node, self.lease_duration, &entropy().map_err(Error::System)?)?;
+        if let Some((ordinal, count)) = self.seat {
+            let now = Clocks::new(clock.now(), clock.wall().unwrap_or(0));
+            leases.take_seat(&mut node, now, Seat::new(ordinal, count)?)?;
+        }
         trace::started(&node, local_addr, &self.cluster, &seeds);
         let restored = Snapshot::new(id, epoch, members);
         let snapshot_writer = self
@@ -158,7 +165,7 @@ impl Options {
         let keys_file = self.keys_file.map(|path| KeysFile::new(path, self.cluster, node.config()));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
-        let mut state = State::new(&clock, node, local_address, seeds, restored.members);
+        let mut state = State::new(&clock, node, leases, local_address, seeds, restored.members);
         (state.snapshot_writer, state.keys_writer) = (snapshot_writer, keys_writer);
         let engine = Arc::new(Engine::new(clock, state));
         Ok(Prepared {

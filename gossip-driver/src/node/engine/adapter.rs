@@ -115,6 +115,7 @@ impl Engine {
         let state = self.shared.lock();
         let deadlines = [
             state.node.poll_timeout(),
+            state.leases.machine.poll_timeout(),
             state.joins.deadline(),
             state.readiness.deadline(),
             state.seeds.deadline(),
@@ -133,6 +134,7 @@ impl Engine {
         let (names, (snapshot, keys), (silent, frame)) = self.shared.update(|state, now| {
             state.refresh_address(now);
             state.node.handle_timeout(now);
+            state.handle_lease_timeout(now);
             state.joins.expire(now);
             if state.seeds.expire(now, state.node.live_peer_count() == 0) {
                 state.apply_seeds(now, Vec::new());

@@ -3,6 +3,7 @@
 use std::mem::take;
 use std::net::SocketAddr;
 
+use gossip_core::lease::Leases;
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
 use crate::clock::{Clock, WallClockMonitor};
@@ -12,6 +13,7 @@ use crate::events::warning_filter::WarningFilter;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::keys::watchers::KeyWatchers;
+use crate::lease::waiters::LeaseWaiters;
 use crate::node::address::LocalAddress;
 use crate::node::readiness::Readiness;
 use crate::queries::queues::QueryQueues;
@@ -37,12 +39,13 @@ pub(crate) struct State {
     pub(crate) readiness: Readiness,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
-    wall_clock_monitor: WallClockMonitor,
+    pub(crate) wall_clock_monitor: WallClockMonitor,
     pub(crate) subscribers: Subscribers,
     pub(crate) key_watchers: KeyWatchers,
     pub(crate) topic_subscribers: TopicSubscribers,
     pub(crate) publishers: Publishers,
     pub(crate) queries: QueryQueues,
+    pub(crate) leases: LeaseWaiters,
     pub(crate) seed_probes: SeedProbes,
     pub(crate) warning_filter: WarningFilter,
     /// Warnings that the subscribers have not received yet.
@@ -63,6 +66,7 @@ impl State {
     pub(crate) fn new(
         clock: &Clock,
         node: Node,
+        leases: Leases,
         local_address: LocalAddress,
         seeds: Vec<String>,
         restored: Vec<SocketAddr>,
@@ -79,6 +83,7 @@ impl State {
             topic_subscribers: TopicSubscribers::default(),
             publishers: Publishers::default(),
             queries: QueryQueues::default(),
+            leases: LeaseWaiters::new(leases),
             wall_clock_monitor: WallClockMonitor::new(clock),
             seed_probes: SeedProbes::new(
                 clock.now(),
@@ -190,6 +195,7 @@ impl Protocol for State {
         self.node.set_wall_clock(now, wall);
         if has_jumped {
             self.reseed();
+            self.reseed_leases(now);
         }
     }
 
@@ -199,6 +205,7 @@ impl Protocol for State {
         let wakes_driver = self.advance_readiness(now) || !served.is_empty();
         let mut notifiers = self.topic_subscribers.take_due();
         notifiers.extend(served);
+        notifiers.extend(self.take_lease_notifier());
         if take(&mut self.has_delivered) {
             notifiers.push(self.delivered.clone());
         }

@@ -59,6 +59,11 @@ scenarios! {
         stopped_node_owns_nothing
         watch_yields_when_value_differs
     }
+    leases {
+        lease_passes_from_holder_to_holder
+        minority_of_seats_holds_no_lease
+        wrong_seat_or_lease_name_is_refused
+    }
     pages {
         large_state_comes_in_pages
     }

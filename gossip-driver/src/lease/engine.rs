@@ -1,0 +1,102 @@
+//! Leases: waiting for one, holding it and giving it up.
+
+use std::mem::take;
+use std::time::Duration;
+
+use gossip_core::lease::{Clocks, LeaseError};
+use gossip_core::{CommandError, Instant};
+
+use super::waiters::Ticket;
+use crate::entropy::entropy;
+use crate::node::engine::{Engine, State};
+use crate::shared::DriverState;
+use crate::wait::notifier::Notifier;
+use crate::{Event, Warning};
+
+impl State {
+    /// Returns both clocks as of the present input.
+    pub(crate) fn clocks(&self, now: Instant) -> Clocks {
+        Clocks::new(now, self.wall_clock_monitor.last_reading())
+    }
+
+    /// Passes an event of the node to the leases. Returns whether it is theirs alone.
+    pub(crate) fn deliver_to_leases(&mut self, event: &Event, now: Instant) -> bool {
+        let now = self.clocks(now);
+        let is_theirs = self.leases.machine.handle_event(&mut self.node, now, event);
+        self.drain_lease_events(now);
+        is_theirs
+    }
+
+    pub(crate) fn handle_lease_timeout(&mut self, now: Instant) {
+        let now = self.clocks(now);
+        self.leases.machine.handle_timeout(&mut self.node, now);
+        self.drain_lease_events(now);
+    }
+
+    /// Gives up all leases and silences the seat, because this process may be a copy of another.
+    pub(crate) fn reseed_leases(&mut self, now: Instant) {
+        let now = self.clocks(now);
+        self.leases.machine.reseed(&mut self.node, now, &entropy().unwrap_or_default());
+        self.drain_lease_events(now);
+    }
+
+    /// Returns the notifier of the callers, if a tenure has begun or ended since the last call.
+    pub(crate) fn take_lease_notifier(&mut self) -> Option<Notifier> {
+        let has_changed = take(&mut self.leases.has_changed) || !self.holds_leases();
+        has_changed.then(|| self.leases.changed.clone())
+    }
+
+    fn drain_lease_events(&mut self, now: Clocks) {
+        while let Some(warning) = self.leases.next_warning(&mut self.node, now) {
+            self.warnings.push(Warning::Lease(warning));
+        }
+    }
+
+    fn holds_leases(&self) -> bool {
+        self.driver == DriverState::Running && !self.node.is_stopped()
+    }
+}
+
+impl Engine {
+    /// Queues a caller. Returns its ticket, and the notifier after which to claim the lease.
+    pub(super) fn wait_for_lease(&self, name: &str) -> Result<(Ticket, Notifier), LeaseError> {
+        self.shared.command(|state, now| {
+            if !state.holds_leases() {
+                return Err(CommandError::Stopped.into());
+            }
+            Ok((state.leases.enqueue(state.clocks(now), name)?, state.leases.changed.clone()))
+        })
+    }
+
+    /// Returns the term of a caller, or `None` while it has to wait.
+    pub(super) fn claim_lease(
+        &self,
+        name: &str,
+        ticket: Ticket,
+    ) -> Option<Result<u64, LeaseError>> {
+        let mut state = self.shared.lock();
+        if !state.holds_leases() {
+            return Some(Err(CommandError::Stopped.into()));
+        }
+        state.leases.claim(self.clocks(), name, ticket).map(Ok)
+    }
+
+    pub(super) fn lease_remaining(&self, name: &str, term: u64) -> Duration {
+        self.shared.view(|state| {
+            let tenure = state.leases.machine.tenure(name).filter(|_| state.holds_leases());
+            let tenure = tenure.filter(|tenure| tenure.term() == term);
+            tenure.map_or(Duration::ZERO, |tenure| tenure.remaining(self.clocks()))
+        })
+    }
+
+    pub(super) fn give_up_lease(&self, name: &str, ticket: Ticket) {
+        self.shared.command(|state, now| {
+            let now = state.clocks(now);
+            state.leases.remove(&mut state.node, now, name, ticket);
+        });
+    }
+
+    fn clocks(&self) -> Clocks {
+        Clocks::new(self.now(), self.link.clock.wall().unwrap_or(0))
+    }
+}

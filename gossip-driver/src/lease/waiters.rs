@@ -1,0 +1,93 @@
+//! The callers on this node that hold leases or wait for them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem::take;
+
+use gossip_core::lease::{Clocks, LeaseError, LeaseEvent, LeaseWarning, Leases};
+
+use crate::Node;
+use crate::wait::notifier::Notifier;
+
+/// The number of a call of `acquire`.
+pub(crate) type Ticket = u64;
+
+/// The core's machine, which wants a lease for as long as a caller is in its queue.
+#[derive(Debug)]
+pub(crate) struct LeaseWaiters {
+    pub(crate) machine: Leases,
+    queues: BTreeMap<String, Queue>,
+    next: Ticket,
+    /// Notified when a tenure begins or ends.
+    pub(crate) changed: Notifier,
+    pub(super) has_changed: bool,
+}
+
+/// The callers for one lease. A tenure belongs to the first.
+#[derive(Debug, Default)]
+struct Queue {
+    tickets: VecDeque<Ticket>,
+    /// Whether the first has taken its tenure.
+    is_claimed: bool,
+}
+
+impl LeaseWaiters {
+    pub(crate) fn new(machine: Leases) -> Self {
+        let (queues, changed) = (BTreeMap::new(), Notifier::default());
+        Self { machine, queues, next: 0, changed, has_changed: false }
+    }
+
+    pub(super) fn enqueue(&mut self, now: Clocks, name: &str) -> Result<Ticket, LeaseError> {
+        self.machine.acquire(now, name)?;
+        self.next += 1;
+        self.queues.entry(name.to_owned()).or_default().tickets.push_back(self.next);
+        Ok(self.next)
+    }
+
+    /// Gives the tenure to a caller if it is the first. Returns the term.
+    pub(super) fn claim(&mut self, now: Clocks, name: &str, ticket: Ticket) -> Option<u64> {
+        let queue = self.queues.get_mut(name).filter(|it| it.tickets.front() == Some(&ticket))?;
+        let tenure = self.machine.tenure(name).filter(|tenure| tenure.is_held(now))?;
+        queue.is_claimed = true;
+        Some(tenure.term())
+    }
+
+    /// Removes a caller. The next one gets a tenure of its own, so that terms tell the two apart.
+    pub(super) fn remove(&mut self, node: &mut Node, now: Clocks, name: &str, ticket: Ticket) {
+        let Some(queue) = self.queues.get_mut(name) else { return };
+        let Some(index) = queue.tickets.iter().position(|it| *it == ticket) else { return };
+        queue.tickets.remove(index);
+        self.has_changed = true;
+        if queue.tickets.is_empty() {
+            self.queues.remove(name);
+            self.machine.release(node, now, name);
+        } else if index == 0 && take(&mut queue.is_claimed) {
+            self.machine.release(node, now, name);
+            // The machine has taken this name before, and has just made room for it.
+            let _ = self.machine.acquire(now, name);
+        }
+    }
+
+    /// Releases all leases at once: the node leaves.
+    pub(crate) fn release_all(&mut self, node: &mut Node, now: Clocks) {
+        take(&mut self.queues).keys().for_each(|name| self.machine.release(node, now, name));
+        self.machine.handle_timeout(node, now);
+        self.has_changed = true;
+    }
+
+    /// Handles the events of the machine up to the next warning, and returns that.
+    pub(super) fn next_warning(&mut self, node: &mut Node, now: Clocks) -> Option<LeaseWarning> {
+        loop {
+            match self.machine.poll_event()? {
+                LeaseEvent::Warning(warning) => return Some(warning),
+                LeaseEvent::Lost { name, .. } => {
+                    // A caller that has not yet taken its tenure waits for the next one.
+                    let queue = self.queues.get(&name).filter(|queue| queue.is_claimed);
+                    if let Some(&holder) = queue.and_then(|queue| queue.tickets.front()) {
+                        self.remove(node, now, &name, holder);
+                    }
+                }
+                _ => self.has_changed = true,
+            }
+        }
+    }
+}
