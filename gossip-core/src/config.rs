@@ -253,10 +253,19 @@ pub struct RequestsConfig {
     /// Time after which a request fails; 10 ms to 10 min. Presets: LAN 10 s, WAN 30 s, local 1 s.
     pub timeout: Duration,
     /// Largest request or reply frame, in bytes; 4 KiB to 16 MiB. Larger exchanges are split into
-    /// pages. Presets: 1 MiB.
+    /// pages. A call and its answer may have as many bytes of payload, so drivers accept frames of up to
+    /// [`frame_limit`](Self::frame_limit). Presets: 1 MiB.
     pub max_frame: usize,
     /// Number of own requests in flight; 1 to 4,096. Presets: 64.
     pub max_in_flight: usize,
+}
+
+impl RequestsConfig {
+    /// Returns the length of the longest frame: [`max_frame`](Self::max_frame), and 128 bytes for the headers of a call.
+    #[must_use]
+    pub const fn frame_limit(&self) -> usize {
+        self.max_frame.saturating_add(128)
+    }
 }
 
 /// Bounds of the output queues.

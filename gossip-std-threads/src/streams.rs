@@ -118,7 +118,7 @@ impl Streams {
         self.next += 1;
         let interest = Interest::READABLE | Interest::WRITABLE;
         let registered = self.registry.register(&mut socket, Token(token), interest);
-        let mut stream = Stream::new(socket, self.engine.config().requests.max_frame);
+        let mut stream = Stream::new(socket, self.engine.config().requests.frame_limit());
         if let Some(frame) = outgoing {
             stream.send(frame);
         }

@@ -54,7 +54,7 @@ pub(crate) async fn accept(
 /// Serves a request of another node.
 async fn serve(engine: Arc<Engine>, mut stream: TcpStream, served: Served) {
     let exchanged = async {
-        let max = engine.config().requests.max_frame;
+        let max = engine.config().requests.frame_limit();
         let frame = read(&mut stream, max, |bytes, frame| served.received(bytes, frame)).await?;
         if let Some(reply) = served.handle_request(frame) {
             write(&mut stream, reply, |bytes| served.sent(bytes)).await?;
@@ -78,7 +78,7 @@ pub(crate) async fn exchange(engine: Arc<Engine>, request: Request<SocketAddr>, 
     let exchanged = async {
         let mut stream = TcpStream::connect(request.to).await?;
         write(&mut stream, frame, |_| Ok(())).await?;
-        read(&mut stream, engine.config().requests.max_frame, |_, _| Ok(())).await
+        read(&mut stream, engine.config().requests.frame_limit(), |_, _| Ok(())).await
     };
     match with_timeout(engine.time_left(request.deadline), exchanged).await {
         Ok(mut reply) => engine.handle_reply(&request, &mut reply),

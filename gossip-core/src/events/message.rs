@@ -24,13 +24,19 @@ pub enum MessageEvent {
         /// The payload.
         payload: Vec<u8>,
     },
-    /// The receiver acknowledged a payload that was sent by request.
+    /// The receiver's application has a payload that was sent by request in its queue.
     Delivered {
         /// The payload, as returned by [`Node::send`](crate::Node::send).
         id: SendId,
     },
     /// The receiver did not acknowledge a payload in time. It may have arrived all the same.
     Failed {
+        /// The payload, as returned by [`Node::send`](crate::Node::send).
+        id: SendId,
+    },
+    /// The receiver has not taken a payload: its application has no room, or it does not know this node yet. So sending
+    /// it again causes no duplicate. [`Failed`](Self::Failed) follows.
+    Refused {
         /// The payload, as returned by [`Node::send`](crate::Node::send).
         id: SendId,
     },
@@ -43,6 +49,7 @@ impl Display for MessageEvent {
             Self::Received { from, payload } => write!(f, "{from:.8} sends {}", Bytes(payload)),
             Self::Delivered { .. } => f.write_str("a message was delivered"),
             Self::Failed { .. } => f.write_str("a message was not acknowledged"),
+            Self::Refused { .. } => f.write_str("a message was refused"),
         }
     }
 }
@@ -57,6 +64,7 @@ impl Debug for MessageEvent {
             }
             Self::Delivered { id } => f.debug_struct("Delivered").field("id", id).finish(),
             Self::Failed { id } => f.debug_struct("Failed").field("id", id).finish(),
+            Self::Refused { id } => f.debug_struct("Refused").field("id", id).finish(),
         }
     }
 }

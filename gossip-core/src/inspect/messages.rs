@@ -117,12 +117,17 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         Read::Store(message) => of_store(fields, message),
         Read::Broadcast(message) => broadcast::describe(fields, message),
         Read::Query(QueryMessage::Question(it)) => {
-            let query::Question { id, topic, spread, timeout, payload } = it;
+            let query::Question { id, topic, spread, timeout, payload, call } = it;
             fields.hash("question", id);
             fields.hash("topic", topic.0);
             fields.varint("spread of the answers in ms", spread);
             fields.varint("timeout in ms", timeout);
             fields.bytes("payload", payload);
+            if let Some(query::Call { target_tag, slot }) = call {
+                fields.fixed("call", 1, true);
+                fields.hash("target tag", target_tag);
+                fields.fixed("slot", 1, slot);
+            }
         }
         Read::Query(QueryMessage::Answer(query::Answer { id, declined, payload })) => {
             fields.hash("question", id);

@@ -172,7 +172,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::Exchange { with, prefer_request } => {
                 self.begin_exchange(base, with, prefer_request);
             }
-            Notice::Replied { request, end, delivered }
+            Notice::Replied { request, end, delivered, .. }
                 if matches!(request.kind, RequestKind::Sync { .. }) =>
             {
                 self.on_page_reply(base, request, end, delivered);
@@ -270,7 +270,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         self.welcome_reading(now)
     }
 
-    fn has_undelivered_data(&self) -> bool {
+    fn has_undelivered_data(&self, _: Instant) -> bool {
         self.convergence.is_handing_over()
     }
 }

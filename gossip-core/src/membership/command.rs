@@ -8,6 +8,7 @@ use crate::id::fits;
 use crate::member::{Accusation, Level, Phase};
 use crate::signed::RECORD_PROOF;
 use crate::transport::draft::Draft;
+use crate::transport::requests::RequestKind;
 use crate::{Address, CommandError, Config, JoinId, MAX_ADDRESS, MAX_META, NodeId, Tags};
 
 impl<A: Address> Membership<A> {
@@ -33,7 +34,15 @@ impl<A: Address> Membership<A> {
             self.cx().enqueue(seed, None, own);
         }
         protocols.notify(self, Notice::Leave);
-        self.claim.leave(&mut self.state, protocols.have_undelivered_data());
+        let is_draining = self.has_undelivered_data(protocols);
+        self.claim.leave(&mut self.state, is_draining);
+    }
+
+    /// Returns whether data of the application or of a protocol is still on its way, for which leaving waits.
+    pub(super) fn has_undelivered_data(&self, protocols: &Protocols<'_, A>) -> bool {
+        self.has_backlog
+            || self.state.transport.requests.kinds().any(RequestKind::is_application_data)
+            || protocols.have_undelivered_data(self.state.now)
     }
 
     /// Returns whether this node has begun to leave.

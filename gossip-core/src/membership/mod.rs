@@ -56,6 +56,10 @@ pub(crate) struct Membership<A> {
     /// The tag of the generation of which the protocols know.
     generation: u32,
     table_full_reported: bool,
+    /// Whether the application has no room for payloads.
+    pub(crate) refuses_payloads: bool,
+    /// Whether the application has data that it has yet to send.
+    pub(crate) has_backlog: bool,
 }
 
 impl<A: Address> Membership<A> {
@@ -69,6 +73,8 @@ impl<A: Address> Membership<A> {
             recent_payloads: DedupCache::default(),
             generation: table.local_tag(),
             table_full_reported: false,
+            refuses_payloads: false,
+            has_backlog: false,
             state: State::new(now, config, table),
         }
     }

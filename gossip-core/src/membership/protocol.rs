@@ -86,7 +86,7 @@ pub(crate) trait Protocol<A> {
     }
 
     /// Returns whether peers may lack data of this node, for which leaving waits.
-    fn has_undelivered_data(&self) -> bool {
+    fn has_undelivered_data(&self, _now: Instant) -> bool {
         false
     }
 }
@@ -111,7 +111,7 @@ pub(crate) enum Notice<'a> {
     /// That replica differs from a member's in many records, or datagrams have not repaired it.
     Exchange { with: NodeId, prefer_request: bool },
     /// A request has its reply, with the end of a page if that was its purpose.
-    Replied { request: &'a InFlight, end: Option<SyncEnd>, delivered: Delivered },
+    Replied { request: &'a InFlight, is_acked: bool, end: Option<SyncEnd>, delivered: Delivered },
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
     /// A seed has admitted this node, and sent the reading of its hybrid clock.
@@ -152,7 +152,7 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter().flatten().find_map(|protocol| protocol.clock_reading(now))
     }
 
-    pub(super) fn have_undelivered_data(&self) -> bool {
-        self.0.iter().flatten().any(|protocol| protocol.has_undelivered_data())
+    pub(super) fn have_undelivered_data(&self, now: Instant) -> bool {
+        self.0.iter().flatten().any(|protocol| protocol.has_undelivered_data(now))
     }
 }

@@ -24,6 +24,7 @@ impl<A: Address> Membership<A> {
                 _ = cx.emit(Event::Message(MessageEvent::Delivered { id }));
             }
             RequestKind::Payload { id, .. } => {
+                cx.emit(Event::Message(MessageEvent::Refused { id }));
                 _ = cx.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Records(set, rest) if !rest.is_empty() => {
@@ -35,7 +36,8 @@ impl<A: Address> Membership<A> {
                     cx.request(request.to, RequestKind::sync(Set::Members, first, retries_left));
                 }
             }
-            _ => protocols.notify(self, Notice::Replied { request: &request, end, delivered }),
+            _ => protocols
+                .notify(self, Notice::Replied { request: &request, is_acked, end, delivered }),
         }
     }
 

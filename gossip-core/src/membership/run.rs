@@ -27,7 +27,7 @@ impl<A: Address> Membership<A> {
         }
         self.drain_effects(protocols);
         if let Some(was_draining) = self.claim.is_draining()
-            && was_draining != protocols.have_undelivered_data()
+            && was_draining != self.has_undelivered_data(protocols)
         {
             self.claim.set_draining(&mut self.state, !was_draining);
             self.drain_effects(protocols);

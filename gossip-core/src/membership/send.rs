@@ -26,6 +26,13 @@ impl<A: Address> Context<'_, A> {
         self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)
     }
 
+    /// Starts a request, unless an equal one is in flight: a retry must not compete with it for the link.
+    pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind) {
+        if !self.transport.requests.kinds().any(|other| other.carries_the_same_as(&kind)) {
+            self.request(to, kind);
+        }
+    }
+
     /// Sends a message back over the channel on which the source's message came.
     pub(crate) fn respond(&mut self, source: &Source<'_, A>, reply: &mut Reply, draft: Draft) {
         match source.via {

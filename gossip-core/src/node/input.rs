@@ -91,7 +91,7 @@ impl<A: Address> Node<A> {
     ) -> Result<(), Reject> {
         self.advance(now);
         reply.clear();
-        let (max_frame, len) = (self.config().requests.max_frame, frame.len());
+        let (max_frame, len) = (self.config().requests.frame_limit(), frame.len());
         let opened = self.open(frame, max_frame, Channel::Request)?;
         let state = &mut self.membership.state;
         state.stats.traffic.requests_received += 1;

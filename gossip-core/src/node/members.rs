@@ -36,7 +36,8 @@ impl<A: Address> Node<A> {
     ///
     /// Ends with [`LocalEvent::Left`](crate::LocalEvent::Left) when enough members have
     /// acknowledged, after [`Config::leave_timeout`](crate::Config::leave_timeout) at the latest.
-    /// First it waits until members have its messages, and until one that stays has its shared keys, or it reports
+    /// First it waits for its reliable payloads and calls, until members have its messages, and until one that stays has
+    /// its shared keys, or it reports
     /// [`KeyEvent::NotHandedOver`](crate::KeyEvent::NotHandedOver).
     /// The other members see this node leave, not fail. A join in progress ends, and its seeds hear
     /// that this node left. A second call changes nothing.
@@ -236,5 +237,29 @@ impl<A: Address> Node<A> {
         delivery: Delivery,
     ) -> Result<SendId, CommandError> {
         self.command(now, |base, _| base.send(to, payload, delivery))
+    }
+
+    /// Returns the largest payload that [`send`](Self::send) takes.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::RequestsDisabled`] for [`Delivery::Request`] without requests.
+    pub fn max_payload(&self, delivery: Delivery) -> Result<usize, CommandError> {
+        delivery.max_payload(self.config())
+    }
+
+    /// Sets whether this node refuses payloads that come by request, because the application has no room for them. Their
+    /// senders hear [`MessageEvent::Refused`](crate::MessageEvent::Refused).
+    ///
+    /// A node acknowledges a payload once its own queue of events has it. So a driver that moves events to bounded
+    /// queues calls this before each [`handle_request`](Self::handle_request).
+    pub fn refuse_payloads(&mut self, refuses: bool) {
+        self.membership.refuses_payloads = refuses;
+    }
+
+    /// Sets whether the application has data that it has yet to send, for instance after [`CommandError::Busy`].
+    /// [`leave`](Self::leave) waits for that data, too.
+    pub fn set_backlog(&mut self, now: Instant, has_backlog: bool) {
+        self.command(now, |base, _| base.has_backlog = has_backlog);
     }
 }

@@ -138,12 +138,10 @@ impl<A: Address> Node<A> {
     ) -> (SealTag, bool) {
         let state = &self.membership.state;
         let envelope = self.attached.envelopes().begin(state, to, answered, channel);
-        let mut writer = Writer::frame(
-            buf,
-            state.config.requests.max_frame,
-            envelope,
-            state.table.local().short,
-        );
+        let requests = &state.config.requests;
+        let is_query = matches!(drafts, [Draft::Query(_)]);
+        let limit = if is_query { requests.frame_limit() } else { requests.max_frame };
+        let mut writer = Writer::frame(buf, limit, envelope, state.table.local().short);
         let mut has_rest = false;
         for draft in drafts {
             has_rest |= self.encode(to.1, draft, &mut writer);

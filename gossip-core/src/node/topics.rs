@@ -5,7 +5,10 @@ use core::time::Duration;
 use crate::journal::Host;
 use crate::membership::context::Context;
 use crate::topics::Topics;
-use crate::{Address, CommandError, Instant, Node, Order, QueryId, QuestionId, Targets, Topic};
+use crate::topics::query::call::max_call;
+use crate::{
+    Address, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets, Topic,
+};
 
 /// Messages to all members. Without topics, commands return [`CommandError::NotAttached`] and the rest does nothing.
 impl<A: Address> Node<A> {
@@ -102,7 +105,41 @@ impl<A: Address> Node<A> {
         })
     }
 
-    /// Ends a query of this node at once, without an event. The members that have not answered hear that it
+    /// Calls one member, which may be this node: a query whose question and answer may each have
+    /// [`max_frame`](crate::RequestsConfig::max_frame) bytes. The same events report it on both sides.
+    ///
+    /// The member's application gets the question at most once. The call ends without an answer if the member dies,
+    /// leaves or restarts, or after `timeout`; it may have been handled all the same. Calls in progress delay
+    /// [`leave`](Self::leave) on both sides.
+    ///
+    /// # Errors
+    ///
+    /// - [`CommandError::TooLarge`] with the limit, which is that of a query if requests are disabled.
+    /// - [`CommandError::UnknownMember`] or [`CommandError::NotLive`].
+    /// - [`CommandError::Busy`] if 32 calls are open on this topic of the member, 128 to the member or 1,024 in all; or
+    ///   if the payload needs a stream, and 4 MiB of calls or 16 requests are open to the member. Try again after a call
+    ///   or a request has ended.
+    /// - [`CommandError::Stopped`].
+    pub fn call(
+        &mut self,
+        now: Instant,
+        to: NodeId,
+        topic: Topic,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Result<QueryId, CommandError> {
+        self.command_topics(now, |topics, cx| {
+            topics.queries.call(cx, to, topic, payload, (timeout, cx.timeout()))
+        })
+    }
+
+    /// Returns the largest payload of a [call](Self::call).
+    #[must_use]
+    pub fn max_call(&self) -> usize {
+        max_call(self.config())
+    }
+
+    /// Ends a query or call of this node at once, without an event. The members that have not answered hear that it
     /// is over, from the next input or deadline on: only these tell the time, from which messages age.
     pub fn cancel_query(&mut self, id: QueryId) {
         if let Some(topics) = self.attached.topics.get_mut() {
@@ -137,9 +174,11 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// - [`CommandError::TooLarge`]: more than 64 KiB, or without requests more than a datagram holds.
+    /// - [`CommandError::TooLarge`]: more than 64 KiB, or than [`max_frame`](crate::RequestsConfig::max_frame) for a
+    ///   [call](Self::call), or without requests more than a datagram holds.
     /// - [`CommandError::QuestionOver`] if the asker waits no longer, or this node has answered.
-    /// - [`CommandError::Busy`] if too many answers wait for their askers.
+    /// - [`CommandError::Busy`] if the answer needs a stream, and 4 MiB of answers or too many requests are on their
+    ///   way. Try again after a request has ended.
     /// - [`CommandError::Stopped`].
     pub fn answer(
         &mut self,

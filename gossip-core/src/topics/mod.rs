@@ -68,7 +68,7 @@ impl<A: Address> Protocol<A> for Topics {
         if let Ok(message) = BroadcastMessage::read(kind, body) {
             self.on_broadcast_message(base, message, body, source, reply);
         } else if let Ok(message) = QueryMessage::read(kind, body) {
-            self.on_query_message(base, message, source);
+            self.on_query_message(base, message, source, reply);
         }
     }
 
@@ -96,8 +96,14 @@ impl<A: Address> Protocol<A> for Topics {
                         self.broadcast.journal.expect_differences(base.state.now);
                     }
                     (true, false) => self.queries.on_gone(&mut base.cx(), id),
+                    (true, true) if change.visible.is_some_and(|changes| changes.restarted) => {
+                        self.queries.on_restart(&mut base.cx(), id);
+                    }
                     _ => {}
                 }
+            }
+            Notice::Replied { request, is_acked, .. } => {
+                self.queries.on_replied(base.state.now, &request.kind, is_acked);
             }
             Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
                 self.broadcast.on_ping_ack(&mut base.cx(), id);
@@ -158,7 +164,7 @@ impl<A: Address> Protocol<A> for Topics {
         }
     }
 
-    fn has_undelivered_data(&self) -> bool {
-        !self.broadcast.is_all_confirmed()
+    fn has_undelivered_data(&self, now: Instant) -> bool {
+        !self.broadcast.is_all_confirmed() || self.queries.has_open_calls(now)
     }
 }

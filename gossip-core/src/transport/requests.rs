@@ -19,6 +19,9 @@ use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
 /// Number of further requests for one page, if its reply does not fit into a frame.
 pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 
+/// Number of requests to one member from which on those that can wait do so.
+const MAX_PER_MEMBER: usize = 16;
+
 /// Identifier of one request of this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(u64);
@@ -47,6 +50,8 @@ pub(crate) enum RequestKind {
     Records(Set, ShortIds),
     /// The delivery of a key by its receiver, because its value is too large for a datagram.
     Fetch(ShortId),
+    /// Delivery of a call that is too large for a datagram.
+    Question(u32),
     /// Delivery of an answer that is too large for a datagram.
     Answer(QuestionId),
     /// Delivery of a payload.
@@ -57,6 +62,19 @@ impl RequestKind {
     /// Returns a comparison of all versions from `first` on.
     pub(crate) fn sync(set: Set, first: ShortId, retries_left: u8) -> Self {
         Self::Sync { set, first, last: ShortId(u32::MAX), next: None, retries_left }
+    }
+
+    pub(crate) fn is_application_data(&self) -> bool {
+        matches!(self, Self::Payload { .. } | Self::Answer(_))
+    }
+
+    /// Returns whether both carry one question, or one answer.
+    pub(crate) fn carries_the_same_as(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Question(one), Self::Question(other)) => one == other,
+            (Self::Answer(one), Self::Answer(other)) => one == other,
+            _ => false,
+        }
     }
 
     /// Takes what the request has to say to the member with this target tag.
@@ -75,6 +93,7 @@ impl RequestKind {
                 let items = SmallVec::from_slice(&[*key]);
                 Draft::Rumor(RumorDraft::Want { set: Set::Keys, items, padded: false })
             }
+            &mut Self::Question(id) => Draft::Query(QueryDraft::Question { id }),
             Self::Answer(question) => Draft::Query(QueryDraft::Answer(*question)),
             Self::Payload { target_tag, bytes, .. } => {
                 let (target_tag, bytes) = (*target_tag, core::mem::take(bytes));
@@ -104,9 +123,9 @@ impl InFlight {
         matches!(self.kind, RequestKind::Sync { set, .. } if set == of)
     }
 
-    /// Returns whether an ack with this nonce acknowledges the payload of this request.
+    /// Returns whether an ack with this nonce acknowledges the payload or question of this request.
     pub(crate) fn is_acked_by(&self, nonce: u32) -> bool {
-        matches!(self.kind, RequestKind::Payload { target_tag, .. } if target_tag == nonce)
+        matches!(self.kind, RequestKind::Payload { target_tag: tag, .. } | RequestKind::Question(tag) if tag == nonce)
     }
 }
 
@@ -170,6 +189,12 @@ impl Requests {
         self.in_flight.set(id, deadline, InFlight { to, kind, deadline, tag });
         self.waiting.push_back(id);
         true
+    }
+
+    /// Returns whether a request that can wait should start now. It leaves room for other members, and for the protocol.
+    pub(crate) fn has_room_for(&self, config: &Config, to: NodeId) -> bool {
+        let of_member = self.in_flight.values().filter(|request| request.to == to).count();
+        of_member < MAX_PER_MEMBER && 4 * self.in_flight.len() < 3 * config.requests.max_in_flight
     }
 
     /// Takes the next request for the driver, with its receiver and its draft.

@@ -8,9 +8,9 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Event, MessageEvent, NodeId};
 
 impl<A: Address> Membership<A> {
-    /// Reports a payload to the application. Refuses it if it is not for this generation of this node, if the source is
-    /// not the member that it names, or if an unverified source sends too many. The second copy of a datagram changes
-    /// nothing.
+    /// Reports a payload to the application. Refuses it if it is reliable and the application has no room, if it is not
+    /// for this generation of this node, if the source is not the member that it names, or if an unverified source sends
+    /// too many. The second copy of a datagram changes nothing.
     pub(crate) fn on_payload(
         &mut self,
         payload: Payload<'_>,
@@ -18,7 +18,8 @@ impl<A: Address> Membership<A> {
         reply: &mut Reply,
     ) {
         let Payload { from, target_tag, bytes, number } = payload;
-        if !self.state.table.is_for_this_node(target_tag) {
+        let has_no_room = self.refuses_payloads && source.via == Via::Request;
+        if has_no_room || !self.state.table.is_for_this_node(target_tag) {
             self.state.stats.direct.payloads_refused += 1;
             return;
         }

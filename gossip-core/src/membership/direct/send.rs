@@ -6,7 +6,7 @@ use crate::membership::Membership;
 use crate::transport::draft::{DirectDraft, Draft};
 use crate::transport::requests::RequestKind;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
-use crate::{Address, CommandError, NodeId, SendId};
+use crate::{Address, CommandError, Config, NodeId, SendId};
 
 /// Bytes of a payload message besides header and payload: the sender's id, the target tag and a
 /// length, in a datagram with a number.
@@ -23,6 +23,17 @@ pub enum Delivery {
     Request,
 }
 
+impl Delivery {
+    pub(crate) fn max_payload(self, config: &Config) -> Result<usize, CommandError> {
+        let whole = match self {
+            Self::Datagram => config.datagram_budget,
+            Self::Request if config.requests.enabled => config.requests.max_frame,
+            Self::Request => return Err(CommandError::RequestsDisabled),
+        };
+        Ok(whole - SEAL - ENVELOPE - HEADER - PAYLOAD_OVERHEAD)
+    }
+}
+
 impl<A: Address> Membership<A> {
     pub(crate) fn send(
         &mut self,
@@ -31,13 +42,7 @@ impl<A: Address> Membership<A> {
         delivery: Delivery,
     ) -> Result<SendId, CommandError> {
         self.ensure_running()?;
-        let config = &self.state.config;
-        let whole = match delivery {
-            Delivery::Datagram => config.datagram_budget,
-            Delivery::Request if config.requests.enabled => config.requests.max_frame,
-            Delivery::Request => return Err(CommandError::RequestsDisabled),
-        };
-        let limit = whole - SEAL - ENVELOPE - HEADER - PAYLOAD_OVERHEAD;
+        let limit = delivery.max_payload(&self.state.config)?;
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }

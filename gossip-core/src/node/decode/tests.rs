@@ -458,7 +458,8 @@ fn vector_stability_answer() {
 fn vector_question() {
     let vector = include_str!("../../../tests/vectors/question.hex");
     let topic = Topic::new("deploy");
-    let question = Question { id: NONCE, topic, spread: 20, timeout: 1_000, payload: b"v?" };
+    let question =
+        Question { id: NONCE, topic, spread: 20, timeout: 1_000, payload: b"v?", call: None };
     check_put(vector, QUESTION, &question, Message::Query(QueryMessage::Question(question)));
 }
 
@@ -778,6 +779,7 @@ fn every_message<'a>(
             late: Items(bytes),
         })),
         Message::Query(QueryMessage::Question(Question {
+            call: Some(crate::topics::query::message::Call { target_tag: u32::MAX, slot: 127 }),
             id: nonce,
             topic: Topic(digest),
             spread: target_tag,

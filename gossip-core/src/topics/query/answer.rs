@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use super::asked::{AnswerError, Outcome};
+use super::call::max_call;
 use super::message::{Answer, Question};
 use super::{Queries, max_answer, max_datagram_answer};
 use crate::events::query::{QueryEvent, QuestionId};
 use crate::membership::context::Context;
-use crate::membership::effect::Effect;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
 use crate::{Address, CommandError, Event, Instant, NodeId};
@@ -16,34 +16,36 @@ use crate::{Address, CommandError, Event, Instant, NodeId};
 const MAX_SPREAD: Duration = Duration::from_secs(5);
 
 impl Queries {
-    /// Handles a question of a member, or of this node itself.
+    /// Handles a question of a member, or of this node itself. Returns whether the asker need not send it again.
     pub(crate) fn on_question<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         from: NodeId,
         question: Question<'_>,
-    ) {
-        let Question { id, topic, spread, timeout, payload } = question;
+    ) -> bool {
+        let Question { id, topic, spread, payload, call, .. } = question;
+        if call.is_some_and(|call| !cx.table.is_for_this_node(call.target_tag)) {
+            return false;
+        }
         let key = QuestionId { from, id };
         let due = if spread == 0 {
             cx.now
         } else {
             cx.now + self.rng.within(MAX_SPREAD.min(Duration::from_millis(spread.into())))
         };
-        let timeout = Duration::from_millis(timeout.into());
-        match self.asked.on_question(cx.now, key, due, timeout) {
+        match self.asked.on_question(cx.now, key, due, &question) {
             Outcome::New => {}
             Outcome::Known { answered } => {
                 cx.stats.query.repeated += 1;
                 if answered {
                     self.send_answer(cx, key);
                 }
-                return;
+                return true;
             }
-            Outcome::Over => return,
+            Outcome::Over => return true,
             Outcome::Refused => {
                 cx.stats.query.refused += 1;
-                return;
+                return false;
             }
         }
         cx.stats.query.questions += 1;
@@ -54,6 +56,7 @@ impl Queries {
             // Nobody here answers on this topic.
             let _ = self.answer(cx, key, None);
         }
+        true
     }
 
     /// Sends an answer, or declines.
@@ -63,10 +66,17 @@ impl Queries {
         question: QuestionId,
         answer: Option<&[u8]>,
     ) -> Result<(), CommandError> {
-        if answer.is_some_and(|answer| answer.len() > max_answer(cx.config)) {
-            return Err(CommandError::TooLarge { limit: max_answer(cx.config) });
+        let (len, is_call) = (answer.map_or(0, <[u8]>::len), self.asked.is_call(&question));
+        let limit = max_answer(cx.config).max(if is_call { max_call(cx.config) } else { 0 });
+        if len > limit {
+            return Err(CommandError::TooLarge { limit });
         }
-        let may_send = self.asked.store_answer(cx.now, question, answer);
+        let is_large = len > max_datagram_answer(cx.config);
+        if is_call && is_large && !cx.transport.requests.has_room_for(cx.config, question.from) {
+            let is_open = self.asked.is_open(cx.now, &question);
+            return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
+        }
+        let may_send = self.asked.store_answer(cx.now, question, answer, is_large);
         match may_send {
             Ok(true) => self.send_answer(cx, question),
             Ok(false) => {}
@@ -88,8 +98,9 @@ impl Queries {
             let payload = answer.unwrap_or_default().to_vec();
             let answer = Answer { id: question.id, declined: answer.is_none(), payload: &payload };
             self.on_answer(cx, to, answer);
+            self.asked.finish(cx.now, question);
         } else if len > max_datagram_answer(cx.config) {
-            cx.push(Effect::Request { to, kind: RequestKind::Answer(question) });
+            cx.request_once(to, RequestKind::Answer(question));
         } else {
             cx.send(to, QueryDraft::Answer(question));
         }

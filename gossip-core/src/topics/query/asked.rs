@@ -3,17 +3,29 @@
 use alloc::boxed::Box;
 use core::time::Duration;
 
+use super::MAX_ANSWER;
+use super::message::Question;
 use crate::events::query::QuestionId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId};
 
-/// Number of questions that a node remembers, and of open ones of one member. Members ask no more at once.
+/// Number of questions whose askers may still wait.
 const MAX_QUESTIONS: usize = 1_024;
-pub(super) const MAX_OPEN_PER_MEMBER: usize = 64;
 
-/// Bytes of all answers that a node keeps in case they get lost.
+/// Numbers of open queries and of open calls of one member. Members ask no more at once.
+const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
+
+/// Number of questions that a node remembers after their askers have said that they are over.
+const MAX_FINISHED: usize = 4_096;
+
+/// Bytes of all answers that a node keeps in case they get lost. Those that fit into a datagram always have room, and
+/// the last one may exceed it.
 const MAX_BYTES: usize = 4 << 20;
+
+/// Bytes of open questions from which on a node refuses further ones, unless they are small.
+const MAX_QUESTION_BYTES: usize = 16 << 20;
+const MAX_SMALL_QUESTION: usize = 1_500;
 
 /// Time after which an answer counts as delivered, and may be evicted to make room.
 const ANSWER_RETENTION: Duration = Duration::from_secs(300);
@@ -25,8 +37,8 @@ const QUESTION_RETENTION: Duration = Duration::from_secs(60);
 /// The state of a question.
 #[derive(Clone, Debug)]
 enum State {
-    /// The application has it.
-    Open,
+    /// The application has it, with a payload of this length.
+    Open(usize),
     /// The answer, in case it gets lost.
     Answered(Box<[u8]>),
     /// This node has no answer, or none any more: it declined, the query is over, or others needed the room.
@@ -41,18 +53,25 @@ struct Entry {
     due: Instant,
     /// When the asker waits no longer.
     end: Instant,
+    /// The slot, if the question is a call.
+    slot: Option<u8>,
 }
 
 impl Entry {
     fn is_open(&self, now: Instant) -> bool {
-        matches!(self.state, State::Open) && now < self.end
+        matches!(self.state, State::Open(_)) && now < self.end
+    }
+
+    /// Returns whether the entry must stay: the question is open, or a caller may still lack the answer.
+    fn is_needed(&self, now: Instant) -> bool {
+        now < self.end && (self.slot.is_some() || self.is_open(now))
     }
 
     /// Returns the bytes of the answer.
     fn len(&self) -> usize {
         match &self.state {
             State::Answered(answer) => answer.len(),
-            State::Open | State::Closed => 0,
+            State::Open(_) | State::Closed => 0,
         }
     }
 }
@@ -63,6 +82,8 @@ pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
     /// The answers that wait for their time.
     due: Deadlines<QuestionId>,
+    /// The questions that are over, until no copy of them can arrive any more.
+    finished: Deadlines<QuestionId>,
     bytes: usize,
 }
 
@@ -91,38 +112,50 @@ pub(super) enum AnswerError {
 
 impl Questions {
     pub(super) fn new(secret: HashKey) -> Self {
-        Self { all: Deadlines::new(secret), due: Deadlines::new(secret), bytes: 0 }
+        let (due, finished) = (Deadlines::new(secret), Deadlines::new(secret));
+        Self { all: Deadlines::new(secret), due, finished, bytes: 0 }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        crate::time::earliest([self.all.next(), self.due.next()])
+        crate::time::earliest([self.all.next(), self.due.next(), self.finished.next()])
     }
 
-    /// Handles a question. Its answer may leave from `due` on. A zero `timeout` says that the query is over, perhaps
+    /// Handles a question. Its answer may leave from `due` on. A zero timeout says that the query is over, perhaps
     /// before the question itself arrives.
     pub(super) fn on_question(
         &mut self,
         now: Instant,
-        question: QuestionId,
+        id: QuestionId,
         due: Instant,
-        timeout: Duration,
+        question: &Question<'_>,
     ) -> Outcome {
-        let known = self.all.remove(&question);
-        if known.is_none() && !self.make_room(now, question.from) {
+        if question.timeout == 0 || self.finished.get(&id).is_some() {
+            self.finish(now, id);
+            return Outcome::Over;
+        }
+        let (known, slot) = (self.all.remove(&id), question.call.map(|call| call.slot));
+        if known.is_none() && !self.make_room(now, id.from, slot, question.payload.len()) {
             return Outcome::Refused;
         }
         let outcome = known.as_ref().map_or(Outcome::New, |entry| {
-            let answered = !matches!(entry.state, State::Open) && entry.due <= now;
+            let answered = !matches!(entry.state, State::Open(_)) && entry.due <= now;
             Outcome::Known { answered }
         });
-        let end = now + timeout;
-        let entry = known.unwrap_or(Entry { state: State::Open, due, end });
-        self.all.set(question, end + QUESTION_RETENTION, Entry { end, ..entry });
-        if timeout.is_zero() {
-            self.close(now, &question);
-            return Outcome::Over;
-        }
+        let end = now + Duration::from_millis(question.timeout.into());
+        let entry =
+            known.unwrap_or(Entry { state: State::Open(question.payload.len()), due, end, slot });
+        self.all.set(id, end + QUESTION_RETENTION, Entry { end, ..entry });
         outcome
+    }
+
+    /// Remembers of a question only that it is over: the asker has the answer, or waits no longer.
+    pub(super) fn finish(&mut self, now: Instant, question: QuestionId) {
+        self.close(now, &question);
+        self.all.remove(&question);
+        self.finished.set(question, now + QUESTION_RETENTION, ());
+        if self.finished.len() > MAX_FINISHED {
+            self.finished.pop(now + QUESTION_RETENTION);
+        }
     }
 
     /// Handles the end of an asker. If it was declared dead in error, its next question says that it waits.
@@ -134,25 +167,40 @@ impl Questions {
         }
     }
 
-    /// Makes room for a question of a member. Returns `false` if too many are open.
-    fn make_room(&mut self, now: Instant, from: NodeId) -> bool {
-        let is_open_of_member =
-            |id: &QuestionId, entry: &Entry| id.from == from && entry.is_open(now);
-        let all = self.all.iter_with_deadlines();
-        if all.filter(|(id, _, entry)| is_open_of_member(id, entry)).count() >= MAX_OPEN_PER_MEMBER
+    /// Makes room for a question of a member, which is a call if it has a slot. Returns `false` if too many are needed.
+    fn make_room(&mut self, now: Instant, from: NodeId, slot: Option<u8>, len: usize) -> bool {
+        let is_rival = |id: &QuestionId, entry: &Entry| {
+            id.from == from && entry.slot.is_some() == slot.is_some() && entry.is_open(now)
+        };
+        let (mut rivals, mut bytes, mut acked) = (0, 0, None);
+        for (id, _, entry) in self.all.iter_with_deadlines() {
+            rivals += usize::from(is_rival(id, entry));
+            match entry.state {
+                State::Open(open) if now < entry.end => bytes += open,
+                // An open call stays: the new one may be an earlier one that was delayed.
+                _ if slot.is_some() && (id.from, entry.slot) == (from, slot) => {
+                    acked = acked.max(Some(*id));
+                }
+                _ => {}
+            }
+        }
+        if let Some(acked) = acked {
+            self.finish(now, acked);
+        }
+        if rivals >= MAX_OPEN_PER_MEMBER[usize::from(slot.is_some())]
             && let Some(first) =
-                self.earliest_by(|id, entry| is_open_of_member(id, entry).then_some(entry.end))
+                self.earliest_by(|id, entry| is_rival(id, entry).then_some(entry.end))
         {
             // The asker has given up one of them, and the cancellation got lost.
             self.close(now, &first);
         }
         if self.all.len() >= MAX_QUESTIONS {
-            let first = self.earliest_by(|_, entry| (!entry.is_open(now)).then_some(entry.due));
+            let first = self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due));
             let Some(first) = first else { return false };
             self.close(now, &first);
             self.all.remove(&first);
         }
-        true
+        bytes < MAX_QUESTION_BYTES || len <= MAX_SMALL_QUESTION
     }
 
     /// Returns the question for which `time` is the earliest, of those that have one.
@@ -180,12 +228,13 @@ impl Questions {
         now: Instant,
         question: QuestionId,
         answer: Option<&[u8]>,
+        is_large: bool,
     ) -> Result<bool, AnswerError> {
         if !self.is_open(now, &question) {
             return Err(AnswerError::Over);
         }
         let len = answer.map_or(0, <[u8]>::len);
-        while self.bytes + len > MAX_BYTES {
+        while is_large && self.bytes + len.min(MAX_ANSWER) > MAX_BYTES {
             let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
             let first = self.earliest_by(|_, entry| {
                 (entry.len() > 0 && !is_of_use(entry)).then_some(entry.due)
@@ -208,10 +257,18 @@ impl Questions {
         self.all.get(question).is_some_and(|entry| entry.is_open(now))
     }
 
+    pub(super) fn is_call(&self, question: &QuestionId) -> bool {
+        self.all.get(question).is_some_and(|entry| entry.slot.is_some())
+    }
+
+    pub(super) fn has_open_calls(&self, now: Instant) -> bool {
+        self.all.values().any(|entry| entry.slot.is_some() && entry.is_open(now))
+    }
+
     /// Returns the answer to a question, `None` in it if this node declined.
     pub(super) fn answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
         match &self.all.get(question)?.state {
-            State::Open => None,
+            State::Open(_) => None,
             State::Answered(answer) => Some(Some(answer)),
             State::Closed => Some(None),
         }
@@ -228,5 +285,6 @@ impl Questions {
             self.due.remove(&question);
             self.bytes -= entry.len();
         }
+        while self.finished.pop(now).is_some() {}
     }
 }

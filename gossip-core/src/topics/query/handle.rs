@@ -6,9 +6,8 @@ use super::message::{QueryMessage, Question};
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::topics::Topics;
-use crate::transport::draft::QueryDraft;
-use crate::transport::source::Source;
-use crate::wire::take;
+use crate::transport::draft::{DirectDraft, Draft, QueryDraft};
+use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId, Order, Topic};
 
 impl Topics {
@@ -48,11 +47,11 @@ impl Topics {
         age: u32,
         bytes: &[u8],
     ) {
-        if let Ok(question) = take::<Question<'_>>(bytes)
+        if let Ok(question) = Question::read(bytes)
             && from != base.local_id()
         {
             let timeout = question.timeout.saturating_sub(age);
-            let question = Question { timeout, ..question };
+            let question = Question { timeout, call: None, ..question };
             self.queries.on_question(&mut base.cx(), from, question);
         }
     }
@@ -64,11 +63,15 @@ impl Topics {
         base: &mut Membership<A>,
         message: QueryMessage<'_>,
         source: &Source<'_, A>,
+        reply: &mut Reply,
     ) {
         let Some(from) = source.member else { return };
         match message {
             QueryMessage::Question(question) => {
-                self.queries.on_question(&mut base.cx(), from, question);
+                let is_taken = self.queries.on_question(&mut base.cx(), from, question);
+                if is_taken && source.via == Via::Request {
+                    reply.push(Draft::Direct(DirectDraft::Ack { nonce: question.id }));
+                }
             }
             QueryMessage::Answer(answer) => {
                 self.queries.on_answer(&mut base.cx(), from, answer);

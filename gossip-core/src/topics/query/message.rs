@@ -16,7 +16,7 @@ pub(crate) enum QueryMessage<'a> {
 impl<'a> QueryMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
-            QUESTION => take(body).map(Self::Question),
+            QUESTION => Question::read(body).map(Self::Question),
             ANSWER => take(body).map(Self::Answer),
             _ => Err(ReadError::Unknown),
         }
@@ -36,16 +36,40 @@ pub(crate) struct Question<'a> {
     pub(crate) timeout: u32,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
+    /// Left out unless the question is a call. Nodes that do not know the field take a call for a query.
+    #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub(crate) call: Option<Call>,
 }
 
-impl Question<'_> {
-    /// Bytes of the longest question, besides its payload.
+/// What a call says beyond its question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Call {
+    /// The receiver, as in a ping. Its next generation must not take a retransmission for a new call.
+    #[serde(with = "postcard::fixint::le")]
+    pub(crate) target_tag: u32,
+    /// The caller has the answers to all its earlier calls in this slot, or waits for them no longer.
+    pub(crate) slot: u8,
+}
+
+impl<'a> Question<'a> {
+    /// Bytes of the longest question, besides its payload and [`Call`].
     pub(crate) const OVERHEAD: usize = 4 + 4 + 5 + 5 + 3;
+
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
+        let (question, rest) = postcard::take_from_bytes(body).or(Err(ReadError::Malformed))?;
+        let call = match *rest {
+            [1, a, b, c, d, slot, ..] => {
+                Some(Call { target_tag: u32::from_le_bytes([a, b, c, d]), slot })
+            }
+            _ => None,
+        };
+        Ok(Self { call, ..question })
+    }
 
     /// Returns the question that cancels another one. On its topic no application answers, also where it is taken for a
     /// new question.
     pub(crate) const fn cancellation(id: u32) -> Self {
-        Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[] }
+        Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[], call: None }
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod answer;
 mod asked;
+pub(crate) mod call;
 pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
@@ -17,7 +18,8 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use asked::{MAX_OPEN_PER_MEMBER, Questions};
+use asked::Questions;
+use call::PendingAck;
 use message::{Answer, Question};
 use open::{OpenQuery, Plan};
 
@@ -26,6 +28,7 @@ use crate::journal::topic::Topic;
 use crate::member::Group;
 use crate::membership::context::Context;
 use crate::membership::dormant::Timer;
+use crate::transport::requests::RequestKind;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::{ENVELOPE, HEADER, SEAL};
@@ -40,7 +43,10 @@ const SPREAD_PER_MEMBER: Duration = Duration::from_micros(20);
 /// Longest time until the end of a query: 49 days, the milliseconds that a question has room for.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
-/// Largest answer.
+/// Number of open queries, without the calls.
+const MAX_QUERIES: usize = 64;
+
+/// Largest answer to a query that is no call.
 const MAX_ANSWER: usize = 64 << 10;
 
 /// The members that a query asks.
@@ -60,6 +66,7 @@ pub enum Targets {
 pub(crate) struct Queries {
     rng: Rng,
     open: Vec<OpenQuery>,
+    acks: Vec<PendingAck>,
     asked: Questions,
     /// The topics on which the application answers.
     topics: Vec<Topic>,
@@ -86,6 +93,7 @@ impl Queries {
         Self {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),
+            acks: Vec::new(),
             asked: Questions::new(secret),
             topics: Vec::new(),
             unpublished: Vec::new(),
@@ -117,22 +125,15 @@ impl Queries {
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
-        if self.open.len() >= MAX_OPEN_PER_MEMBER {
+        if self.open.iter().filter(|open| open.call().is_none()).count() >= MAX_QUERIES {
             return Err(CommandError::Busy);
         }
-        let mut members = self.members(cx, targets);
-        let asked = members.len();
-        members.retain(|id| !cx.table.is_outside(id, Group::Topics));
-        let declined = asked - members.len();
-        let mut id = self.rng.next_u32();
-        while self.get(id).is_some() {
-            id = id.wrapping_add(1);
-        }
-        cx.stats.query.asked += 1;
+        let members = self.members(cx, targets);
+        let count = members.iter().filter(|id| !cx.table.is_outside(id, Group::Topics)).count();
         let (timeout, response_timeout) = (times.0.min(MAX_TIMEOUT), times.1);
-        let is_large = members.len() > MAX_UNICAST_TARGETS;
+        let is_large = count > MAX_UNICAST_TARGETS;
         let each = if is_large { SPREAD_PER_MEMBER } else { Duration::ZERO };
-        let spread = each * u32::try_from(members.len()).unwrap_or(u32::MAX);
+        let spread = each * u32::try_from(count).unwrap_or(u32::MAX);
         let (is_broadcast, spread) =
             (is_large && *targets == Targets::All, spread.min(timeout / 2));
         let plan = Plan {
@@ -142,11 +143,31 @@ impl Queries {
             timeout,
             spread,
             response_timeout,
+            call: None,
         };
+        Ok(self.open(cx, members, plan, payload))
+    }
+
+    /// Begins a query of distinct live members. `payload` is that of the plan.
+    fn open<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        mut members: Vec<NodeId>,
+        plan: Plan,
+        payload: &[u8],
+    ) -> QueryId {
+        let asked = members.len();
+        members.retain(|id| !cx.table.is_outside(id, Group::Topics));
+        let declined = asked - members.len();
+        let mut id = self.rng.next_u32();
+        while self.get(id).is_some() {
+            id = id.wrapping_add(1);
+        }
+        cx.stats.query.asked += 1;
         self.open.push(OpenQuery::new(cx.now, id, (members, declined), plan));
         self.finish(cx);
         let Some(open) = self.open.iter().find(|open| open.id == id) else {
-            return Ok(QueryId(id));
+            return QueryId(id);
         };
         self.unpublished.extend(open.ask(cx));
         let own = cx.table.local().member.id;
@@ -154,7 +175,7 @@ impl Queries {
             let question = Question { spread: 0, payload, ..open.question(cx.now) };
             self.on_question(cx, own, question);
         }
-        Ok(QueryId(id))
+        QueryId(id)
     }
 
     fn members<A: Address>(&mut self, cx: &Context<'_, A>, targets: &Targets) -> Vec<NodeId> {
@@ -231,6 +252,29 @@ impl Queries {
         self.finish(cx);
     }
 
+    /// Handles a new generation of a member: it ignores the calls to its former self.
+    pub(crate) fn on_restart<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
+        let calls = self.open.iter_mut().filter(|open| open.call().is_some());
+        calls.for_each(|open| open.on_gone(member));
+        self.finish(cx);
+    }
+
+    /// Handles the reply to a request that has carried a question or an answer.
+    pub(crate) fn on_replied(&mut self, now: Instant, request: &RequestKind, is_acked: bool) {
+        match *request {
+            RequestKind::Question(id) if is_acked => {
+                self.open.iter_mut().filter(|open| open.id == id).for_each(OpenQuery::on_received);
+            }
+            RequestKind::Answer(question) => self.asked.finish(now, question),
+            _ => {}
+        }
+    }
+
+    /// Returns whether this node waits for the answer to a call, or owes one.
+    pub(crate) fn has_open_calls(&self, now: Instant) -> bool {
+        self.open.iter().any(|open| open.call().is_some()) || self.asked.has_open_calls(now)
+    }
+
     fn get(&self, id: u32) -> Option<&OpenQuery> {
         self.open.iter().find(|open| open.id == id)
     }
@@ -238,7 +282,15 @@ impl Queries {
     /// Reports the queries that have ended.
     fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some(index) = self.open.iter().position(|open| open.has_ended(cx.now)) {
-            cx.emit(Event::Query(self.open.remove(index).finish()));
+            let open = self.open.remove(index);
+            if let Some(call) = open.call().filter(|_| open.has_responses())
+                && cx.table.get(&call.to).is_some_and(open::remembers_queries)
+                && call.to != cx.table.local().member.id
+            {
+                let (due, slot) = (cx.now + open.response_timeout(), call.header.slot);
+                self.acks.push(PendingAck { due, to: call.to, slot, id: open.id });
+            }
+            cx.emit(Event::Query(open.finish()));
         }
     }
 
@@ -247,6 +299,7 @@ impl Queries {
             self.send_answer(cx, question);
         }
         self.asked.expire(cx.now);
+        self.send_acks(cx);
         self.open.iter_mut().for_each(|open| open.retry(cx));
         self.finish(cx);
     }
@@ -255,11 +308,11 @@ impl Queries {
 impl Timer for Queries {
     fn next_timeout(&self) -> Option<Instant> {
         let open = self.open.iter().map(OpenQuery::next_timeout).min();
-        time::earliest([open, self.asked.next_timeout()])
+        time::earliest([open, self.acks.first().map(|ack| ack.due), self.asked.next_timeout()])
     }
 }
 
-/// Returns the largest answer: 64 KiB, or without streams as much as fits into a datagram.
+/// Returns the largest answer to a query: 64 KiB, or without streams as much as fits into a datagram.
 pub(crate) fn max_answer(config: &Config) -> usize {
     if config.requests.enabled {
         let room = config.requests.max_frame - SEAL - ENVELOPE - HEADER - 1 - Answer::OVERHEAD;

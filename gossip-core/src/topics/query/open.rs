@@ -5,13 +5,14 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::MAX_UNICAST_TARGETS;
-use super::message::Question;
+use super::message::{Call, Question};
+use super::{MAX_UNICAST_TARGETS, max_question};
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
 use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
+use crate::transport::requests::RequestKind;
 use crate::{Address, Instant, NodeId};
 
 /// Longest time between two retries.
@@ -33,6 +34,17 @@ pub(super) struct Plan {
     pub(super) spread: Duration,
     /// The time within which a member should answer.
     pub(super) response_timeout: Duration,
+    pub(super) call: Option<OpenCall>,
+}
+
+/// What a query needs besides if it is a call.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OpenCall {
+    pub(super) to: NodeId,
+    pub(super) topic: Topic,
+    /// The length of the payload.
+    pub(super) len: usize,
+    pub(super) header: Call,
 }
 
 /// A query, and the members that have not answered.
@@ -89,6 +101,20 @@ impl OpenQuery {
         open
     }
 
+    pub(super) fn call(&self) -> Option<&OpenCall> {
+        self.plan.call.as_ref()
+    }
+
+    pub(super) fn response_timeout(&self) -> Duration {
+        self.plan.response_timeout
+    }
+
+    /// Notes that the callee has a large question. Retries then only poll for the answer: they have no payload, and the
+    /// topic on which no application answers.
+    pub(super) fn on_received(&mut self) {
+        (self.plan.topic, self.plan.payload) = (Topic::QUERIES, Box::default());
+    }
+
     fn deadline(&self) -> Instant {
         self.started + self.plan.timeout
     }
@@ -99,7 +125,8 @@ impl OpenQuery {
         let millis = |time: Duration| time.as_micros().div_ceil(1_000) as u32;
         let Plan { topic, payload, spread, .. } = &self.plan;
         let timeout = millis(self.deadline().saturating_duration_since(now));
-        Question { id: self.id, topic: *topic, spread: millis(*spread), timeout, payload }
+        let call = self.call().map(|call| call.header);
+        Question { id: self.id, topic: *topic, spread: millis(*spread), timeout, payload, call }
     }
 
     /// Sends the question. Returns the id of the query if the question has to be published instead.
@@ -112,7 +139,8 @@ impl OpenQuery {
 
     /// Tells the members that have not answered that the query is over. Those of minor version 0 would take
     /// that for a question, and all answer at once. Returns what [`ask`](Self::ask) does.
-    pub(super) fn send_cancellation<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
+    pub(super) fn send_cancellation<A: Address>(mut self, cx: &mut Context<'_, A>) -> Option<u32> {
+        self.plan.payload = Box::default();
         let is_broadcast = self.plan.is_broadcast
             && self.pending > MAX_UNICAST_TARGETS
             && cx.table.live().all(remembers_queries);
@@ -128,7 +156,11 @@ impl OpenQuery {
         for &(to, progress) in &self.members {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
             {
-                cx.send(to, QueryDraft::Question { id: self.id });
+                if self.plan.payload.len() > max_question(cx.config) {
+                    cx.request_once(to, RequestKind::Question(self.id));
+                } else {
+                    cx.send(to, QueryDraft::Question { id: self.id });
+                }
             }
         }
     }
@@ -182,6 +214,10 @@ impl OpenQuery {
         true
     }
 
+    pub(super) fn has_responses(&self) -> bool {
+        self.answered + self.declined > 0
+    }
+
     pub(super) fn has_ended(&self, now: Instant) -> bool {
         self.pending == 0 || self.deadline() <= now
     }
@@ -195,6 +231,6 @@ impl OpenQuery {
     }
 }
 
-fn remembers_queries<A>(slot: &Slot<A>) -> bool {
+pub(super) fn remembers_queries<A>(slot: &Slot<A>) -> bool {
     slot.member.claim.remembers_queries()
 }

@@ -27,7 +27,8 @@ fn ask_within(
     (from, number): (u32, u32),
     timeout: u32,
 ) -> QuestionId {
-    let question = Question { id: number, topic: topic(), spread: 0, timeout, payload: b"?" };
+    let question =
+        Question { id: number, topic: topic(), spread: 0, timeout, payload: b"?", call: None };
     queries.on_question(&mut world.cx(), id(from), question);
     QuestionId { from: id(from), id: number }
 }
