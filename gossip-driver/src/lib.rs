@@ -40,6 +40,7 @@
 
 pub mod adapter;
 mod clock;
+pub mod direct;
 mod entropy;
 pub mod error;
 pub mod events;
@@ -99,6 +100,7 @@ pub mod api {
     pub use gossip_core::Delivery;
 
     pub use crate::config::*;
+    pub use crate::direct::{CallError, SendError};
     pub use crate::error::*;
     pub use crate::events::*;
     pub use crate::fence::*;

@@ -16,6 +16,6 @@ pub use crate::swarm::Swarm;
 pub use crate::topics::TopicHandle;
 pub use crate::wait::Pending;
 pub use crate::{
-    config, error, events, fence, files, keys, lease, members, metrics, queries, seal, seeds,
-    swarm, topics,
+    config, direct, error, events, fence, files, keys, lease, members, metrics, queries, seal,
+    seeds, swarm, topics,
 };

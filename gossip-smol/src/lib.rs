@@ -27,8 +27,8 @@ pub use gossip_driver::api::*;
 pub use gossip_driver::prelude::{
     CommandError, Config, Delivery, Error, Event, Events, Gossip, Keys, Member, Node, NodeId,
     Pending, Query, Report, Scope, Seal, Status, Swarm, Tags, TopicHandle, Update, Watch, config,
-    error, events, fence, files, keys, lease, members, metrics, queries, seal, seeds, swarm,
-    topics,
+    direct, error, events, fence, files, keys, lease, members, metrics, queries, seal, seeds,
+    swarm, topics,
 };
 
 /// Builder of a node for any executor. The page of [`gossip_driver::Builder`] has all options;

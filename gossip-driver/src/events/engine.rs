@@ -25,10 +25,8 @@ impl State {
                     self.deliver(topic, if last == 0 { TopicUpdate::Lagged } else { gap });
                 }
                 Event::Topic(_) => {}
-                Event::Query(event) => {
-                    self.has_delivered = true;
-                    self.deliver_query(event, now);
-                }
+                Event::Query(event) => self.deliver_query(event, now),
+                Event::Message(event) if self.direct.on_message_event(now, &event) => {}
                 Event::Lagged { lost } => {
                     self.has_delivered = true;
                     self.topic_subscribers.lost();

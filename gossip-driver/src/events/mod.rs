@@ -22,7 +22,7 @@ pub use crate::node::{Event, JoinEvent, LocalEvent, MemberEvent};
 /// [`Questions`](crate::Questions) yield them.
 ///
 /// It holds a bounded number of updates. A subscriber that is too slow receives
-/// [`Update::Lagged`]. A subscription does not keep the node running.
+/// [`Update::Lagged`], but [reliable payloads](crate::Gossip::send_reliable) are refused rather than lost. A subscription does not keep the node running.
 ///
 /// With the feature `stream` it is a [`Stream`] of the updates, which ends as [`next`](Self::next)
 /// does.
@@ -37,6 +37,7 @@ impl Events {
     pub(crate) fn new(engine: &Arc<Engine>, capacity: usize) -> Self {
         let State { node, subscribers, .. } = &mut *engine.shared.lock();
         let number = subscribers.subscribe(capacity, members(node));
+        subscribers.note_read(number, engine.now());
         Self(Reader::new(engine, Subscriber(number)))
     }
 }
@@ -54,6 +55,7 @@ impl Queue for Subscriber {
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Update>> {
         let State { node, subscribers, driver, .. } = &mut *engine.shared.lock();
+        subscribers.note_read(self.0, engine.now());
         driver.next_or_end(subscribers.pop(self.0, || members(node)))
     }
 

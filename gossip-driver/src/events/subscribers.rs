@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use gossip_core::MessageEvent;
+use gossip_core::{Instant, MessageEvent};
 
 use crate::{Event, Member, Warning};
 
@@ -55,6 +55,10 @@ struct Queue<U> {
     /// Bytes of the payloads in the queue.
     bytes: usize,
     lost: u64,
+    /// When the subscriber last asked for an update.
+    read_at: Instant,
+    /// Whether the next payload has room in any case, because its sender is told so.
+    is_reserved: bool,
 }
 
 impl<U: HasPayload> Queue<U> {
@@ -65,21 +69,23 @@ impl<U: HasPayload> Queue<U> {
 
     fn pop(&mut self) -> Option<U> {
         let update = self.updates.pop_front()?;
-        self.bytes -= update.payload_len();
+        self.bytes -= update.payload_len().unwrap_or(0);
         Some(Arc::unwrap_or_clone(update))
     }
 }
 
 /// An update that may carry a payload.
 pub(crate) trait HasPayload: Clone {
-    fn payload_len(&self) -> usize;
+    fn payload_len(&self) -> Option<usize>;
 }
 
 impl HasPayload for Update {
-    fn payload_len(&self) -> usize {
+    fn payload_len(&self) -> Option<usize> {
         match self {
-            Self::Event(Event::Message(MessageEvent::Received { payload, .. })) => payload.len(),
-            _ => 0,
+            Self::Event(Event::Message(MessageEvent::Received { payload, .. })) => {
+                Some(payload.len())
+            }
+            _ => None,
         }
     }
 }
@@ -102,7 +108,11 @@ impl<U: HasPayload> Subscribers<U> {
     pub(crate) fn add(&mut self, capacity: usize) -> u64 {
         let key = self.next;
         self.next += 1;
-        self.queues.insert(key, Queue { updates: VecDeque::new(), capacity, bytes: 0, lost: 0 });
+        let (updates, read_at) = (VecDeque::new(), Instant::ORIGIN);
+        self.queues.insert(
+            key,
+            Queue { updates, capacity, bytes: 0, lost: 0, read_at, is_reserved: false },
+        );
         key
     }
 
@@ -111,9 +121,11 @@ impl<U: HasPayload> Subscribers<U> {
     }
 
     pub(crate) fn publish(&mut self, update: &Arc<U>) {
-        let bytes = update.payload_len();
+        let payload_len = update.payload_len();
+        let bytes = payload_len.unwrap_or(0);
         for queue in self.queues.values_mut() {
-            if queue.has_room(bytes) {
+            let is_reserved = payload_len.is_some() && std::mem::take(&mut queue.is_reserved);
+            if is_reserved || queue.has_room(bytes) {
                 queue.bytes += bytes;
                 queue.updates.push_back(Arc::clone(update));
             } else {
@@ -158,6 +170,23 @@ impl Subscribers {
             self.push_snapshot(key, members());
             Update::Lagged { lost }
         }))
+    }
+
+    pub(crate) fn note_read(&mut self, key: u64, now: Instant) {
+        self.queues.entry(key).and_modify(|queue| queue.read_at = now);
+    }
+
+    /// Reserves room for a reliable payload of up to `bytes`. Returns whether the node may acknowledge it: some
+    /// subscriber has room, and so has each one that was read since `read_since`. Otherwise a forgotten subscription would
+    /// block all payloads.
+    pub(crate) fn reserve(&mut self, bytes: usize, read_since: Instant) -> bool {
+        let is_blocking =
+            |queue: &Queue<Update>| !queue.has_room(bytes) && queue.read_at >= read_since;
+        let is_blocked = self.queues.values().any(is_blocking);
+        for queue in self.queues.values_mut() {
+            queue.is_reserved = !is_blocked && queue.has_room(bytes);
+        }
+        self.queues.values().any(|queue| queue.is_reserved)
     }
 
     fn push_snapshot(&mut self, key: u64, members: Vec<Member>) {
@@ -225,6 +254,25 @@ mod tests {
         assert_eq!(drained(&mut subscribers, quick).len(), 5, "each has a queue of its own");
         subscribers.publish(&Arc::new(forgotten(4)));
         assert_eq!(drained(&mut subscribers, slow), [forgotten(4)]);
+    }
+
+    #[test]
+    fn payload_needs_room_with_each_subscriber_that_reads() {
+        let at = Instant::from_micros;
+        let mut subscribers = Subscribers::default();
+        assert!(!subscribers.reserve(1, at(0)), "nobody has subscribed");
+        let [full, last_place] = [1, 2].map(|capacity| subscribers.subscribe(capacity, Vec::new()));
+        subscribers.note_read(full, at(5));
+        assert!(!subscribers.reserve(1, at(5)));
+        assert!(subscribers.reserve(1, at(6)));
+
+        // Another event of the same request takes the last place.
+        let (from, payload) = (NodeId::from_u128(7), Vec::new());
+        let received = Update::Event(Event::Message(MessageEvent::Received { from, payload }));
+        subscribers.publish(&Arc::new(forgotten(1)));
+        subscribers.publish(&Arc::new(received.clone()));
+        assert!(!subscribers.reserve(1, at(6)));
+        assert_eq!(drained(&mut subscribers, last_place)[1..], [forgotten(1), received]);
     }
 
     #[test]

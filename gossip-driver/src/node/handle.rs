@@ -11,8 +11,9 @@ use crate::metrics::Metric;
 use crate::node::address::advertisable;
 use crate::node::engine::{State, members};
 use crate::{
-    ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, Member, Node, Owners, Pending,
-    Query, Questions, Seal, SeedOutcome, SetAddressError, SnapshotError, TopicHandle, Watch,
+    CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, Member, Node, Owners,
+    Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError, SnapshotError,
+    TopicHandle, Watch,
 };
 
 /// The handle of a running node. Threads and tasks share it by cloning.
@@ -299,7 +300,7 @@ impl Gossip {
     }
 }
 
-/// **Data**: replicated keys, topics, queries and direct messages.
+/// **Data**: replicated keys, topics, queries, calls and direct messages.
 impl Gossip {
     /// Returns the replicated keys: those that one member owns, and those that all members share.
     #[must_use]
@@ -319,18 +320,69 @@ impl Gossip {
         Query::new(self.engine(), Topic::new(topic))
     }
 
-    /// Accepts the questions on a topic: those that members ask with [`query`](Self::query).
+    /// Calls one member, which may be this node, and waits for its answer. The member's program reads
+    /// [`questions`](Self::questions) of the topic, and gets each call at most once. The payload and the answer may each
+    /// have [`max_frame`](gossip_core::RequestsConfig::max_frame) bytes, 1 MiB by default.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use gossip_driver::api::{CallError, Gossip, NodeId};
+    /// # async fn run(gossip: Gossip, owner: NodeId) -> Result<(), CallError> {
+    /// let value = gossip.call(owner, "get", "user 7", Duration::from_secs(1)).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// Up to 32 calls are open on one topic of a member. Further ones wait for their turn, which counts towards
+    /// `timeout`, and dropping the `Pending` withdraws such a call. Concurrent calls may arrive in any order.
+    /// [`leave`](Self::leave) waits for calls on both sides.
+    ///
+    /// # Errors
+    ///
+    /// See [`CallError`]. A call that timed out may have been handled, so repeat only those that are idempotent.
+    pub fn call(
+        &self,
+        to: NodeId,
+        topic: &str,
+        payload: impl AsRef<[u8]>,
+        timeout: Duration,
+    ) -> Pending<Result<Vec<u8>, CallError>> {
+        self.engine().call((to, Topic::new(topic)), payload.as_ref(), timeout)
+    }
+
+    /// Accepts the questions on a topic: those that members ask with [`query`](Self::query) or [`call`](Self::call).
     #[must_use = "members get no answer unless the questions are read"]
     pub fn questions(&self, topic: &str) -> Questions {
         Questions::new(self.engine(), Topic::new(topic))
     }
 
-    /// Sends `payload` to one member. Its subscribers receive it as
+    /// Sends `payload` to another member over a stream, and waits until that member's program has it in its queue of
+    /// [`events`](Self::events), as [`MessageEvent::Received`](gossip_core::MessageEvent::Received). It arrives at most
+    /// once. To know that the program has also handled it, use [`call`](Self::call).
+    ///
+    /// While the member has no subscription, or one that is being read is full, the payload waits on this node, up to
+    /// `timeout`. Dropping the `Pending` withdraws a payload that waits. Concurrent payloads may arrive in any order.
+    /// [`leave`](Self::leave) waits for them.
+    ///
+    /// # Errors
+    ///
+    /// See [`SendError`], which tells whether the payload may have arrived.
+    pub fn send_reliable(
+        &self,
+        to: NodeId,
+        payload: impl AsRef<[u8]>,
+        timeout: Duration,
+    ) -> Pending<Result<(), SendError>> {
+        self.engine().send_reliable(to, payload.as_ref(), timeout)
+    }
+
+    /// Sends `payload` to one member, without waiting. Its subscribers receive it as
     /// [`MessageEvent::Received`](gossip_core::MessageEvent::Received).
     ///
     /// For a payload sent by request, an event with the returned id follows:
-    /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) or
-    /// [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed).
+    /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) if the member's program has it in its queue,
+    /// or [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed). [`send_reliable`](Self::send_reliable) waits for
+    /// room and for the outcome.
     ///
     /// # Errors
     ///
@@ -459,7 +511,8 @@ impl Gossip {
     /// Leaves the cluster and stops; the other members see this node leave, not fail. Joins in
     /// progress end with [`SeedError::Stopped`](crate::SeedError::Stopped).
     ///
-    /// Completes when enough members know and all live ones have this node's messages, or after
+    /// It releases the node's leases at once. Completes when enough members know, the calls and reliable sends in
+    /// progress have ended and all live members have this node's messages, or after
     /// [`Config::leave_timeout`](gossip_core::Config::leave_timeout), and when the sockets are closed
     /// and the snapshot is written.
     pub fn leave(&self) -> Pending<()> {

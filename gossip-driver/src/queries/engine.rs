@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
-use gossip_core::{CommandError, Instant, QueryEvent, QueryId, QuestionId, Targets, Topic};
+use gossip_core::{CommandError, Instant, QueryEvent, QueryId, Targets, Topic};
 
 use super::queues::QueuedQuestion;
 use crate::node::engine::{Engine, State};
-use crate::shared::DriverState;
 use crate::trace::Entry;
 
 impl State {
     /// Passes an event of queries on to its reader.
     pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
+        let Some(event) = self.deliver_to_calls(event, now) else { return };
+        self.has_delivered = true;
         match event {
             QueryEvent::Asked { question: id, topic, from, payload } => {
+                self.queries.drop_ended(topic, |id| self.node.is_question_open(now, id));
                 if let Some(id) = self.queries.asked(topic, QueuedQuestion { id, from, payload }) {
                     self.log.push(Entry::QuestionDeclined(topic));
                     // Its asker may wait no longer.
@@ -30,6 +32,7 @@ impl State {
 
     /// Ends all queries, since the node has lost events: answers may be missing.
     pub(crate) fn end_queries(&mut self) {
+        self.end_lagged_calls();
         for id in self.queries.lost() {
             self.node.cancel_query(id);
         }
@@ -44,24 +47,9 @@ impl Engine {
         targets: &Targets,
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
-        self.shared.command(|State { node, driver, queries, .. }, now| match driver {
-            DriverState::Running | DriverState::Leaving => {
-                let asked = node.query(now, topic, payload, targets, timeout);
-                asked.inspect(|id| queries.open(*id))
-            }
-            DriverState::Stopping | DriverState::Stopped => Err(CommandError::Stopped),
-        })
-    }
-
-    /// Answers a question, or declines.
-    pub(crate) fn answer(
-        &self,
-        question: QuestionId,
-        answer: Option<&[u8]>,
-    ) -> Result<(), CommandError> {
-        self.command_node(|node, now| match answer {
-            Some(answer) => node.answer(now, question, answer),
-            None => node.decline(now, question),
+        self.shared.command(|State { node, driver, queries, .. }, now| {
+            driver.ensure_running()?;
+            node.query(now, topic, payload, targets, timeout).inspect(|id| queries.open(*id))
         })
     }
 }

@@ -12,7 +12,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The questions on a topic: the result of [`Gossip::questions`](crate::Gossip::questions).
 ///
-/// It yields the questions that members ask from then on, this node included. Several readers of one topic
+/// It yields the questions of queries and [calls](crate::Gossip::call) that members ask from then on, this node included. Several readers of one topic
 /// share its questions: each goes to one of them. A topic holds up to [`CAPACITY`](Self::CAPACITY)
 /// questions. A full one declines the oldest. One whose asker waits no longer is not yielded.
 ///
@@ -72,7 +72,10 @@ impl Queue for QuestionQueue {
     }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Question>> {
-        let State { node, queries, driver, .. } = &mut *engine.shared.lock();
+        let State { node, queries, driver, direct, .. } = &mut *engine.shared.lock();
+        if direct.holds_back_questions() {
+            return driver.next_or_end(None);
+        }
         let now = engine.now();
         let waiting = queries.pop_question(self.0, |id| node.is_question_open(now, id));
         driver.next_or_end(waiting.map(|waiting| Question::new(Arc::clone(engine), waiting)))
@@ -100,6 +103,8 @@ pub struct Question {
     /// The payload of the question.
     pub payload: Vec<u8>,
     engine: Arc<Engine>,
+    /// As `from`, which the application may change.
+    asker: NodeId,
     id: QuestionId,
     answered: bool,
 }
@@ -107,19 +112,20 @@ pub struct Question {
 impl Question {
     fn new(engine: Arc<Engine>, waiting: QueuedQuestion) -> Self {
         let QueuedQuestion { id, from, payload } = waiting;
-        Self { from, payload, engine, id, answered: false }
+        Self { from, payload, engine, asker: from, id, answered: false }
     }
 
-    /// Answers the question.
+    /// Answers the question. A large answer may wait in the node for room. While 16 MiB of them do, [`Questions`] yields
+    /// nothing.
     ///
     /// # Errors
     ///
-    /// [`CommandError::TooLarge`] with the limit: 64 KiB, or what fits into a datagram without requests;
+    /// [`CommandError::TooLarge`] with the limit: 1 MiB for a [call](crate::Gossip::call) and 64 KiB for a query, or
+    /// without requests what fits into a datagram;
     /// [`QuestionOver`](CommandError::QuestionOver) if the asker waits no longer;
-    /// [`Busy`](CommandError::Busy) if too many answers wait for their askers;
     /// [`Stopped`](CommandError::Stopped). After an error this node declines.
     pub fn answer(mut self, answer: impl AsRef<[u8]>) -> Result<(), CommandError> {
-        let answered = self.engine.answer(self.id, Some(answer.as_ref()));
+        let answered = self.engine.answer((self.asker, self.id), answer.as_ref());
         self.answered = answered.is_ok();
         answered
     }
@@ -134,7 +140,7 @@ impl Drop for Question {
     fn drop(&mut self) {
         if !self.answered {
             // The asker may wait no longer, and the node may have stopped.
-            let _ = self.engine.answer(self.id, None);
+            let _ = self.engine.command_node(|node, now| node.decline(now, self.id));
         }
     }
 }

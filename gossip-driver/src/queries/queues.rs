@@ -61,6 +61,8 @@ struct Answers {
 struct Questions {
     readers: usize,
     waiting: VecDeque<QueuedQuestion>,
+    /// Bytes of the questions that have come since those that had ended were dropped.
+    new_bytes: usize,
 }
 
 /// The queues of all queries and questions.
@@ -150,14 +152,26 @@ impl QueryQueues {
     /// Keeps a question until it is read. Returns a question that has no room: the oldest, whose asker
     /// has waited longest, or this one if nobody reads them.
     pub(crate) fn asked(&mut self, topic: Topic, question: QueuedQuestion) -> Option<QuestionId> {
-        let Some(Questions { waiting, .. }) = self.questions.get_mut(&topic) else {
+        let Some(Questions { waiting, new_bytes, .. }) = self.questions.get_mut(&topic) else {
             return Some(question.id);
         };
+        *new_bytes += question.payload.len();
         waiting.push_back(question);
         if waiting.len() <= MAX_QUESTIONS {
             return None;
         }
         waiting.pop_front().map(|oldest| oldest.id)
+    }
+
+    /// Drops the questions that are not open any more, whenever many bytes have come. The node bounds only the bytes of
+    /// the open ones.
+    pub(crate) fn drop_ended(&mut self, topic: Topic, is_open: impl Fn(&QuestionId) -> bool) {
+        if let Some(questions) =
+            self.questions.get_mut(&topic).filter(|it| it.new_bytes > MAX_BYTES)
+        {
+            questions.waiting.retain(|question| is_open(&question.id));
+            questions.new_bytes = 0;
+        }
     }
 
     /// Takes the next question on a topic, and forgets those before it that are not open any more.

@@ -7,7 +7,7 @@ pub(crate) mod publish;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
-use gossip_core::Instant;
+use gossip_core::{CommandError, Instant};
 
 use self::lock::{Lock, Locked};
 use self::log::LogQueue;
@@ -185,6 +185,14 @@ pub(crate) enum DriverState {
 }
 
 impl DriverState {
+    /// Refuses a command once the driver is stopping.
+    pub(crate) fn ensure_running(self) -> Result<(), CommandError> {
+        match self {
+            Self::Running | Self::Leaving => Ok(()),
+            Self::Stopping | Self::Stopped => Err(CommandError::Stopped),
+        }
+    }
+
     /// Returns what a reader finds: the next item, `Some(None)` if no more will come, or `None` if it has not come
     /// yet.
     pub(crate) fn next_or_end<T>(self, item: Option<T>) -> Option<Option<T>> {

@@ -47,12 +47,12 @@ impl Update {
 }
 
 impl HasPayload for Update {
-    fn payload_len(&self) -> usize {
+    fn payload_len(&self) -> Option<usize> {
         match self {
             Self::Event(Event::Message(message) | Event::Pending { message, .. }) => {
-                message.payload.len()
+                Some(message.payload.len())
             }
-            _ => 0,
+            _ => None,
         }
     }
 }

@@ -3,7 +3,6 @@
 use gossip_core::{CommandError, Instant, Order, Topic};
 
 use crate::node::engine::State;
-use crate::shared::DriverState;
 use crate::shared::publish::Publish;
 use crate::topics::publishers::{Published, Publishers};
 use crate::wait::notifier::Notifier;
@@ -38,12 +37,8 @@ impl State {
         order: Order,
         payload: &[u8],
     ) -> Published {
-        match self.driver {
-            DriverState::Running | DriverState::Leaving => {
-                self.node.publish(now, topic, payload, order)
-            }
-            DriverState::Stopping | DriverState::Stopped => Err(CommandError::Stopped),
-        }
+        self.driver.ensure_running()?;
+        self.node.publish(now, topic, payload, order)
     }
 
     /// Publishes the messages that have waited for room. Returns the notifiers to call.

@@ -66,8 +66,10 @@ impl Engine {
 
     /// Handles the reply to a request of this node. Wakes the driver.
     pub fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
-        let result =
-            self.shared.command(|state, now| state.node.handle_reply(now, request.id, frame));
+        let result = self.shared.command(|state, now| {
+            state.direct.may_have_room = true;
+            state.node.handle_reply(now, request.id, frame)
+        });
         if let Err(reject) = result {
             self.handle_request_failed(request, &reject);
         }
@@ -76,7 +78,10 @@ impl Engine {
     /// Handles the failure of a request of this node. Wakes the driver.
     pub fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
         trace::request_failed(self.link.id, request.to, error);
-        self.shared.command(|state, now| state.node.handle_request_failed(now, request.id));
+        self.shared.command(|state, now| {
+            state.direct.may_have_room = true;
+            state.node.handle_request_failed(now, request.id);
+        });
     }
 
     /// Handles the request of another node. Returns the reply, if there is one. Wakes the driver.
@@ -85,9 +90,11 @@ impl Engine {
     /// refused in the same way, so the answer does not tell which tag this cluster has.
     pub(crate) fn handle_request(&self, from: SocketAddr, frame: &mut [u8]) -> Option<Vec<u8>> {
         let mut reply = Vec::new();
-        let result = self
-            .shared
-            .command(|state, now| state.node.handle_request(now, &from, frame, &mut reply));
+        let result = self.shared.command(|State { node, subscribers, .. }, now| {
+            let read_since = now.saturating_sub(self.config.requests.timeout);
+            node.refuse_payloads(!subscribers.reserve(frame.len(), read_since));
+            node.handle_request(now, &from, frame, &mut reply)
+        });
         trace::served(self.link.id, from, frame.len(), result);
         match result {
             Ok(()) => Some(reply),
@@ -116,6 +123,7 @@ impl Engine {
         let deadlines = [
             state.node.poll_timeout(),
             state.leases.machine.poll_timeout(),
+            state.direct.deadline(),
             state.joins.deadline(),
             state.readiness.deadline(),
             state.seeds.deadline(),
@@ -135,6 +143,7 @@ impl Engine {
             state.refresh_address(now);
             state.node.handle_timeout(now);
             state.handle_lease_timeout(now);
+            state.direct.expire(now);
             state.joins.expire(now);
             if state.seeds.expire(now, state.node.live_peer_count() == 0) {
                 state.apply_seeds(now, Vec::new());

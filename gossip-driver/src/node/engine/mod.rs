@@ -72,7 +72,8 @@ impl Engine {
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
         let requests = &config.requests;
-        let connections = Connections::new(Admission::new(requests.timeout, requests.max_frame));
+        let connections =
+            Connections::new(Admission::new(requests.timeout, requests.frame_limit()));
         let engine = Self {
             delivered: state.delivered.clone(),
             shared: Shared::new(&link, state, move |entry| entry.log(id)),
@@ -131,9 +132,9 @@ impl Engine {
         &self,
         f: impl FnOnce(&mut Node, gossip_core::Instant) -> Result<R, CommandError>,
     ) -> Result<R, CommandError> {
-        self.shared.command(|State { node, driver, .. }, now| match driver {
-            DriverState::Running | DriverState::Leaving => f(node, now),
-            DriverState::Stopping | DriverState::Stopped => Err(CommandError::Stopped),
+        self.shared.command(|State { node, driver, .. }, now| {
+            driver.ensure_running()?;
+            f(node, now)
         })
     }
 
@@ -183,6 +184,7 @@ impl Engine {
         self.shared.end(|state| {
             state.joins.stop();
             state.topic_subscribers.end();
+            state.end_direct();
             state.has_delivered = true;
         });
         #[cfg(feature = "metrics")]

@@ -7,6 +7,7 @@ use gossip_core::lease::Leases;
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
 use crate::clock::{Clock, WallClockMonitor};
+use crate::direct::Direct;
 use crate::entropy::entropy;
 use crate::events::subscribers::Subscribers;
 use crate::events::warning_filter::WarningFilter;
@@ -45,6 +46,7 @@ pub(crate) struct State {
     pub(crate) topic_subscribers: TopicSubscribers,
     pub(crate) publishers: Publishers,
     pub(crate) queries: QueryQueues,
+    pub(crate) direct: Direct,
     pub(crate) leases: LeaseWaiters,
     pub(crate) seed_probes: SeedProbes,
     pub(crate) warning_filter: WarningFilter,
@@ -83,6 +85,7 @@ impl State {
             topic_subscribers: TopicSubscribers::default(),
             publishers: Publishers::default(),
             queries: QueryQueues::default(),
+            direct: Direct::default(),
             leases: LeaseWaiters::new(leases),
             wall_clock_monitor: WallClockMonitor::new(clock),
             seed_probes: SeedProbes::new(
@@ -202,9 +205,11 @@ impl Protocol for State {
     fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
         self.drain_events(now);
         let served = self.serve_publishers(now);
-        let wakes_driver = self.advance_readiness(now) || !served.is_empty();
+        let wakes_driver =
+            self.serve_direct(now) | self.advance_readiness(now) | !served.is_empty();
         let mut notifiers = self.topic_subscribers.take_due();
         notifiers.extend(served);
+        notifiers.append(&mut self.direct.due);
         notifiers.extend(self.take_lease_notifier());
         if take(&mut self.has_delivered) {
             notifiers.push(self.delivered.clone());

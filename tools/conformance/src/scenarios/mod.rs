@@ -28,6 +28,14 @@ scenarios! {
         unreachable_address_is_refused
         wrong_port_is_named_in_error
     }
+    calls {
+        call_carries_a_mebibyte_each_way
+        concurrent_calls_all_complete_once
+        failed_call_names_its_reason
+        large_answers_wait_for_room
+        leave_waits_for_calls_on_both_sides
+        slow_topic_delays_no_other_call
+    }
     joins {
         cancelled_join_leaves_no_trace
         dead_seed_does_not_delay_join
@@ -72,9 +80,12 @@ scenarios! {
     }
     requests {
         burst_of_requests_is_served
+        delivered_payload_is_in_the_readers_queue
         failing_send_keeps_node_running
+        leave_waits_for_reliable_sends
         payloads_arrive_both_ways
         refused_request_is_reported
+        reliable_send_waits_for_a_slow_reader
     }
     encryption {
         sealed_nodes_tell_wrong_keys

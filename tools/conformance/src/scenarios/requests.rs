@@ -1,15 +1,17 @@
+use std::time::Duration;
+
 use gossip_core::{CommandError, Delivery};
-use gossip_driver::{Event, MessageEvent, SeedError};
+use gossip_driver::{Event, MessageEvent, SeedError, SendError};
 
 use crate::Adapter;
 use crate::adapter::{id, probeless_config};
-use crate::wait::{done, event, message};
+use crate::wait::{TIMEOUT, done, event, message};
 
 pub(super) fn burst_of_requests_is_served(adapter: Adapter) {
     let config = probeless_config();
     let burst = config.requests.max_in_flight;
     let nodes = adapter.cluster_with(3, config);
-    let senders = &nodes[1..];
+    let (_inbox, senders) = (nodes[0].events(), &nodes[1..]);
     let mut events: Vec<_> = senders.iter().map(|node| node.events()).collect();
     for node in senders {
         for _ in 0..burst {
@@ -81,4 +83,56 @@ pub(super) fn refused_request_is_reported(adapter: Adapter) {
         _ => None,
     });
     assert_eq!(failed, sent);
+}
+
+pub(super) fn delivered_payload_is_in_the_readers_queue(adapter: Adapter) {
+    let nodes = adapter.cluster_with(2, probeless_config());
+    let mut outcomes = nodes[0].events();
+    let mut is_delivered = || {
+        nodes[0].send(id(2), b"entry", Delivery::Request).unwrap();
+        event(&mut outcomes, |event| match event {
+            Event::Message(MessageEvent::Delivered { .. }) => Some(true),
+            Event::Message(MessageEvent::Failed { .. }) => Some(false),
+            _ => None,
+        })
+    };
+    assert!(!is_delivered(), "nobody reads");
+    // The snapshot takes one place.
+    let (mut slow, _quick) = (nodes[1].events_with_capacity(3), nodes[1].events());
+    assert_eq!([(); 3].map(|()| is_delivered()), [true, true, false]);
+    assert_eq!([(); 2].map(|()| message(&mut slow).1), [b"entry"; 2]);
+    assert!(is_delivered());
+}
+
+pub(super) fn reliable_send_waits_for_a_slow_reader(adapter: Adapter) {
+    let nodes = adapter.cluster_with(2, probeless_config());
+    let send = |payload: &[u8], timeout| nodes[0].send_reliable(id(2), payload, timeout);
+    let unread = done(send(b"unread", Duration::from_millis(200)));
+    assert!(matches!(unread, Err(SendError::Refused | SendError::Unconfirmed)), "{unread:?}");
+
+    let sends: Vec<_> = (0..200).map(|number| send(&[number], TIMEOUT)).collect();
+    let too_large = done(send(&vec![0; 1 << 20], TIMEOUT));
+    assert_eq!(too_large, Err(SendError::Command(CommandError::TooLarge { limit: 1_048_494 })));
+    let mut events = nodes[1].events_with_capacity(4);
+    let payloads = std::iter::repeat_with(|| message(&mut events).1);
+    let mut read: Vec<_> = payloads.filter(|it| it != b"unread").take(200).flatten().collect();
+    read.sort_unstable();
+    assert_eq!(read, Vec::from_iter(0..200));
+    assert!(sends.into_iter().all(|send| done(send).is_ok()));
+
+    done(nodes[1].shutdown());
+    assert_eq!(done(send(b"anybody?", TIMEOUT)), Err(SendError::Unconfirmed));
+}
+
+pub(super) fn leave_waits_for_reliable_sends(adapter: Adapter) {
+    let nodes = adapter.cluster(3);
+    let (mut events, part) = (nodes[0].events(), vec![7; 100_000]);
+    for _ in 0..40 {
+        nodes[1].send(id(1), &part, Delivery::Request).unwrap();
+    }
+    done(nodes[1].leave());
+    let sends: Vec<_> = (0..100).map(|_| nodes[2].send_reliable(id(1), &part, TIMEOUT)).collect();
+    done(nodes[2].leave());
+    assert!(sends.into_iter().all(|send| done(send).is_ok()));
+    assert!((0..140).all(|_| message(&mut events).1 == part));
 }

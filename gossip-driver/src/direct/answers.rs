@@ -1,0 +1,55 @@
+//! Large answers that wait for room on the streams.
+
+use gossip_core::{CommandError, Instant, NodeId, QuestionId};
+
+use super::backlog::Backlog;
+use crate::Node;
+
+/// Bytes of waiting answers from which on the application gets no further question.
+const MAX_BYTES: usize = 16 << 20;
+
+/// The answers by their askers. They need no deadline, because the node refuses one whose asker waits no longer.
+#[derive(Debug, Default)]
+pub(super) struct WaitingAnswers {
+    waiting: Backlog<NodeId, (QuestionId, Vec<u8>)>,
+    bytes: usize,
+}
+
+impl WaitingAnswers {
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= MAX_BYTES
+    }
+
+    /// Sends an answer, at once or when there is room.
+    pub(super) fn answer(
+        &mut self,
+        (node, now): (&mut Node, Instant),
+        (asker, question): (NodeId, QuestionId),
+        answer: &[u8],
+    ) -> Result<(), CommandError> {
+        match node.answer(now, question, answer) {
+            Err(CommandError::Busy) => {
+                self.bytes += answer.len();
+                self.waiting.push(
+                    asker,
+                    Instant::from_micros(u64::MAX),
+                    (question, answer.to_vec()),
+                );
+                Ok(())
+            }
+            answered => answered,
+        }
+    }
+
+    /// Sends the next answer that need not wait any longer, or drops it. Returns whether there was one.
+    pub(super) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
+        let next = self.waiting.start_next(|_, _, (question, answer)| {
+            (node.answer(now, *question, answer) != Err(CommandError::Busy)).then_some(answer.len())
+        });
+        next.inspect(|started| self.bytes -= started.outcome).is_some()
+    }
+}

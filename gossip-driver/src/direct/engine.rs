@@ -1,0 +1,183 @@
+//! Calls, their answers and reliable sends: starting them when the node has room, and reporting their outcomes.
+
+use std::mem::{replace, take};
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip_core::{
+    CommandError, Delivery, Instant, MessageEvent, NodeId, QueryEvent, QuestionId, Topic,
+};
+
+use super::answers::WaitingAnswers;
+use super::calls::Calls;
+use super::outcome::Outcome;
+use super::sends::Sends;
+use super::{CallError, SendError};
+use crate::node::engine::{Engine, State};
+use crate::wait::Pending;
+use crate::wait::notifier::Notifiers;
+
+/// The longest timeout of a call: that of a query.
+const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
+
+/// Everything that this node has for single members, and has not finished.
+#[derive(Debug, Default)]
+pub(crate) struct Direct {
+    calls: Calls,
+    answers: WaitingAnswers,
+    sends: Sends,
+    /// Whether a call, a request or a pause has ended since the backlogs were last served.
+    pub(crate) may_have_room: bool,
+    /// What the node was last told about the backlogs.
+    has_backlog: bool,
+    /// The callers to wake.
+    pub(crate) due: Notifiers,
+}
+
+impl Direct {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.calls.waiting.deadline().into_iter().chain(self.sends.deadline()).min()
+    }
+
+    pub(crate) fn expire(&mut self, now: Instant) {
+        self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
+        self.sends.expire(now, SendError::Refused, &mut self.due);
+        self.may_have_room = true;
+    }
+
+    /// Returns whether so many answers wait that the application should get no further question.
+    pub(crate) fn holds_back_questions(&self) -> bool {
+        self.answers.is_full()
+    }
+
+    /// Handles an event of payloads. Returns whether it is the outcome of a reliable send, which only its caller gets.
+    pub(crate) fn on_message_event(&mut self, now: Instant, event: &MessageEvent) -> bool {
+        self.sends.on_event(now, event, &mut self.due)
+    }
+}
+
+impl State {
+    /// Passes an event of queries to its call. Returns it if it belongs to none.
+    pub(crate) fn deliver_to_calls(
+        &mut self,
+        event: QueryEvent,
+        now: Instant,
+    ) -> Option<QueryEvent> {
+        let Direct { calls, may_have_room, due, .. } = &mut self.direct;
+        *may_have_room |= matches!(event, QueryEvent::Finished { .. });
+        calls.on_event((&self.node, now), event, due)
+    }
+
+    /// Ends the open calls, since the node has lost events.
+    pub(crate) fn end_lagged_calls(&mut self) {
+        self.direct.calls.end_open(&mut self.node, CallError::Lagged, &mut self.direct.due);
+        self.direct.may_have_room = true;
+    }
+
+    /// Ends all calls and sends, since the node has stopped.
+    pub(crate) fn end_direct(&mut self) {
+        let (Direct { calls, sends, due, .. }, end) =
+            (&mut self.direct, Instant::from_micros(u64::MAX));
+        calls.end_waiting(end, CallError::Stopped, due);
+        calls.end_open(&mut self.node, CallError::Stopped, due);
+        sends.expire(end, SendError::Command(CommandError::Stopped), due);
+    }
+
+    /// Starts what has waited for room. Returns whether the node may have output now.
+    pub(crate) fn serve_direct(&mut self, now: Instant) -> bool {
+        let mut has_output = false;
+        if take(&mut self.direct.may_have_room) {
+            while self.start_next(now) {
+                has_output = true;
+                // Many local calls in a row must not fill the queue of the node's events.
+                self.drain_events(now);
+            }
+        }
+        let Direct { calls, answers, sends, has_backlog, .. } = &mut self.direct;
+        let is_waiting = !(calls.waiting.is_empty() && answers.is_empty() && sends.is_empty());
+        if replace(has_backlog, is_waiting) != is_waiting {
+            self.node.set_backlog(now, is_waiting);
+            self.drain_events(now);
+            has_output = true;
+        }
+        has_output
+    }
+
+    fn start_next(&mut self, now: Instant) -> bool {
+        let (Direct { calls, answers, sends, due, .. }, node) = (&mut self.direct, &mut self.node);
+        let was_full = answers.is_full();
+        let has_answered = answers.start_next(node, now);
+        self.has_delivered |= was_full && !answers.is_full();
+        // One of each kind, so that none takes all requests.
+        has_answered | calls.start_next(node, now, due) | sends.start_next(node, now, due)
+    }
+}
+
+impl Engine {
+    pub(crate) fn call(
+        self: &Arc<Self>,
+        lane: (NodeId, Topic),
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Pending<Result<Vec<u8>, CallError>> {
+        let outcome = Outcome::new();
+        let called = self.shared.command(|State { node, driver, direct, .. }, now| {
+            driver.ensure_running().or(Err(CallError::Stopped))?;
+            let deadline = now + timeout.min(MAX_TIMEOUT);
+            direct.calls.call((node, now), (lane, deadline), payload, outcome.share())
+        });
+        match called {
+            Ok(None) => outcome.pending(|| ()),
+            Ok(Some(ticket)) => outcome
+                .pending(self.withdrawal(move |direct| drop(direct.calls.waiting.remove(ticket)))),
+            Err(error) => Pending::ready(Err(error)),
+        }
+    }
+
+    pub(crate) fn send_reliable(
+        self: &Arc<Self>,
+        to: NodeId,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Pending<Result<(), SendError>> {
+        let outcome = Outcome::new();
+        let queued = self.shared.command(|State { node, driver, direct, .. }, now| {
+            driver.ensure_running()?;
+            let limit = node.max_payload(Delivery::Request)?;
+            if payload.len() > limit {
+                return Err(CommandError::TooLarge { limit });
+            }
+            direct.may_have_room = true;
+            Ok(direct.sends.waiting.push(to, now + timeout, (payload.to_vec(), outcome.share())))
+        });
+        match queued {
+            Ok(ticket) => outcome
+                .pending(self.withdrawal(move |direct| drop(direct.sends.waiting.remove(ticket)))),
+            Err(error) => Pending::ready(Err(SendError::Command(error))),
+        }
+    }
+
+    /// Answers a question of a member, at once or when there is room.
+    pub(crate) fn answer(
+        &self,
+        question: (NodeId, QuestionId),
+        answer: &[u8],
+    ) -> Result<(), CommandError> {
+        self.shared.command(|State { node, driver, direct, .. }, now| {
+            driver.ensure_running()?;
+            direct.answers.answer((node, now), question, answer)
+        })
+    }
+
+    /// Returns a function that takes an operation out of its backlog.
+    fn withdrawal<F: FnOnce(&mut Direct)>(self: &Arc<Self>, remove: F) -> impl FnOnce() + use<F> {
+        let engine = Arc::clone(self);
+        move || {
+            engine.shared.command(|State { direct, .. }, _| {
+                remove(direct);
+                // The next one may be smaller, and fit.
+                direct.may_have_room = true;
+            });
+        }
+    }
+}
