@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_tokio::{Event, MemberEvent, Update};
-use tokio::time::sleep;
+use gossip_tokio::{Event, MemberEvent, NotReady, Update};
+use tokio::time::{Instant, sleep};
 
 #[tokio::test(start_paused = true)]
 async fn an_hour_passes_without_a_suspicion() {
@@ -40,4 +40,19 @@ async fn an_hour_passes_without_a_suspicion() {
         nodes[0].until(|node| node.live_peer_count() == 1).await,
         "a crash is found in the test's time"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeout_of_ready_follows_the_paused_clock() {
+    let start = || gossip_tokio::bind("127.0.0.1:0").cluster("paused");
+    let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let node = start().seeds([silent.local_addr().unwrap()]).start().await.unwrap();
+    let (begin, timeout) = (Instant::now(), Duration::from_millis(600_123));
+    assert_eq!(node.ready(timeout).await, Err(NotReady::NoMember));
+    let late = begin.elapsed().checked_sub(timeout).expect("it does not end early");
+    assert!(late <= Duration::from_millis(2), "{late:?}");
+
+    let seed = start().start().await.unwrap();
+    node.set_seeds([seed.local_addr()]).unwrap();
+    assert_eq!(node.ready(timeout).await, Ok(()));
 }

@@ -78,6 +78,11 @@ scenarios! {
     queries {
         query_names_silent_member
     }
+    ready {
+        node_that_is_its_only_seed_is_ready
+        ready_has_all_keys_beside_busy_writers
+        ready_times_out_without_a_member
+    }
     requests {
         burst_of_requests_is_served
         delivered_payload_is_in_the_readers_queue
@@ -113,8 +118,10 @@ scenarios! {
     warnings {
         absent_seed_is_warned_of_once
         accused_node_is_warned_once
+        damaged_file_is_warned_of_once
         other_version_is_warned_of_once
         start_is_logged_once
         unresolved_name_is_warned_of_once
+        unwritable_keys_file_is_warned_of_once
     }
 }

@@ -1,7 +1,8 @@
+use std::fs;
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use gossip_core::JoinError;
+use gossip_core::{JoinError, Scope};
 use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
@@ -110,4 +111,34 @@ pub(super) fn unresolved_name_is_warned_of_once(adapter: Adapter) {
     }
     let line = log.has_once(Level::WARN, "cannot be resolved");
     assert!(line.contains(&format!("the seed `{NAME}`")), "{line}");
+}
+
+pub(super) fn unwritable_keys_file_is_warned_of_once(adapter: Adapter) {
+    let id = own_id();
+    let log = Log::of(id);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keys");
+    let node = adapter.node(1).id(id).keys_file(&file).start().unwrap();
+    let mut events = node.events();
+    folder.close().unwrap();
+    node.keys().set(Scope::Shared, "limits/web", "100").unwrap();
+    let told = warning(&mut events);
+    assert!(matches!(&told, Warning::FileNotWritten { path, .. } if *path == file), "{told:?}");
+    assert!(node.keys().file_error().is_some());
+    // The last write fails for the same reason.
+    done(node.shutdown());
+    assert_eq!(events.try_next(), None);
+    log.has_once(Level::WARN, "cannot write the keys file");
+}
+
+pub(super) fn damaged_file_is_warned_of_once(adapter: Adapter) {
+    let id = own_id();
+    let log = Log::of(id);
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("snapshot");
+    fs::write(&path, "no snapshot").unwrap();
+    let node = adapter.node(1).id(id).snapshot(&path).start().unwrap();
+    assert_eq!(warning(&mut node.events()), Warning::FileDamaged { path });
+    done(node.shutdown());
+    log.has_once(Level::WARN, "damaged");
 }
