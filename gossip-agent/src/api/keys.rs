@@ -84,8 +84,7 @@ pub(super) async fn list(
     Options(Part { prefix, limit }): Options<Part>,
 ) -> Json<Vec<KeyValue>> {
     let keys: Vec<gossip_tokio::KeyValue> = agent.gossip.read(|node| {
-        let keys = node.keys().iter().filter(|key| key.key.starts_with(prefix.as_bytes()));
-        let mut keys: Vec<_> = keys.collect();
+        let mut keys: Vec<_> = node.keys().with_prefix(prefix.as_bytes()).collect();
         if let Some(limit) = limit.filter(|limit| *limit < keys.len()) {
             keys.select_nth_unstable_by_key(limit, |key| (key.key, key.owner));
             keys.truncate(limit);

@@ -69,6 +69,20 @@ impl<'a, A: Address> Keys<'a, A> {
             .flat_map(move |store| store.shown().map(move |held| self.value(store, held)))
     }
 
+    /// Iterates over the keys that begin with `prefix`, of all owners and shared, in the order of [`iter`](Self::iter).
+    ///
+    /// It copies and allocates nothing, but the store has no index by name: it compares every key, so the time grows
+    /// with the size of the store, however few keys match. [`get`](Self::get) finds a known key directly.
+    pub fn with_prefix<'p>(
+        self,
+        prefix: &'p [u8],
+    ) -> impl Iterator<Item = Value<'a>> + use<'a, 'p, A> {
+        self.store().into_iter().flat_map(move |store| {
+            let matching = store.shown().filter(move |held| held.key().starts_with(prefix));
+            matching.map(move |held| self.value(store, held))
+        })
+    }
+
     /// Returns the number of records: keys, tombstones, and records that ended a short time ago.
     #[must_use]
     pub fn records(self) -> usize {
@@ -318,5 +332,33 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn is_clock_wrong(&self) -> bool {
         self.attached.keys.get().is_some_and(|keys| keys.is_clock_wrong(&self.membership))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Config, Epoch, Local};
+
+    const NOW: Instant = Instant::ORIGIN;
+
+    fn node(config: Config) -> Node<u32> {
+        let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1);
+        Node::new(NOW, local, config, [0; 32]).unwrap()
+    }
+
+    #[test]
+    fn prefix_finds_own_and_shared_keys_but_no_removed_ones() {
+        let mut node = node(Config::lan());
+        for key in ["a", "a/", "a/1", "a/gone", "b/a/"] {
+            for scope in [Scope::Own, Scope::Shared] {
+                node.set_key(NOW, scope, key.as_bytes(), b"", None).unwrap();
+            }
+        }
+        node.remove_key(NOW, Scope::Own, b"a/gone").unwrap();
+        let counts = ["", "a/", "a/gone", "a/1/", "c"]
+            .map(|prefix| node.keys().with_prefix(prefix.as_bytes()).count());
+        assert_eq!(counts, [9, 5, 1, 0, 0]);
+        assert!(node.keys().with_prefix(b"").eq(node.keys().iter()));
     }
 }

@@ -64,11 +64,49 @@ impl<'a> Keys<'a> {
         self.0.read(|node| node.keys().of(owner).map(KeyValue::from).collect())
     }
 
-    /// Returns all keys, owned and shared. To pick some of many without a copy of all, iterate over
-    /// [`Node::keys`](gossip_core::Node::keys) in [`Gossip::read`](crate::Gossip::read).
+    /// Returns all keys, owned and shared. [`with_prefix`](Self::with_prefix) copies only some of them, and
+    /// [`fold_prefix`](Self::fold_prefix) none.
     #[must_use]
     pub fn all(self) -> Vec<KeyValue> {
         self.0.read(|node| node.keys().iter().map(KeyValue::from).collect())
+    }
+
+    /// Returns the keys that begin with `prefix`, of all owners and shared, sorted by key and then by owner.
+    ///
+    /// It copies only those, but compares every key in the store while the node is locked. So the time grows with the
+    /// size of the store, however few keys match: with 100,000 keys, cache the result or [`watch`](Self::watch) the
+    /// prefix rather than call this for each request.
+    #[must_use]
+    pub fn with_prefix(self, prefix: impl AsRef<[u8]>) -> Vec<KeyValue> {
+        let prefix = prefix.as_ref();
+        let mut keys: Vec<_> =
+            self.0.read(|node| node.keys().with_prefix(prefix).map(KeyValue::from).collect());
+        keys.sort_unstable_by(|a, b| (&a.key, a.owner).cmp(&(&b.key, b.owner)));
+        keys
+    }
+
+    /// Folds the keys that begin with `prefix` into one result, in unspecified order and without copying any. It scales
+    /// like [`with_prefix`](Self::with_prefix). `f` runs like a closure of [`Gossip::read`](crate::Gossip::read).
+    ///
+    /// This sums a counter over all live owners:
+    ///
+    /// ```no_run
+    /// # fn run(gossip: gossip_driver::Gossip) {
+    /// let requests = gossip.keys().fold_prefix("requests/alice/", 0, |sum, entry| {
+    ///     let is_live = entry.owner_status.is_some_and(|status| status.is_live());
+    ///     let count = entry.value.try_into().map_or(0, u64::from_le_bytes);
+    ///     if is_live { sum + count } else { sum }
+    /// });
+    /// # }
+    /// ```
+    pub fn fold_prefix<T>(
+        self,
+        prefix: impl AsRef<[u8]>,
+        init: T,
+        f: impl FnMut(T, Value<'_>) -> T,
+    ) -> T {
+        let prefix = prefix.as_ref();
+        self.0.read(|node| node.keys().with_prefix(prefix).fold(init, f))
     }
 
     /// Sets a key until it is removed or set again; see

@@ -107,10 +107,8 @@ impl Watcher {
 
     /// Marks all keys that are there.
     fn mark_present(&mut self, node: &Node) {
-        for value in node.keys().iter() {
-            if value.key.starts_with(&self.prefix) {
-                self.mark_name((value.owner, value.key.into()), true);
-            }
+        for value in node.keys().with_prefix(&self.prefix.clone()) {
+            self.mark_name((value.owner, value.key.into()), true);
         }
     }
 

@@ -132,3 +132,26 @@ pub(super) fn large_value_arrives(adapter: Adapter) {
     assert!((SIZE..=1 << 20).contains(&limit), "{limit}");
     assert_eq!(error.to_string(), format!("larger than the limit of {limit} bytes"));
 }
+
+pub(super) fn prefix_finds_keys_of_all_owners(adapter: Adapter) {
+    let nodes = adapter.cluster_with(3, fast_detection_config());
+    for (node, count) in nodes.iter().zip([1, 2, 4]) {
+        node.keys().set(Scope::Own, "hits/web", [count]).unwrap();
+        node.keys().set(Scope::Own, "hits", [100]).unwrap();
+    }
+    let keys = nodes[0].keys();
+    keys.set(Scope::Shared, "hits/all", [8]).unwrap();
+    until(&nodes[0], |node| node.keys().iter().count() == 7);
+    done(nodes[2].shutdown());
+    sees(&nodes[0], id(3), Status::Dead);
+
+    let owners: Vec<_> = keys.with_prefix("hits/").iter().map(|entry| entry.owner).collect();
+    assert_eq!(owners, [None, Some(id(1)), Some(id(2)), Some(id(3))]);
+    let dead = keys.fold_prefix("hits/", 0, |sum, entry| match entry.owner_status {
+        Some(Status::Dead) => sum + entry.value[0],
+        _ => sum,
+    });
+    assert_eq!(keys.fold_prefix("hits/", 0, |sum, entry| sum + entry.value[0]), 15);
+    // A busy machine may cause a false verdict on the second node.
+    assert!([4, 6].contains(&dead), "{dead}");
+}

@@ -56,6 +56,7 @@ scenarios! {
         key_watch_sees_snapshot_and_changes
         keys_file_survives_restart
         large_value_arrives
+        prefix_finds_keys_of_all_owners
     }
     lifecycle {
         crash_is_noticed
