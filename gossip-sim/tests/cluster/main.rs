@@ -7,6 +7,7 @@ mod apps;
 mod broadcast;
 mod busy_host;
 mod caches;
+mod calls;
 mod catch_up;
 mod conflict;
 mod congestion;

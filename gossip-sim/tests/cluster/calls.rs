@@ -1,0 +1,131 @@
+//! A call reaches the application of its member at most once, and its answer comes back.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use gossip_core::{CommandError, Config, Event, QueryEvent, Topic};
+use gossip_sim::{Access, Link, Network, Sim, SimConfig};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MILLI: Duration = Duration::from_millis(1);
+
+fn topic() -> Topic {
+    Topic::new("put")
+}
+
+/// A cluster in which node 0 accepts calls.
+fn cluster(nodes: usize, seed: u64) -> Sim {
+    let mut sim = Sim::formed_cluster(nodes, SimConfig::new(seed), &Config::lan());
+    sim.run_for(5 * SECOND);
+    sim.command(0, |node, _| node.accept_queries(topic()));
+    sim.record(|logged| matches!(logged.event, Event::Query(_)));
+    sim
+}
+
+fn call(sim: &mut Sim, from: usize, payload: &[u8]) -> Result<(), CommandError> {
+    let to = sim.id(0);
+    sim.command(from, |node, now| node.call(now, to, topic(), payload, 3_600 * SECOND)).map(drop)
+}
+
+fn count(sim: &Sim, is_wanted: impl Fn(&QueryEvent) -> bool) -> usize {
+    sim.log()
+        .iter()
+        .filter(|it| matches!(&it.event, Event::Query(event) if is_wanted(event)))
+        .count()
+}
+
+/// Lets all other nodes make `total` calls as fast as they may. Checks that node 0 gets and answers each once.
+fn call_at_full_rate(sim: &mut Sim, total: u32, len: impl Fn(u32) -> usize) {
+    let (mut next, mut answered, mut asked, mut waiting) = (0, 0, BTreeSet::new(), Vec::new());
+    while answered < total {
+        for from in 1..sim.len() {
+            let payload = |number: u32| number.to_le_bytes().repeat(len(number) / 4);
+            while next < total && call(sim, from, &payload(next)).is_ok() {
+                next += 1;
+            }
+        }
+        sim.run_for(5 * MILLI);
+        for logged in sim.take_log() {
+            match logged.event {
+                Event::Query(QueryEvent::Asked { question, payload, .. }) => {
+                    assert!(asked.insert(payload[..4].to_vec()), "a call arrived twice");
+                    waiting.push((question, payload));
+                }
+                Event::Query(QueryEvent::Finished { answered: count, .. }) => {
+                    assert_eq!(count, 1, "a call failed");
+                    answered += 1;
+                }
+                _ => {}
+            }
+        }
+        waiting.retain(|(question, payload)| {
+            sim.command(0, |node, now| node.answer(now, *question, payload))
+                == Err(CommandError::Busy)
+        });
+    }
+}
+
+/// Together the callers have more calls open than the callee has room for, and a lost answer is retried only after
+/// thousands of other calls.
+#[test]
+fn each_call_arrives_once_despite_loss_and_duplicates() {
+    let mut sim = cluster(41, 1);
+    sim.set_network(Network { loss: 0.1, duplicate: 0.1, reorder: 0.1, ..Network::lan() });
+    call_at_full_rate(&mut sim, 20_000, |_| 4);
+    assert!(sim.node(0).stats().query.refused > 0);
+}
+
+#[test]
+fn large_calls_of_many_members_all_complete() {
+    let mut sim = cluster(8, 2);
+    sim.set_network(Network::lan().loss(0.05));
+    call_at_full_rate(&mut sim, 150, |number| [4, 2_000, 500_000][number as usize % 3]);
+}
+
+#[test]
+fn large_call_crosses_a_slow_link_once() {
+    let mut sim = cluster(2, 3);
+    sim.set_access(1, Access::default().uplink(Link::mbit(2.0)));
+    call(&mut sim, 1, &vec![7; 500_000]).unwrap();
+    sim.run_for(60 * SECOND);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Asked { .. })), 1);
+    assert!(sim.node(1).stats().traffic.frame_bytes_sent < 510_000);
+}
+
+#[test]
+fn calls_in_a_row_take_two_datagrams_each() {
+    let mut sim = cluster(2, 4);
+    for _ in 0..100 {
+        call(&mut sim, 1, b"entry").unwrap();
+        sim.run_for(3 * MILLI);
+        for logged in sim.take_log() {
+            if let Event::Query(QueryEvent::Asked { question, .. }) = logged.event {
+                sim.command(0, |node, now| node.answer(now, question, b"")).unwrap();
+            }
+        }
+        sim.run_for(3 * MILLI);
+    }
+    sim.run_for(SECOND);
+    // The last answer needs an ack of its own.
+    assert_eq!(sim.node(1).stats().sent.query.question, 101);
+    assert_eq!(sim.node(0).stats().sent.query.answer, 100);
+}
+
+#[test]
+fn restarted_member_does_not_get_the_call_again() {
+    let mut sim = cluster(3, 5);
+    call(&mut sim, 1, b"once").unwrap();
+    sim.run_for(10 * MILLI);
+    sim.crash(0);
+    sim.restart(0);
+    sim.command(0, |node, _| node.accept_queries(topic()));
+    // It knows the caller, which goes on retrying before it hears of the restart.
+    sim.cut(|from, to| to == 1 && from != 1);
+    sim.join(0, [2]);
+    sim.run_for(SECOND);
+    assert!(sim.node(0).stats().received.query.question > 0);
+    sim.heal();
+    sim.run_for(20 * SECOND);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Asked { .. })), 1);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Finished { answered: 0, .. })), 1);
+}
