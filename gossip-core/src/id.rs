@@ -6,6 +6,7 @@ use core::str::FromStr;
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sha2::{Digest, Sha256};
 use smallvec::SmallVec;
 
 use crate::MAX_ADDRESS;
@@ -26,6 +27,18 @@ impl NodeId {
     #[must_use]
     pub const fn from_u128(value: u128) -> Self {
         Self(value.to_be_bytes())
+    }
+
+    /// Returns the id of a name, such as a host name: the first half of the SHA-256 of `gossip name` and the name. It is
+    /// the same on every machine and in every release, so the name must be unique in the cluster.
+    ///
+    /// ```
+    /// assert_eq!(gossip_core::NodeId::from_name("web-1").to_string(), "8ea21e9d56a2b25f067750481ff2faec");
+    /// ```
+    #[must_use]
+    pub fn from_name(name: &str) -> Self {
+        let hash = Sha256::new_with_prefix(b"gossip name").chain_update(name).finalize();
+        Self(core::array::from_fn(|index| hash[index]))
     }
 
     /// Returns the bytes.

@@ -64,6 +64,9 @@ pub enum Error {
     /// The file of [`Builder::keys_file`](crate::Builder::keys_file) can be neither read nor written.
     #[error(transparent)]
     KeysFile(#[from] KeysFileError),
+    /// The node has a [name](crate::Builder::name), which is a tag, and metadata that is no tags.
+    #[error("a name is a tag, so it cannot be combined with `meta`: use `tags`")]
+    NameWithMeta,
     /// The [seat](crate::Builder::seat) or the [duration of leases](crate::Builder::lease_duration) is out of its
     /// bounds.
     #[error(transparent)]

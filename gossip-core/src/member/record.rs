@@ -235,6 +235,12 @@ impl<A> Member<A> {
         tags::get(self.meta(), key)
     }
 
+    /// Returns the member's name, which is its tag `name`. Nothing makes it unique.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.tag("name")
+    }
+
     /// Iterates over the keys and values of the member's tags, in the order of the keys: none if the
     /// metadata holds no [`Tags`](crate::Tags).
     pub fn tags(&self) -> impl Iterator<Item = (&str, &str)> {

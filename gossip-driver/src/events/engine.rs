@@ -36,8 +36,7 @@ impl State {
                     self.log.push(Entry::Update(Arc::new(Update::Lagged { lost }), None));
                 }
                 event => {
-                    let name =
-                        member_id_of(&event).and_then(|id| self.node.member(id)?.tag("name"));
+                    let name = member_id_of(&event).and_then(|id| self.node.member(id)?.name());
                     let name = name.map(str::to_owned);
                     self.publish_update(Update::Event(event), name);
                 }

@@ -16,6 +16,7 @@ pub struct Options {
     pub(crate) epoch: Option<Epoch>,
     pub(crate) advertise: Option<String>,
     pub(crate) cluster: String,
+    pub(crate) name: Option<String>,
     pub(crate) meta: Vec<u8>,
     pub(crate) key_ring: KeyRing,
     #[cfg(feature = "signed")]
@@ -57,6 +58,7 @@ impl<S> Builder<S> {
             epoch: None,
             advertise: None,
             cluster: String::new(),
+            name: None,
             meta: Vec::new(),
             key_ring: KeyRing::default(),
             #[cfg(feature = "signed")]
@@ -75,9 +77,19 @@ impl<S> Builder<S> {
     /// Sets the node's id, which must be unique in the cluster and the same after each restart.
     ///
     /// Defaults to the id in the [`snapshot`](Self::snapshot), or else to a random one. With a random
-    /// id, a restarted node is a new member.
+    /// id, a restarted node is a new member. [`NodeId::from_name`] derives an id from a unique name.
     pub fn id(mut self, id: NodeId) -> Self {
         self.options.id = Some(id);
+        self
+    }
+
+    /// Sets the node's name, by which logs, the CLI and DNS show it. It is the tag `name`, in addition to the other
+    /// [`tags`](Self::tags), so it cannot be combined with [`meta`](Self::meta).
+    ///
+    /// A name does not identify a member. If yours are unique and stable, also set the [`id`](Self::id) to
+    /// [`NodeId::from_name`]: a restarted node is then the same member without a snapshot.
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.options.name = Some(name.into());
         self
     }
 

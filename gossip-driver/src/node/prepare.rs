@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip_core::lease::{Clocks, Leases, Seat};
-use gossip_core::{Epoch, Local, NodeId};
+use gossip_core::{Epoch, Local, NodeId, Tags};
 
 use crate::adapter::driven::{Driven, DriverGuard};
 use crate::clock::Clock;
@@ -96,6 +96,13 @@ impl Options {
         self.id
     }
 
+    fn meta_with_name(&self) -> Result<Vec<u8>, Error> {
+        let Some(name) = &self.name else { return Ok(self.meta.clone()) };
+        let mut tags = Tags::from_meta(&self.meta).ok_or(Error::NameWithMeta)?;
+        tags.insert("name", name);
+        Ok(tags.to_meta())
+    }
+
     /// Returns the address to advertise at first, and how the node finds a later one.
     fn local_address(
         &self,
@@ -122,6 +129,7 @@ impl Options {
 
     fn prepare_at(self, addresses: Addresses) -> Result<Prepared, Error> {
         let Addresses { bind, advertise, seeds } = addresses;
+        let meta = self.meta_with_name()?;
         let (udp, tcp) = sockets::bind_any(&bind, self.config.requests.enabled)?;
         let local_addr = udp.local_addr().map_err(Error::System)?;
         let (local_address, address) = self.local_address(local_addr, advertise.as_deref(), &seeds);
@@ -137,7 +145,7 @@ impl Options {
             trace::unnamed_cluster(id);
         }
         let members = before.map(|before| before.members).unwrap_or_default();
-        let local = Local::new(id, epoch, address).cluster(&*self.cluster).meta(self.meta);
+        let local = Local::new(id, epoch, address).cluster(&*self.cluster).meta(meta);
         let local = local.key_ring(self.key_ring);
         #[cfg(feature = "signed")]
         let local = match self.identity {

@@ -202,3 +202,10 @@ pub(super) fn watch_yields_when_value_differs(adapter: Adapter) {
     assert_eq!(pin!(peers.changed()).poll(&mut cx), Poll::Ready(false));
     assert_eq!(*peers.get(), 1);
 }
+
+pub(super) fn name_is_a_tag_beside_the_others(adapter: Adapter) {
+    let node = adapter.node(1).name("web-1").tags([("zone", "a")]).start().unwrap().local();
+    assert_eq!((node.name(), node.tag("zone")), (Some("web-1"), Some("a")));
+    let started = adapter.node(1).name("web-1").meta("other bytes").start();
+    assert!(matches!(started, Err(gossip_driver::Error::NameWithMeta)));
+}

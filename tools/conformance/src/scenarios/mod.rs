@@ -63,6 +63,7 @@ scenarios! {
         last_handle_dropped_stops_node
         members_follow_address_change
         members_see_leaver_leave
+        name_is_a_tag_beside_the_others
         nodes_agree_on_tags_and_owners
         restart_begins_new_life
         stopped_node_owns_nothing
