@@ -4,9 +4,10 @@
 //! clusters in one simulated network ([`simulated`]), the cost of a packet ([`packets`]) and of idle nodes
 //! ([`instructions`]). Chitchat takes part in replicated keys ([`keys`]). Foca and iroh-gossip take part in messages
 //! to all members ([`broadcast`]), and iroh-gossip in swarms ([`swarm`]) and in a topic at full speed ([`topic`]).
-//! Gossipsub and plain TCP take part on rate-limited links ([`links`]).
+//! Gossipsub and plain TCP take part on rate-limited links ([`links`]), and plain TCP in [`calls`].
 
 pub mod broadcast;
+pub mod calls;
 mod clusters;
 pub mod instructions;
 pub mod keys;

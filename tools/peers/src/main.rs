@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use gossip_peers::broadcast::{self, Broadcast};
+use gossip_peers::calls::{self, Calls};
 use gossip_peers::instructions::{self, Idle, Instructions};
 use gossip_peers::keys::{self, Keys};
 use gossip_peers::links::{self, Links, Member};
@@ -37,6 +38,8 @@ enum Command {
     Broadcast(Broadcast),
     /// A topic on loopback at full speed, beside plain UDP and iroh-gossip.
     Topic(Topic),
+    /// Calls to one member on loopback, beside a plain request and response over TCP.
+    Calls(Calls),
     /// Swarms in one simulated network, beside iroh-gossip: messages, crashes and a split.
     Swarm(Swarm),
     /// A publisher on a rate-limited uplink, beside gossipsub and plain TCP. It needs Linux and root.
@@ -73,6 +76,7 @@ fn run(command: Command) -> Result<(), Error> {
         Command::Keys(keys) => keys::measure(keys),
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
         Command::Topic(topic) => topic::measure(topic),
+        Command::Calls(options) => calls::measure(options),
         Command::Swarm(swarm) => swarm::measure(swarm),
         Command::Links(links) => links::measure(links),
         Command::Cluster(cluster) => cluster.run(),
