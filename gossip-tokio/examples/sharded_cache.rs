@@ -1,0 +1,118 @@
+//! A sharded cache: each entry lives on the owner of its key, and moves when members join or leave.
+//!
+//! `cargo run -p gossip-tokio --example sharded_cache`
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use gossip_tokio::queries::Questions;
+use gossip_tokio::{Gossip, Member, Pending, direct::CallError};
+
+type Error = Box<dyn std::error::Error>;
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+struct Cache {
+    gossip: Gossip,
+    entries: Arc<Mutex<HashMap<String, String>>>,
+}
+
+fn serves(member: &Member) -> bool {
+    member.tag("cache").is_some()
+}
+
+impl Cache {
+    async fn start(others: &[Self]) -> Result<Self, Error> {
+        let seeds = others.iter().map(|other| other.gossip.local_addr());
+        let node = gossip_tokio::bind("127.0.0.1:0").cluster("cache").seeds(seeds);
+        let cache = Self { gossip: node.start().await?, entries: Arc::default() };
+        cache.gossip.ready(TIMEOUT).await?;
+        tokio::spawn(cache.clone().serve(cache.gossip.questions("cache")));
+        cache.gossip.set_tag("cache", "yes")?;
+        let mover = cache.clone();
+        tokio::spawn(async move {
+            while mover.gossip.read(|node| !node.is_stopped()) {
+                mover.hand_over().await;
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        });
+        Ok(cache)
+    }
+
+    fn owner(&self, key: &str) -> Member {
+        self.gossip.owners(key).among(serves).take(1).pop().unwrap_or_else(|| self.gossip.local())
+    }
+
+    /// Calls the owner of a key, which may be this node: `get`, `put`, or `add` unless it has a value.
+    fn call(&self, verb: &str, key: &str, value: &str) -> Pending<Result<Vec<u8>, CallError>> {
+        self.gossip.call(self.owner(key).id(), "cache", [verb, key, value].join("\0"), TIMEOUT)
+    }
+
+    /// Answers calls. Dropping one declines it, so a node that no longer serves takes no entries.
+    async fn serve(self, mut calls: Questions) {
+        while let Some(call) = calls.next().await {
+            let (text, is_serving) = (str::from_utf8(&call.payload), serves(&self.gossip.local()));
+            let mut entries = self.entries.lock().unwrap();
+            let answer = match text.unwrap_or("").splitn(3, '\0').collect::<Vec<_>>()[..] {
+                ["get", key, _] => entries.get(key).cloned(),
+                ["put", key, value] if is_serving => entries.insert(key.into(), value.into()),
+                ["add", key, value] if is_serving => {
+                    Some(entries.entry(key.into()).or_insert(value.into()).clone())
+                }
+                _ => continue,
+            };
+            let _ = call.answer(answer.unwrap_or_default());
+        }
+    }
+
+    /// Moves the entries that other members own. Those that do not arrive stay for the next time.
+    async fn hand_over(&self) {
+        let is_foreign = |key: &String, _: &mut _| self.owner(key).id() != self.gossip.id();
+        let foreign: Vec<_> = self.entries.lock().unwrap().extract_if(is_foreign).collect();
+        let calls: Vec<_> = foreign.iter().map(|it| self.call("add", &it.0, &it.1)).collect();
+        for (call, (key, value)) in calls.into_iter().zip(foreign) {
+            if call.await.is_err() {
+                self.entries.lock().unwrap().entry(key).or_insert(value);
+            }
+        }
+    }
+
+    async fn leave(self) -> Result<(), Error> {
+        self.gossip.remove_tag("cache")?;
+        self.hand_over().await;
+        self.gossip.leave().await;
+        Ok(())
+    }
+}
+
+/// Waits until `caches` have all entries, and each of them has a share.
+async fn check(step: &str, caches: &[Cache]) -> Result<(), Error> {
+    let shares = || caches.iter().map(|cache| cache.entries.lock().unwrap().len());
+    for key in (0..1_000).map(|number| number.to_string()) {
+        while caches[0].call("get", &key, "").await? != key.as_bytes() || shares().any(|n| n == 0) {
+            tokio::time::sleep(Duration::from_millis(10)).await; // a miss while entries move
+        }
+    }
+    println!("{step}: all 1,000 entries are there, in shares of {:?}", Vec::from_iter(shares()));
+    Ok(())
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Error> {
+    let mut caches = vec![Cache::start(&[]).await?];
+    for key in (0..1_000).map(|number| number.to_string()) {
+        caches[0].call("put", &key, &key).await?;
+    }
+    while caches.len() < 3 {
+        caches.push(Cache::start(&caches).await?);
+        tokio::time::timeout(TIMEOUT, check("one joins", &caches)).await??;
+    }
+    caches.remove(0).leave().await?;
+    tokio::time::timeout(TIMEOUT, check("one leaves", &caches)).await?
+}
+
+#[test]
+fn all_entries_outlast_joins_and_a_leave() {
+    main().unwrap();
+}

@@ -1,0 +1,111 @@
+//! A job that runs on one member at a time, under a lease, and moves on when that member crashes or leaves.
+//!
+//! `cargo run -p gossip-tokio --example singleton`
+//!
+//! Each run of the job writes to a database, which refuses the term of a former holder. It then reports to the members
+//! that are there by a message, and to those that join later by a shared key.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use gossip_tokio::topics::{Subscription, TopicUpdate};
+use gossip_tokio::{Gossip, NodeId, Scope};
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// The name of the lease, and of the topic and the key of the reports.
+const JOB: &str = "janitor";
+
+const SEATS: usize = 3;
+
+/// A resource outside of the cluster. A holder can pause right before its write, so only the resource can refuse it.
+#[derive(Default)]
+struct Database {
+    greatest_term: AtomicU64,
+}
+
+impl Database {
+    fn write(&self, term: u64) -> bool {
+        self.greatest_term.fetch_max(term, Ordering::SeqCst) <= term
+    }
+}
+
+/// Runs the job whenever this node holds the lease, until the node stops.
+async fn run_job(gossip: Gossip, database: Arc<Database>) -> Result<(), Error> {
+    loop {
+        let lease = gossip.lease(JOB).acquire().await?;
+        tokio::select! {
+            () = lease.lost() => {}
+            ended = clean_up(&gossip, &database, lease.term()) => ended?,
+        }
+    }
+}
+
+async fn clean_up(gossip: &Gossip, database: &Database, term: u64) -> Result<(), Error> {
+    while database.write(term) {
+        let report = gossip.local().name().unwrap_or_default().to_owned();
+        gossip.keys().set(Scope::Shared, JOB, &report)?;
+        gossip.topic(JOB).publish(&report).await?;
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
+/// Starts a member. The first three have the seats; in production their ordinals come from the configuration.
+async fn start(number: usize, others: &[Gossip]) -> Result<Gossip, Error> {
+    let name = format!("node-{number}");
+    let node = gossip_tokio::bind("127.0.0.1:0")
+        .cluster("singleton")
+        .id(NodeId::from_name(&name))
+        .name(name)
+        .seeds(others.iter().map(Gossip::local_addr))
+        .lease_duration(Duration::from_secs(2));
+    let gossip = if number < SEATS { node.seat(number, SEATS) } else { node }.start().await?;
+    gossip.ready(Duration::from_secs(30)).await?;
+    Ok(gossip)
+}
+
+/// Waits for the report of one of these members, and removes that member from the list.
+async fn next_holder(reports: &mut Subscription, nodes: &mut Vec<Gossip>) -> Result<Gossip, Error> {
+    while let Some(update) = reports.next().await {
+        if let TopicUpdate::Message(report) = update
+            && let Some(index) = nodes.iter().position(|node| node.id() == report.origin)
+        {
+            println!("{} runs the job", report.payload.escape_ascii());
+            return Ok(nodes.remove(index));
+        }
+    }
+    Err("the observer has stopped".into())
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Error> {
+    let mut seats = Vec::new();
+    for number in 0..SEATS {
+        seats.push(start(number, &seats).await?);
+    }
+    let (mut reports, database) = (seats[0].topic(JOB).subscribe(), Arc::<Database>::default());
+    let mut workers = Vec::new();
+    for number in SEATS..SEATS + 3 {
+        let worker = start(number, &seats).await?;
+        tokio::spawn(run_job(worker.clone(), Arc::clone(&database)));
+        workers.push(worker);
+    }
+
+    next_holder(&mut reports, &mut workers).await?.shutdown().await;
+    println!("it crashes, so its lease has to expire");
+    next_holder(&mut reports, &mut workers).await?.leave().await;
+    println!("it leaves, which releases its lease");
+    let _holder = next_holder(&mut reports, &mut workers).await?;
+
+    let latecomer = start(SEATS + 3, &seats).await?;
+    let report = latecomer.keys().get_shared(JOB).ok_or("a ready node has the keys")?;
+    println!("a new member reads the last report, of {}", report.value.escape_ascii());
+    Ok(())
+}
+
+#[test]
+fn job_moves_on_after_a_crash_and_a_leave() {
+    main().unwrap();
+}
