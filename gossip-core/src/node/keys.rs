@@ -8,6 +8,7 @@ use super::Node;
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::ensure_key;
 use crate::keys::convergence::Barrier;
+use crate::keys::store::limit::KeyLimit;
 use crate::keys::store::{Scope, Store, StoredKey, WriterId};
 use crate::membership::Membership;
 use crate::{Address, CommandError, Instant, NodeId, Status};
@@ -93,6 +94,14 @@ impl<'a, A: Address> Keys<'a, A> {
     #[must_use]
     pub fn bytes(self) -> usize {
         self.store().map_or(0, Store::bytes)
+    }
+
+    /// Returns the limit for which [`Node::set_key`] would now refuse this write with [`CommandError::StoreFull`], or
+    /// `None` if there is room. If the cluster and this member's quota are both full, it names the cluster's limit.
+    #[must_use]
+    pub fn exceeded_limit(self, scope: Scope, key: &[u8], value: &[u8]) -> Option<KeyLimit> {
+        ensure_key(key).ok()?;
+        self.store()?.exceeded_limit(scope, key, value.len())
     }
 
     /// Returns a keyed hash of all keys and values. Equal stores of one cluster have equal
@@ -181,7 +190,8 @@ impl<A: Address> Node<A> {
     /// - [`CommandError::KeyLength`] unless the key has 1 to [`MAX_KEY`](crate::MAX_KEY) bytes and fits into a
     ///   datagram, and [`CommandError::KeyReserved`] for the keys that nodes use themselves.
     /// - [`CommandError::TooLarge`] if the value does not fit, with the limit.
-    /// - [`CommandError::StoreFull`] if the store, or this member's share of it, is full.
+    /// - [`CommandError::StoreFull`] if the store, or this member's share of it, is full. [`Keys::exceeded_limit`]
+    ///   names the limit.
     /// - [`CommandError::Stopped`].
     pub fn set_key(
         &mut self,
@@ -337,6 +347,11 @@ impl<A: Address> Node<A> {
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::{String, ToString};
+    use alloc::vec;
+
+    use proptest::prelude::*;
+
     use super::*;
     use crate::{Config, Epoch, Local};
 
@@ -360,5 +375,65 @@ mod tests {
             .map(|prefix| node.keys().with_prefix(prefix.as_bytes()).count());
         assert_eq!(counts, [9, 5, 1, 0, 0]);
         assert!(node.keys().with_prefix(b"").eq(node.keys().iter()));
+    }
+
+    /// Writes values of this length until one is refused. Returns the text of the limit.
+    fn refusal(scope: Scope, len: usize, set: impl FnOnce(&mut Config)) -> String {
+        let (mut node, value) = (node(Config::lan().with(set)), vec![0; len]);
+        let mut keys = (0_u32..).map(u32::to_le_bytes);
+        let key = keys.find(|key| node.set_key(NOW, scope, key, &value, None).is_err()).unwrap();
+        node.keys().exceeded_limit(scope, &key, &value).unwrap().to_string()
+    }
+
+    #[test]
+    fn limit_names_its_setting_and_value() {
+        assert_eq!(
+            refusal(Scope::Own, 0, |_| ()),
+            "key limit reached: this member owns 1,024 keys (`keys.max_per_member`)"
+        );
+        assert_eq!(
+            refusal(Scope::Shared, 0, |config| config.keys.max_per_member = 1),
+            "key limit reached: this member has created 1 shared key (`keys.max_per_member`)"
+        );
+        assert_eq!(
+            refusal(Scope::Own, 500_000, |_| ()),
+            "key limit reached: the keys that this member owns would exceed 4,194,304 bytes \
+             (`keys.max_bytes_per_member`)"
+        );
+        assert_eq!(
+            refusal(Scope::Own, 0, |config| config.keys.max = 5),
+            "key limit reached: the cluster has its maximum of 5 keys (`keys.max`)"
+        );
+        assert_eq!(
+            refusal(Scope::Shared, 600, |config| config.keys.max_bytes = 2_000),
+            "key limit reached: the keys of the cluster would exceed 2,000 bytes (`keys.max_bytes`)"
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn limit_is_named_exactly_when_a_write_is_refused(
+            writes in prop::collection::vec((any::<bool>(), 0_u8..6, prop::option::weighted(0.8, 0_usize..700)), 0..60),
+        ) {
+            let mut other = node(Config::lan());
+            other.set_key(NOW, Scope::Shared, &[b'k', 0], b"created elsewhere", None).unwrap();
+            let mut exported = Vec::new();
+            other.export_shared_keys(NOW, &mut exported);
+            let mut node = node(Config::lan().with(|config| {
+                (config.keys.max, config.keys.max_bytes) = (6, 2_000);
+                (config.keys.max_per_member, config.keys.max_bytes_per_member) = (3, 1_024);
+            }));
+            node.restore_shared_keys(NOW, &exported, Duration::ZERO).unwrap();
+            for (is_own, key, len) in writes {
+                let (scope, key) = (if is_own { Scope::Own } else { Scope::Shared }, [b'k', key]);
+                let Some(value) = len.map(|len| vec![0; len]) else {
+                    node.remove_key(NOW, scope, &key).unwrap();
+                    continue;
+                };
+                let limit = node.keys().exceeded_limit(scope, &key, &value);
+                let written = node.set_key(NOW, scope, &key, &value, None);
+                prop_assert_eq!(written.err(), limit.map(|_| CommandError::StoreFull));
+            }
+        }
     }
 }

@@ -11,6 +11,7 @@ mod clock;
 mod entry;
 mod expiry;
 pub(crate) mod history;
+pub(crate) mod limit;
 mod merge;
 pub(crate) mod quarantine;
 pub(crate) mod replica;

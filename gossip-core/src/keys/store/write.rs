@@ -82,6 +82,7 @@ impl Store {
     }
 
     /// Checks that a key of this node is within the limits in the place of the one in a slot.
+    /// [`exceeded_limit`](Self::exceeded_limit) follows the same rules.
     fn ensure_room(&self, scope: Scope, slot: Option<u32>, after: Usage) -> Result<(), Refusal> {
         let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
         if after.fits(before) {
@@ -102,7 +103,7 @@ impl Store {
     }
 
     /// Returns whether this node created the shared key in a slot.
-    fn is_created(&self, slot: Option<u32>) -> bool {
+    pub(super) fn is_created(&self, slot: Option<u32>) -> bool {
         slot.is_some_and(|slot| self.records.slot(slot).is_created())
     }
 

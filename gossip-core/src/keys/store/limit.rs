@@ -1,0 +1,85 @@
+//! Naming the limit that refuses a write. Writes do not call this, so only programs that ask for it link it.
+
+use core::fmt::{self, Display};
+
+use super::usage::Usage;
+use super::{Scope, Store};
+
+/// A limit of [`KeysConfig`](crate::KeysConfig) that refuses a write; see
+/// [`Keys::exceeded_limit`](crate::Keys::exceeded_limit).
+///
+/// It displays as ``key limit reached: this member owns 1,024 keys (`keys.max_per_member`)``.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct KeyLimit {
+    /// The name of the setting: `keys.max`, `keys.max_bytes`, `keys.max_per_member` or `keys.max_bytes_per_member`.
+    pub setting: &'static str,
+    /// Its configured value, in keys or bytes.
+    pub value: usize,
+    /// The scope in which this member has used up its quota, or `None` for a limit on the keys of all members.
+    pub scope: Option<Scope>,
+    counts_bytes: bool,
+}
+
+impl Display for KeyLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (subject, unit) = match (self.scope, self.counts_bytes) {
+            (None, false) => ("the cluster has its maximum of", "key"),
+            (None, true) => ("the keys of the cluster would exceed", "byte"),
+            (Some(Scope::Own), false) => ("this member owns", "key"),
+            (Some(Scope::Own), true) => ("the keys that this member owns would exceed", "byte"),
+            (Some(Scope::Shared), false) => ("this member has created", "shared key"),
+            (Some(Scope::Shared), true) => {
+                ("the shared keys that this member created would exceed", "byte")
+            }
+        };
+        let (value, plural) = (Thousands(self.value), if self.value == 1 { "" } else { "s" });
+        write!(f, "key limit reached: {subject} {value} {unit}{plural} (`{}`)", self.setting)
+    }
+}
+
+impl core::error::Error for KeyLimit {}
+
+/// A number with thousands separators.
+struct Thousands(usize);
+
+impl Display for Thousands {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.0 / 1_000, self.0 % 1_000) {
+            (0, low) => write!(f, "{low}"),
+            (high, low) => write!(f, "{},{low:03}", Self(high)),
+        }
+    }
+}
+
+impl Store {
+    /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
+    pub(crate) fn exceeded_limit(&self, scope: Scope, key: &[u8], len: usize) -> Option<KeyLimit> {
+        let slot = self.find(self.writer_id(scope), key);
+        let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
+        let after = Usage { keys: 1, bytes: key.len() + len };
+        if after.fits(before) {
+            return None;
+        }
+        let exceeded = |used: Usage, limit: Usage, scope, [keys, bytes]: [&'static str; 2]| {
+            let used = used - before + after;
+            let counts_bytes = used.keys <= limit.keys;
+            let (setting, value) =
+                if counts_bytes { (bytes, limit.bytes) } else { (keys, limit.keys) };
+            (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
+        };
+        exceeded(self.usage, self.limits.store, None, ["keys.max", "keys.max_bytes"]).or_else(
+            || {
+                let used = match scope {
+                    Scope::Own => self.writers.usage(self.writer_id(scope)),
+                    Scope::Shared if before == Usage::default() || self.is_created(slot) => {
+                        self.created
+                    }
+                    Scope::Shared => return None,
+                };
+                let settings = ["keys.max_per_member", "keys.max_bytes_per_member"];
+                exceeded(used, self.limits.owner, Some(scope), settings)
+            },
+        )
+    }
+}
