@@ -145,6 +145,7 @@ pub use id::{Address, Epoch, Incarnation, NodeId, ParseNodeIdError};
 pub use journal::topic::{Order, Topic};
 pub use keys::convergence::Barrier;
 pub use keys::store::Scope;
+pub use keys::store::limit::KeyLimit;
 pub use member::tags::Tags;
 pub use member::{Changes, Member, Status};
 pub use membership::direct::send::Delivery;
