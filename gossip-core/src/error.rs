@@ -46,7 +46,9 @@ impl Display for Reject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::TooShort => f.write_str("shorter than an envelope"),
-            Self::TooLong => f.write_str("longer than the limit"),
+            Self::TooLong => {
+                f.write_str("longer than any datagram, or than `requests.max_frame` (preset 1 MiB)")
+            }
             Self::Version(version) => write!(f, "wire version {version} is not supported"),
             Self::Flags(flags) => write!(f, "unknown envelope flags {flags:#06b}"),
             Self::Cluster => f.write_str("from another cluster"),
@@ -96,17 +98,24 @@ pub enum CommandError {
     /// Nodes use this key themselves.
     KeyReserved,
     /// There is no room for another key, or a larger value: this member has as much as one may, or all together
-    /// have as much as they may. See [`KeysConfig`](crate::KeysConfig).
+    /// have as much as they may. [`Keys::exceeded_limit`](crate::Keys::exceeded_limit) tells which limit of
+    /// [`KeysConfig`](crate::KeysConfig) it is.
     StoreFull,
     /// The asker of the question waits no longer, or this node has answered it.
     QuestionOver,
     /// The bytes hold no exported keys: see
     /// [`Node::export_shared_keys`](crate::Node::export_shared_keys).
     Malformed,
-    /// [`RequestsConfig::max_in_flight`](crate::RequestsConfig::max_in_flight) requests are open: send
-    /// again after a [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
-    /// [`Failed`](crate::MessageEvent::Failed). Or
-    /// [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits) datagrams wait to be drained.
+    /// Too much is in progress. The command tells the limit:
+    ///
+    /// - A send: [`RequestsConfig::max_in_flight`](crate::RequestsConfig::max_in_flight) requests are open, so send
+    ///   again after a [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
+    ///   [`Failed`](crate::MessageEvent::Failed). Or
+    ///   [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits) datagrams wait to be drained.
+    /// - A query: 64 are open, so ask again when one has finished.
+    /// - An answer: the 4 MiB for answers are taken by those that their askers may still need.
+    /// - A message on a topic: earlier ones fill the congestion window or
+    ///   [`BroadcastConfig::window_bytes`](crate::BroadcastConfig::window_bytes), or a large one is still being sent.
     Busy,
     /// This node has left, was shut down, or stopped after a conflict.
     Stopped,
@@ -129,9 +138,10 @@ impl Display for CommandError {
             Self::RequestsDisabled => f.write_str("requests are disabled by the configuration"),
             Self::KeyReserved => f.write_str("nodes use this key themselves"),
             Self::KeyLength => f.write_str("a key must have 1 to 255 bytes"),
-            Self::StoreFull => {
-                f.write_str("this member, or all together, have as many keys, or bytes of them, as they may")
-            }
+            Self::StoreFull => f.write_str(
+                "key limit reached: `keys.max_per_member` (preset 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
+                 this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster",
+            ),
             Self::QuestionOver => {
                 f.write_str("the asker waits no longer, or the question was answered")
             }
@@ -140,7 +150,9 @@ impl Display for CommandError {
             ),
             Self::Malformed => f.write_str("the bytes hold no exported keys"),
             Self::Busy => f.write_str(
-                "too many requests are open, or datagrams queued: wait for Delivered or Failed, or a moment",
+                "busy, retry once earlier operations have finished: the limits are 64 open queries, 4 MiB of kept \
+                 answers, `requests.max_in_flight` (preset 64) or `queues.max_transmits` (16,384) for sends, and the \
+                 congestion window or `broadcast.window_bytes` (8 MiB) for topics",
             ),
             Self::Stopped => f.write_str("this node has stopped"),
         }
@@ -218,3 +230,38 @@ impl Display for ConfigError {
 }
 
 impl core::error::Error for ConfigError {}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+    use crate::Config;
+
+    #[test]
+    fn texts_have_the_values_of_the_presets() {
+        for Config { keys, requests, queues, broadcast, .. } in
+            [Config::lan(), Config::wan(), Config::local()]
+        {
+            let (full, busy) =
+                (CommandError::StoreFull.to_string(), CommandError::Busy.to_string());
+            let too_long = Reject::TooLong.to_string();
+            for (text, setting, value, unit) in [
+                (&full, "keys.max_per_member", keys.max_per_member as usize, ""),
+                (&full, "keys.max_bytes_per_member", keys.max_bytes_per_member >> 20, " MiB"),
+                (&full, "keys.max", keys.max as usize, ""),
+                (&full, "keys.max_bytes", keys.max_bytes >> 20, " MiB"),
+                (&busy, "requests.max_in_flight", requests.max_in_flight, ""),
+                (&busy, "queues.max_transmits", queues.max_transmits, ""),
+                (&busy, "broadcast.window_bytes", broadcast.window_bytes >> 20, " MiB"),
+                (&too_long, "requests.max_frame", requests.max_frame >> 20, " MiB"),
+            ] {
+                let plain = text.replace(',', "").replace("preset ", "");
+                assert!(
+                    plain.contains(&alloc::format!("`{setting}` ({value}{unit})")),
+                    "{setting}: {text}"
+                );
+            }
+        }
+    }
+}

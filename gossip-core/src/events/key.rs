@@ -58,7 +58,9 @@ impl Display for KeyEvent {
             Self::Changed { owner, key } => (owner, key, "changed"),
             Self::Removed { owner, key } => (owner, key, "was removed"),
             Self::Voided { owner } => return write!(f, "the keys of {owner:.8} are void"),
-            Self::StoreFull => return f.write_str("the store of keys is full"),
+            Self::StoreFull => {
+                return f.write_str("the store of keys is full (`keys.max` or `keys.max_bytes`)");
+            }
             Self::StampsAhead { ahead } => {
                 let seconds = ahead / 1_000;
                 return write!(f, "stamps of shared keys are {seconds} s ahead of the wall clock");
@@ -91,6 +93,9 @@ mod tests {
         let removed = KeyEvent::Removed { owner: None, key: [b'\n'].into() };
         assert_eq!(removed.to_string(), r"shared key \n was removed");
         assert_eq!(KeyEvent::Voided { owner }.to_string(), "the keys of 00000007 are void");
-        assert_eq!(KeyEvent::StoreFull.to_string(), "the store of keys is full");
+        assert_eq!(
+            KeyEvent::StoreFull.to_string(),
+            "the store of keys is full (`keys.max` or `keys.max_bytes`)"
+        );
     }
 }

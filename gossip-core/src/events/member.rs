@@ -96,7 +96,7 @@ impl<A: Debug> Display for MemberEvent<A> {
             }
             Self::Left { member } => Display::fmt(member, f),
             Self::Forgotten { id } => write!(f, "{id:.8} is forgotten"),
-            Self::TableFull => f.write_str("the member table is full"),
+            Self::TableFull => f.write_str("the member table is full (`members.max`)"),
         }
     }
 }

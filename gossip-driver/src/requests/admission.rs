@@ -90,7 +90,9 @@ pub enum Closed {
     #[error("it was too slow")]
     TooSlow,
     /// The frames that are arriving exceed their budget.
-    #[error("the frames that arrive take too much memory")]
+    #[error(
+        "the frames that arrive exceed their memory budget: 16 MiB, or `requests.max_frame` if larger"
+    )]
     OverBudget,
     /// The frame begins with marks that this node refuses.
     #[error("its frame is not readable with the keys of this node")]
