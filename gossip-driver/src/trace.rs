@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use gossip_core::{Epoch, KeyEvent, NodeId, Reject, Topic};
+use gossip_core::{Epoch, KeyEvent, KeyLimit, NodeId, Reject, Topic};
 use tracing::field::display;
 use tracing::{debug, error, info, trace, warn};
 
@@ -32,6 +32,8 @@ pub(crate) enum Entry {
     QuestionDeclined(Topic),
     /// The name of a seed does not resolve, for a reason.
     Unresolved(String, String),
+    /// A limit has begun to refuse writes of the application.
+    KeyLimit(KeyLimit),
 }
 
 impl Entry {
@@ -59,6 +61,7 @@ impl Entry {
             Self::Unresolved(seed, error) => {
                 debug!(%node, seed, error, "seed cannot be resolved");
             }
+            Self::KeyLimit(limit) => warn!(%node, "a write was refused: {limit}"),
         }
     }
 }
@@ -226,7 +229,7 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Detector(DetectorEvent::ZoneDiffers { id: who, measured, expected }) => {
             warn!(%node, member = %who, name, ?measured, ?expected, "round trips do not fit the zones");
         }
-        Event::Member(MemberEvent::TableFull) => warn!(%node, "the member table is full"),
+        Event::Member(event @ MemberEvent::TableFull) => warn!(%node, "{event}"),
         Event::Local(LocalEvent::Conflict { address }) => {
             warn!(%node, %address, "another process has our id and the better claim to it");
         }
@@ -234,8 +237,9 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Local(LocalEvent::Accused { .. }) => {}
         Event::Seal(event) => info!(%node, "{event}"),
         Event::Local(LocalEvent::Left) => info!(%node, "left"),
-        Event::Key(KeyEvent::StoreFull) => warn!(%node, "the store of keys is full"),
-        Event::Key(event @ (KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver)) => {
+        Event::Key(
+            event @ (KeyEvent::StoreFull | KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver),
+        ) => {
             warn!(%node, "{event}");
         }
         Event::Key(KeyEvent::Dropped { keys }) => {

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinError, NodeId, Reject};
+use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
 use crate::Warning;
 
@@ -18,6 +18,10 @@ const FOREIGN_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Time without an accusation after which the next one is logged as a warning again.
 const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);
+
+/// Time without a refused write after which its key limit is logged again. A successful write does not end it, since
+/// the two alternate in a store that stays at its limit.
+const KEY_LIMIT_WINDOW: Duration = Duration::from_secs(60);
 
 /// Lets a warning pass once. It knows those that were given.
 #[derive(Debug, Default)]
@@ -33,6 +37,8 @@ pub(crate) struct WarningFilter {
     foreign: BoundedMap<(SocketAddr, Discriminant<Reject>), Instant>,
     /// The time of the last accusation, and whether others held this node dead.
     accused: Option<(Instant, bool)>,
+    /// When each key limit last refused a write.
+    key_limits: BoundedMap<KeyLimit, Instant>,
 }
 
 impl WarningFilter {
@@ -116,6 +122,15 @@ impl WarningFilter {
         let source = (from, discriminant(&reject));
         let is_known = foreign.iter().any(|(known, _)| *known == source);
         (!is_known && self.foreign.insert(source, now)).then_some(warning)
+    }
+
+    /// Notes that a limit has refused a write. Returns whether that is new.
+    pub(crate) fn on_key_limit(&mut self, now: Instant, limit: KeyLimit) -> bool {
+        let recent = &mut self.key_limits.0;
+        recent.retain(|(_, at)| now.saturating_duration_since(*at) < KEY_LIMIT_WINDOW);
+        let is_new = recent.iter().all(|(known, _)| *known != limit);
+        self.key_limits.insert(limit, now);
+        is_new
     }
 
     /// Notes that others mark this node as suspect or dead. Returns whether the accusation is new or graver.

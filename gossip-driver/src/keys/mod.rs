@@ -9,9 +9,10 @@ use std::time::Duration;
 use gossip_core::{CommandError, NodeId, Status, Value};
 
 use crate::node::engine::State;
+use crate::trace::Entry;
 use crate::{Engine, KeysFileError, Pending};
 
-pub use gossip_core::{MAX_KEY, Scope};
+pub use gossip_core::{KeyLimit, MAX_KEY, Scope};
 
 pub use self::watch::KeyWatch;
 pub use self::watchers::KeyChange;
@@ -74,8 +75,8 @@ impl<'a> Keys<'a> {
     /// Returns the keys that begin with `prefix`, of all owners and shared, sorted by key and then by owner.
     ///
     /// It copies only those, but compares every key in the store while the node is locked. So the time grows with the
-    /// size of the store, however few keys match: with 100,000 keys, cache the result or [`watch`](Self::watch) the
-    /// prefix rather than call this for each request.
+    /// size of the store, however few keys match: roughly 20 µs for 1,000 keys and 3 ms for 100,000. With a large
+    /// store, cache the result or [`watch`](Self::watch) the prefix rather than call this for each request.
     #[must_use]
     pub fn with_prefix(self, prefix: impl AsRef<[u8]>) -> Vec<KeyValue> {
         let prefix = prefix.as_ref();
@@ -115,15 +116,15 @@ impl<'a> Keys<'a> {
     /// # Errors
     ///
     /// [`CommandError::KeyLength`]; [`KeyReserved`](CommandError::KeyReserved); [`TooLarge`](CommandError::TooLarge) with the limit;
-    /// [`StoreFull`](CommandError::StoreFull); [`Stopped`](CommandError::Stopped).
+    /// [`StoreFull`](CommandError::StoreFull), for which [`exceeded_limit`](Self::exceeded_limit) and the log name the
+    /// limit; [`Stopped`](CommandError::Stopped).
     pub fn set(
         self,
         scope: Scope,
         key: impl AsRef<[u8]>,
         value: impl AsRef<[u8]>,
     ) -> Result<(), CommandError> {
-        let (key, value) = (key.as_ref(), value.as_ref());
-        self.0.command_node(|node, now| node.set_key(now, scope, key, value, None))
+        self.write(scope, key.as_ref(), value.as_ref(), None)
     }
 
     /// Sets a key that ends by itself after `ttl`, on all members, unless it is set again. A lease, for
@@ -139,8 +140,51 @@ impl<'a> Keys<'a> {
         value: impl AsRef<[u8]>,
         ttl: Duration,
     ) -> Result<(), CommandError> {
+        self.write(scope, key.as_ref(), value.as_ref(), Some(ttl))
+    }
+
+    fn write(
+        self,
+        scope: Scope,
+        key: &[u8],
+        value: &[u8],
+        ttl: Option<Duration>,
+    ) -> Result<(), CommandError> {
+        let written = self.0.command_node(|node, now| node.set_key(now, scope, key, value, ttl));
+        if written == Err(CommandError::StoreFull) {
+            self.0.shared.update(|state, now| {
+                let limit = state.node.keys().exceeded_limit(scope, key, value);
+                let new = limit.filter(|limit| state.warning_filter.on_key_limit(now, *limit));
+                state.log.extend(new.map(Entry::KeyLimit));
+            });
+        }
+        written
+    }
+
+    /// Returns the limit for which [`set`](Self::set) would now refuse this write with
+    /// [`StoreFull`](CommandError::StoreFull), with the name and the value of its setting. It is `None` if there is
+    /// room, which may also be the case right after a refusal.
+    ///
+    /// ```no_run
+    /// # use gossip_driver::api::{Gossip, Scope};
+    /// # fn run(gossip: Gossip) {
+    /// if let Err(error) = gossip.keys().set(Scope::Own, "load", "7") {
+    ///     match gossip.keys().exceeded_limit(Scope::Own, "load", "7") {
+    ///         Some(limit) => eprintln!("{limit}"),
+    ///         None => eprintln!("{error}"),
+    ///     }
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn exceeded_limit(
+        self,
+        scope: Scope,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+    ) -> Option<KeyLimit> {
         let (key, value) = (key.as_ref(), value.as_ref());
-        self.0.command_node(|node, now| node.set_key(now, scope, key, value, Some(ttl)))
+        self.0.read(|node| node.keys().exceeded_limit(scope, key, value))
     }
 
     /// Removes a key, on all members. Returns whether there was such a key.

@@ -121,6 +121,7 @@ scenarios! {
         absent_seed_is_warned_of_once
         accused_node_is_warned_once
         damaged_file_is_warned_of_once
+        key_limit_is_named_and_logged_once
         other_version_is_warned_of_once
         start_is_logged_once
         unresolved_name_is_warned_of_once

@@ -2,7 +2,7 @@ use std::fs;
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use gossip_core::{JoinError, Scope};
+use gossip_core::{CommandError, JoinError, Scope};
 use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
@@ -141,4 +141,19 @@ pub(super) fn damaged_file_is_warned_of_once(adapter: Adapter) {
     assert_eq!(warning(&mut node.events()), Warning::FileDamaged { path });
     done(node.shutdown());
     log.has_once(Level::WARN, "damaged");
+}
+
+pub(super) fn key_limit_is_named_and_logged_once(adapter: Adapter) {
+    let id = own_id();
+    let log = Log::of(id);
+    let config = tolerant_config().with(|config| config.keys.max_per_member = 2);
+    let node = adapter.node(1).id(id).config(config).start().unwrap();
+    let keys = node.keys();
+    let written = ["a", "b", "c", "d"].map(|key| keys.set(Scope::Own, key, "1").err());
+    assert_eq!(written, [None, None, Some(CommandError::StoreFull), Some(CommandError::StoreFull)]);
+    let limit = keys.exceeded_limit(Scope::Own, "c", "1").expect("it was refused");
+    assert_eq!((limit.setting, limit.value), ("keys.max_per_member", 2));
+    assert_eq!(keys.exceeded_limit(Scope::Shared, "c", "1"), None);
+    done(node.shutdown());
+    log.has_once(Level::WARN, "key limit reached: this member owns 2 keys (`keys.max_per_member`)");
 }
