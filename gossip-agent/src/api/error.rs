@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use gossip_tokio::{CommandError, SealError};
+use gossip_tokio::{CommandError, KeyLimit, Scope, SealError};
 
 use super::types::Failure;
 use crate::agent::state::Agent;
@@ -25,6 +25,17 @@ impl ApiError {
 
     pub(crate) fn bad_request(error: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, error)
+    }
+
+    /// Explains a refused query, for which `Busy` has only one cause.
+    pub(super) fn from_query_error(error: CommandError) -> Self {
+        match error {
+            CommandError::Busy => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "query limit reached: this agent has 64 open queries: try again when one has finished",
+            ),
+            _ => error.into(),
+        }
     }
 
     /// Explains a refused change of the keys. It names the member that is in the way.
@@ -58,6 +69,16 @@ impl IntoResponse for ApiError {
     }
 }
 
+impl From<KeyLimit> for ApiError {
+    fn from(limit: KeyLimit) -> Self {
+        let advice = match limit.scope {
+            Some(Scope::Shared) => "remove some, or write this one through another agent",
+            _ => "remove some keys",
+        };
+        Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
+    }
+}
+
 impl From<CommandError> for ApiError {
     fn from(error: CommandError) -> Self {
         let status = match error {
@@ -69,7 +90,7 @@ impl From<CommandError> for ApiError {
             _ => StatusCode::CONFLICT,
         };
         let advice = match error {
-            CommandError::StoreFull => ": remove some, or write this one through another agent",
+            CommandError::StoreFull => ": remove some keys",
             CommandError::Busy => return Self::new(status, "the agent is busy: try again"),
             CommandError::Stopped => ": start the agent again",
             CommandError::Live => ", and only dead members can be forgotten: stop it first",

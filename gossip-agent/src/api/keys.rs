@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::StreamExt;
-use gossip_tokio::{KeyChange, Scope};
+use gossip_tokio::{CommandError, KeyChange, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -132,11 +132,17 @@ pub(super) async fn set(
     Payload(value): Payload,
 ) -> ApiResult<StatusCode> {
     let keys = agent.gossip.keys();
-    match write.ttl_ms {
+    let written = match write.ttl_ms {
         Some(0) => return Err(ApiError::bad_request("ttl_ms must be at least 1")),
-        Some(ttl) => keys.set_for(write.scope(), &key, &value, Duration::from_millis(ttl))?,
-        None => keys.set(write.scope(), &key, &value)?,
+        Some(ttl) => keys.set_for(write.scope(), &key, &value, Duration::from_millis(ttl)),
+        None => keys.set(write.scope(), &key, &value),
+    };
+    if written == Err(CommandError::StoreFull)
+        && let Some(limit) = keys.exceeded_limit(write.scope(), &key, &value)
+    {
+        return Err(limit.into());
     }
+    written?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -107,7 +107,7 @@ pub(super) async fn query(
         })
     };
     let begun = Instant::now();
-    let answers = query.ask()?;
+    let answers = query.ask().map_err(ApiError::from_query_error)?;
     Ok(serve(
         permit,
         stream::unfold(Some(answers), move |answers| {

@@ -211,6 +211,29 @@ fn wrong_requests_get_advice() {
 }
 
 #[test]
+fn refused_write_names_its_limit() {
+    let agent = Agent::start("first", &[]);
+    let mut answers = (0..).map(|key| agent.request("PUT", &format!("/v1/kv/{key}?own=true"), ""));
+    let refusal = answers.find(|answer| answer.status != 204).unwrap();
+    let text =
+        "key limit reached: this member owns 1,024 keys (`keys.max_per_member`): remove some keys";
+    assert_eq!((refusal.status, refusal.json()), (507, json!({"error": text})));
+}
+
+#[test]
+fn refused_query_names_its_limit() {
+    let [first, second] = pair();
+    second.signal(Signal::STOP);
+    let query = r#"{"name":"x","timeout_ms":60000}"#;
+    // The second agent may decline some queries before the signal has stopped it.
+    let _open: Vec<_> = (0..128).map(|_| first.follow("POST", "/v1/query", query)).collect();
+    let refusal = first.request("POST", "/v1/query", query);
+    let text =
+        "query limit reached: this agent has 64 open queries: try again when one has finished";
+    assert_eq!((refusal.status, refusal.json()), (503, json!({"error": text})));
+}
+
+#[test]
 fn cache_busting_parameter_is_ignored() {
     let agent = Agent::start("first", &[]);
     let mut events = agent.follow("GET", "/v1/events?_=1700000000", "");
