@@ -35,7 +35,7 @@ use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, Sy
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::{KeyShare, SealMessage};
-use crate::topics::query::message::{Answer, QueryMessage, Question};
+use crate::topics::query::message::{Answer, Call, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
 use crate::wire::kind::{
@@ -464,6 +464,14 @@ fn vector_question() {
 }
 
 #[test]
+fn vector_call() {
+    let vector = include_str!("../../../tests/vectors/call.hex");
+    let (topic, call) = (Topic::new("deploy"), Some(Call { target_tag: 0x4847_4645, slot: 3 }));
+    let question = Question { id: NONCE, topic, spread: 0, timeout: 1_000, payload: b"v?", call };
+    check_put(vector, QUESTION, &question, Message::Query(QueryMessage::Question(question)));
+}
+
+#[test]
 fn vector_answer() {
     let vector = include_str!("../../../tests/vectors/answer.hex");
     let answer = Answer { id: NONCE, declined: false, payload: b"v1.2" };
@@ -779,7 +787,7 @@ fn every_message<'a>(
             late: Items(bytes),
         })),
         Message::Query(QueryMessage::Question(Question {
-            call: Some(crate::topics::query::message::Call { target_tag: u32::MAX, slot: 127 }),
+            call: Some(Call { target_tag: u32::MAX, slot: 127 }),
             id: nonce,
             topic: Topic(digest),
             spread: target_tag,

@@ -1,5 +1,6 @@
 //! Queries by themselves.
 
+use super::message::Call;
 use super::*;
 use crate::events::query::QuestionId;
 use crate::member::Claim;
@@ -171,4 +172,65 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
         }
         assert_eq!(queries.unpublished == [query.0], !has_old);
     }
+}
+
+/// Lets a member call this node in a slot.
+fn call(
+    world: &mut World,
+    queries: &mut Queries,
+    (from, number): (u32, u32),
+    slot: u8,
+    payload: &[u8],
+) -> QuestionId {
+    let call = Some(Call { target_tag: world.table.local_tag(), slot });
+    let question =
+        Question { id: number, topic: topic(), spread: 0, timeout: 60_000, payload, call };
+    queries.on_question(&mut world.cx(), id(from), question);
+    QuestionId { from: id(from), id: number }
+}
+
+#[test]
+fn answers_to_calls_stay_until_their_slots_are_used_again() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 9), queries());
+    for number in 0..1_024 {
+        let question =
+            call(&mut world, &mut queries, (1 + number / 128, number), number as u8 % 128, b"?");
+        queries.answer(&mut world.cx(), question, Some(b"!")).unwrap();
+    }
+    assert_eq!(received_questions(&mut world), 1_024);
+    call(&mut world, &mut queries, (9, 2_000), 0, b"?");
+    assert_eq!(received_questions(&mut world), 0, "no answer may be forgotten");
+    call(&mut world, &mut queries, (1, 2_001), 5, b"?");
+    assert_eq!(received_questions(&mut world), 1);
+    let duplicate = call(&mut world, &mut queries, (1, 5), 5, b"?");
+    assert_eq!((received_questions(&mut world), queries.kept_answer(&duplicate)), (0, None));
+}
+
+#[test]
+fn flood_of_large_calls_leaves_room_for_small_ones() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    let (large, mut taken) = (alloc::vec![7; 1 << 20], 0);
+    for number in 0..40 {
+        call(&mut world, &mut queries, (1, number), number as u8, &large);
+        taken += received_questions(&mut world);
+    }
+    assert_eq!(taken, 16);
+    call(&mut world, &mut queries, (2, 0), 0, b"?");
+    assert_eq!(received_questions(&mut world), 1);
+}
+
+#[test]
+fn flood_of_cancellations_displaces_only_older_ones() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    let open = ask(&mut world, &mut queries, 2, 0);
+    for number in 0..=4_096 {
+        queries.on_question(&mut world.cx(), id(1), Question::cancellation(number));
+        world.wait(1);
+    }
+    assert!(queries.is_open(world.now, &open));
+    let is_new = [0, 1].map(|number| {
+        let question = ask(&mut world, &mut queries, 1, number);
+        queries.is_open(world.now, &question)
+    });
+    assert_eq!(is_new, [true, false]);
 }
