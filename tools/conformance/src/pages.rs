@@ -16,6 +16,7 @@ pages! {
     discovery: "../../../docs/recipes/discovery.md",
     dns: "../../../docs/recipes/dns.md",
     firmware: "../../../docs/recipes/firmware.md",
+    lease: "../../../docs/recipes/lease.md",
     ownership: "../../../docs/recipes/ownership.md",
     swarm: "../../../docs/recipes/swarm.md",
     testing: "../../../docs/recipes/testing.md",
