@@ -80,11 +80,8 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
-    /// The answers that wait for their time.
-    due: Deadlines<QuestionId>,
     /// The questions that are over, until no copy of them can arrive any more.
     finished: Deadlines<QuestionId>,
-    bytes: usize,
 }
 
 /// The outcome of a question that arrived.
@@ -112,12 +109,11 @@ pub(super) enum AnswerError {
 
 impl Questions {
     pub(super) fn new(secret: HashKey) -> Self {
-        let (due, finished) = (Deadlines::new(secret), Deadlines::new(secret));
-        Self { all: Deadlines::new(secret), due, finished, bytes: 0 }
+        Self { all: Deadlines::new(secret), finished: Deadlines::new(secret) }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        crate::time::earliest([self.all.next(), self.due.next(), self.finished.next()])
+        crate::time::earliest([self.all.next(), self.finished.next()])
     }
 
     /// Handles a question. Its answer may leave from `due` on. A zero timeout says that the query is over, perhaps
@@ -144,8 +140,18 @@ impl Questions {
         let end = now + Duration::from_millis(question.timeout.into());
         let entry =
             known.unwrap_or(Entry { state: State::Open(question.payload.len()), due, end, slot });
-        self.all.set(id, end + QUESTION_RETENTION, Entry { end, ..entry });
+        self.keep(now, id, Entry { end, ..entry });
         outcome
+    }
+
+    /// Keeps an entry until its answer is due, or else until it may be forgotten.
+    fn keep(&mut self, now: Instant, question: QuestionId, entry: Entry) {
+        let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
+        self.all.set(
+            question,
+            if is_delayed { entry.due } else { entry.end + QUESTION_RETENTION },
+            entry,
+        );
     }
 
     /// Remembers of a question only that it is over: the asker has the answer, or waits no longer.
@@ -215,9 +221,7 @@ impl Questions {
 
     /// Keeps no answer to a question, and takes none any more.
     fn close(&mut self, now: Instant, question: &QuestionId) {
-        self.due.remove(question);
         if let Some(entry) = self.all.get_mut(question) {
-            self.bytes -= entry.len();
             (entry.state, entry.due) = (State::Closed, now);
         }
     }
@@ -234,22 +238,21 @@ impl Questions {
             return Err(AnswerError::Over);
         }
         let len = answer.map_or(0, <[u8]>::len);
-        while is_large && self.bytes + len.min(MAX_ANSWER) > MAX_BYTES {
+        while is_large
+            && self.all.values().map(Entry::len).sum::<usize>() + len.min(MAX_ANSWER) > MAX_BYTES
+        {
             let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
             let first = self.earliest_by(|_, entry| {
                 (entry.len() > 0 && !is_of_use(entry)).then_some(entry.due)
             });
             self.close(now, &first.ok_or(AnswerError::Full)?);
         }
-        let entry = self.all.get_mut(&question).ok_or(AnswerError::Over)?;
-        self.bytes += len;
+        let mut entry = self.all.remove(&question).ok_or(AnswerError::Over)?;
         entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
-        if entry.due > now {
-            self.due.set(question, entry.due, ());
-            return Ok(false);
-        }
-        entry.due = now;
-        Ok(true)
+        entry.due = entry.due.max(now);
+        let may_send = entry.due == now;
+        self.keep(now, question, entry);
+        Ok(may_send)
     }
 
     /// Returns whether the asker of a question waits for the answer of this node.
@@ -274,17 +277,15 @@ impl Questions {
         }
     }
 
-    /// Takes a question whose answer is due.
+    /// Returns the next question whose answer is due, and forgets those that have been over for long enough.
     pub(super) fn pop_due(&mut self, now: Instant) -> Option<QuestionId> {
-        self.due.pop(now).map(|(question, ())| question)
-    }
-
-    /// Forgets the questions of askers that no longer wait.
-    pub(super) fn expire(&mut self, now: Instant) {
-        while let Some((question, entry)) = self.all.pop(now) {
-            self.due.remove(&question);
-            self.bytes -= entry.len();
-        }
         while self.finished.pop(now).is_some() {}
+        loop {
+            let (question, entry) = self.all.pop(now)?;
+            if now < entry.end + QUESTION_RETENTION {
+                self.keep(now, question, entry);
+                return Some(question);
+            }
+        }
     }
 }

@@ -298,7 +298,6 @@ impl Queries {
         while let Some(question) = self.asked.pop_due(cx.now) {
             self.send_answer(cx, question);
         }
-        self.asked.expire(cx.now);
         self.send_acks(cx);
         self.open.iter_mut().for_each(|open| open.retry(cx));
         self.finish(cx);

@@ -13,7 +13,7 @@ use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
-use crate::{Address, Instant, NodeId};
+use crate::{Address, Instant, NodeId, time};
 
 /// Longest time between two retries.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
@@ -122,7 +122,7 @@ impl OpenQuery {
     /// Returns the question as it is asked now.
     pub(super) fn question(&self, now: Instant) -> Question<'_> {
         // No time is longer than `MAX_TIMEOUT`, for which there is room.
-        let millis = |time: Duration| time.as_micros().div_ceil(1_000) as u32;
+        let millis = |time: Duration| time::micros(time).div_ceil(1_000) as u32;
         let Plan { topic, payload, spread, .. } = &self.plan;
         let timeout = millis(self.deadline().saturating_duration_since(now));
         let call = self.call().map(|call| call.header);
