@@ -4,6 +4,7 @@
 //! and gets the heads in the buckets that differ. So all members converge on the same heads, and each loss is a known
 //! hole. A member pulls all of this, so it need not be reachable.
 
+use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -156,12 +157,13 @@ impl<P: Copy + Eq> Journal<P> {
         // Each answer completes a run of buckets, from another offset.
         let position =
             |origin: &Origin| origin.name.generation_tag.wrapping_sub(u32::from(salt) << 24);
-        let mut differing: Vec<_> = self.origins_in_sum().filter(differs).collect();
-        let credentials = differing.first()?.author.credentials.len();
+        let mut differing = self.origins_in_sum().filter(differs).peekable();
+        let credentials = differing.peek()?.author.credentials.len();
         let size = HEAD_BYTES + credentials + if credentials > 0 { PROOF_BYTES } else { 0 };
-        differing
-            .sort_unstable_by_key(|origin| (origin.kept.is_empty(), position(origin), origin.name));
-        let origins = differing.iter().take(ANSWER_BYTES / size).rev().map(|origin| origin.name);
+        // A heap sorts with far less code, which counts on a microcontroller.
+        let rank = |origin: &Origin| (origin.kept.is_empty(), position(origin), origin.name);
+        let ranked = BinaryHeap::from(differing.map(rank).collect::<Vec<_>>()).into_sorted_vec();
+        let origins = ranked.iter().take(ANSWER_BYTES / size).rev().map(|(.., name)| *name);
         Some(JournalDraft::Heads { origins: origins.collect(), max_age })
     }
 

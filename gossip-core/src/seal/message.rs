@@ -1,11 +1,11 @@
 //! The message that passes a key on.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use zeroize::Zeroize;
 
 use super::key::{SealKey, Suite};
 use crate::wire::kind::KEY_SHARE;
-use crate::wire::{ReadError, take};
+use crate::wire::{ReadError, Reader};
 
 /// A message about encryption keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,20 +16,25 @@ pub(crate) enum SealMessage {
 impl SealMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
         match kind {
-            KEY_SHARE => take(body).map(Self::KeyShare),
+            KEY_SHARE => KeyShare::read(body).map(Self::KeyShare).ok_or(ReadError::Malformed),
             _ => Err(ReadError::Unknown),
         }
     }
 }
 
 /// A shareable key, for a member that lacks it.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct KeyShare {
     suite: u8,
     secret: [u8; 32],
 }
 
 impl KeyShare {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        Some(Self { suite: reader.byte()?, secret: reader.array()? })
+    }
+
     pub(crate) fn of(key: &SealKey) -> Self {
         Self { suite: key.suite().number(), secret: *key.secret() }
     }
