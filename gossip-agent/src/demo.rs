@@ -15,6 +15,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::ctrl_c;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::agent::leases::Leases;
 use crate::agent::spawn_background_tasks;
 use crate::agent::state::Agent;
 use crate::api::write_timeout::WRITE_TIMEOUT;
@@ -262,7 +263,8 @@ async fn start(
     if let Some(id) = id {
         builder = builder.id(id);
     }
-    let agent = Agent::new(builder.start().await?, CLUSTER.into(), PathBuf::new());
+    let agent =
+        Agent::new(builder.start().await?, CLUSTER.into(), PathBuf::new(), Leases::default());
     spawn_background_tasks(&agent);
     Ok(agent)
 }

@@ -2,6 +2,7 @@
 
 mod error;
 mod handlers;
+pub(crate) mod leases;
 mod logs;
 pub(crate) mod members;
 mod node;
@@ -30,6 +31,7 @@ use crate::command::print_stderr;
 use crate::dns;
 use error::AgentError;
 use handlers::Handlers;
+use leases::Leases;
 use logs::{Log, LogLevel};
 use members::{diagnostics, watcher};
 use reload::Reloader;
@@ -95,7 +97,8 @@ async fn serve(
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let gossip = node::start(&settings, runtime).await?;
     settings.warnings().iter().for_each(|text| tracing::warn!("{text}"));
-    let agent = Agent::new(gossip, settings.cluster.clone(), settings.socket.clone());
+    let leases = Leases::new(settings.seat);
+    let agent = Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), leases);
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();
     let routes = router(Arc::clone(&agent), Access::Socket);

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use gossip_tokio::lease::LeaseError;
 use gossip_tokio::{Builder, Error, Gossip, Options, Starting};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
@@ -69,7 +70,10 @@ fn configure(builder: Builder, settings: &Settings) -> Builder {
     if let Some(keys) = &settings.keys {
         builder = builder.key_ring(keys.clone());
     }
-    builder
+    if let Some(seat) = settings.seat {
+        builder = builder.seat(seat.ordinal(), seat.count());
+    }
+    builder.lease_duration(settings.lease_duration)
 }
 
 /// Names the setting that the library refuses.
@@ -83,6 +87,7 @@ fn attribute_to_setting(settings: &Settings, error: Error) -> AgentError {
         Error::Address(_) => "advertise",
         // `Settings::read` has validated the configuration.
         Error::Config(_) => "tags",
+        Error::Lease(LeaseError::Duration) => "lease-duration",
         _ => return error.into(),
     };
     AgentError::Refused { setting, source: error }

@@ -158,6 +158,8 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("key-file", old.keys.is_some() && new.keys.is_none()),
         ("learn-keys", old.learn_keys != new.learn_keys),
         ("data-dir", old.data_dir != new.data_dir),
+        ("seat", old.seat != new.seat),
+        ("lease-duration", old.lease_duration != new.lease_duration),
         ("socket", old.socket != new.socket),
         ("http", old.http != new.http),
         ("token", old.token != new.token),

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
 use tokio::sync::Semaphore;
 
+use super::leases::Leases;
 use super::members::cache::{MemberCache, fingerprint};
 use super::members::events::{Events, event};
 use super::members::name_of;
@@ -25,6 +26,7 @@ pub(crate) struct Agent {
     pub(crate) started: Instant,
     /// The events of the node. They end when it stops.
     pub(crate) events: Events,
+    pub(crate) leases: Leases,
     /// A permit for each stream.
     pub(crate) streams: Arc<Semaphore>,
     /// Held while the agent measures the propagation time of an update.
@@ -40,7 +42,12 @@ pub(crate) struct Agent {
 const JOIN_SYNC_TIME: Duration = Duration::from_secs(2);
 
 impl Agent {
-    pub(crate) fn new(gossip: Gossip, cluster: String, socket: PathBuf) -> Arc<Self> {
+    pub(crate) fn new(
+        gossip: Gossip,
+        cluster: String,
+        socket: PathBuf,
+        leases: Leases,
+    ) -> Arc<Self> {
         // Handlers may run in another directory.
         let socket = std::path::absolute(&socket).unwrap_or(socket);
         Arc::new(Self {
@@ -49,6 +56,7 @@ impl Agent {
             socket,
             started: Instant::now(),
             events: Events::new(),
+            leases,
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             measuring: tokio::sync::Mutex::default(),
             cache: Mutex::default(),
@@ -209,7 +217,12 @@ mod tests {
     #[tokio::test]
     async fn forgotten_member_keeps_its_name() {
         let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test").tags([("name", "anna")]);
-        let agent = Agent::new(builder.start().await.unwrap(), "test".into(), PathBuf::new());
+        let agent = Agent::new(
+            builder.start().await.unwrap(),
+            "test".into(),
+            PathBuf::new(),
+            Leases::default(),
+        );
         let id = agent.gossip.id();
         agent.update_cache(&agent.gossip.local());
         assert_eq!(agent.forget(&id).unwrap().name, "anna");

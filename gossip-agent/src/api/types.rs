@@ -62,6 +62,10 @@ pub(crate) struct Info {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) key: Option<String>,
+    /// The agent's seat among those that grant leases, as in `0/3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) seat: Option<String>,
     /// The members with clocks that differ from that of this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) clocks: Vec<Clock>,

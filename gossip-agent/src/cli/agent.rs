@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, Args, Command, ValueEnum};
+use gossip_tokio::lease::Seat;
 
 /// Options of a node. Flags win over `GOSSIP_*` variables, and those over the file.
 #[derive(Args, Clone, Debug)]
@@ -65,6 +66,12 @@ pub(crate) struct AgentOptions {
     /// Directory for the node's id, its last members and the shared keys, so that they survive a restart
     #[arg(long, env = "GOSSIP_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
+    /// Seat among the 3 or 5 agents whose majority grants leases: 0/3, 1/3 or 2/3. No two agents may have the same one
+    #[arg(long, env = "GOSSIP_SEAT", value_name = "ORDINAL/COUNT")]
+    pub(crate) seat: Option<Seat>,
+    /// Duration of leases, 100ms to 1h, equal on all agents. A crashed holder blocks its lease that long [default: 4s]
+    #[arg(long, env = "GOSSIP_LEASE_DURATION", value_name = "TIME")]
+    pub(crate) lease_duration: Option<humantime::Duration>,
     /// Path of the control socket
     #[arg(long, env = "GOSSIP_SOCKET", value_name = "PATH")]
     pub(crate) socket: Option<PathBuf>,

@@ -40,6 +40,7 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
         ("health", health),
         ("clocks", clocks),
         ("seal", seal),
+        ("seat", sanitize(&info.seat.unwrap_or_default())),
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];

@@ -109,6 +109,44 @@ fn new_datagram_budget_needs_a_restart() {
 }
 
 #[test]
+fn wrong_seat_or_lease_duration_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    for (setting, variable, value, fault) in [
+        ("seat", "GOSSIP_SEAT", "3/3", "such as 0/3, 1/3 or 2/3"),
+        ("seat", "GOSSIP_SEAT", "1", "such as 0/3, 1/3 or 2/3"),
+        ("lease-duration", "GOSSIP_LEASE_DURATION", "4", "unit"),
+        ("lease-duration", "GOSSIP_LEASE_DURATION", "2h", "must be 100 ms to 1 h"),
+    ] {
+        let file = write_settings(dir.path(), &format!("{setting} = {value:?}\n"));
+        let check = || gossip(&["agent", "--check", "--bind", "127.0.0.1:0"]);
+        for output in [
+            check().args([&format!("--{setting}"), value]).output(),
+            check().env(variable, value).output(),
+            check().args(["--config", &file]).output(),
+        ] {
+            let output = output.unwrap();
+            let error = String::from_utf8(output.stderr).unwrap();
+            assert!(error.contains(setting) && error.contains(fault), "{error}");
+            assert_eq!(output.status.code(), Some(2));
+        }
+    }
+}
+
+#[test]
+fn seat_is_shown_and_needs_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = write_settings(dir.path(), "seat = \"1/3\"\n");
+    let agent = Agent::start("first", &["--config", &file]);
+    write_settings(dir.path(), "seat = \"2/3\"\nlease-duration = \"5s\"\n");
+    agent.signal(Signal::HUP);
+    let refusal = "`seat` needs a restart; `lease-duration` needs a restart";
+    wait_for("the reload", || agent.log().contains(refusal).then_some(()));
+    assert_eq!(agent.get("/v1/info")["seat"], "1/3");
+    let info = gossip(&["info", "--agent"]).arg(agent.socket()).output().unwrap();
+    assert!(String::from_utf8(info.stdout).unwrap().contains("\nseat     1/3\n"));
+}
+
+#[test]
 fn tag_named_like_setting_gets_warning() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "[tags]\nhttp = \"8080\"\n");

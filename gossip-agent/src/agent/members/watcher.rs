@@ -169,6 +169,7 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
+    use crate::agent::leases::Leases;
 
     #[tokio::test]
     async fn missed_changes_are_told_later() {
@@ -177,7 +178,7 @@ mod tests {
             builder.tags([("name", name)]).start().await.unwrap()
         };
         let (first, second) = (node("first").await, node("second").await);
-        let agent = Agent::new(first, "test".into(), PathBuf::new());
+        let agent = Agent::new(first, "test".into(), PathBuf::new(), Leases::default());
         let (_, mut events) = agent.events.subscribe(0);
         let mut api_event = |members: &[Member]| {
             reconcile(&agent, members);

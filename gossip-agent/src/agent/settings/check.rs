@@ -41,6 +41,7 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
         ("key-file", settings.key_file.as_ref().map(path).unwrap_or_default()),
         ("seal", seal.unwrap_or_default()),
         ("data-dir", settings.data_dir.as_ref().map(path).unwrap_or_default()),
+        ("seat", settings.seat.map(|seat| seat.to_string()).unwrap_or_default()),
         ("socket", path(&settings.socket)),
         ("http", settings.http.clone().unwrap_or_default()),
         ("token", settings.token.as_ref().map(|_| "set".into()).unwrap_or_default()),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use gossip_tokio::SealMode;
+use gossip_tokio::lease::Seat;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use toml::Spanned;
 
@@ -32,6 +33,10 @@ pub(super) struct File {
     #[serde(deserialize_with = "parse_some")]
     pub(super) seal: Option<SealMode>,
     pub(super) data_dir: Option<PathBuf>,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) seat: Option<Seat>,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) lease_duration: Option<humantime::Duration>,
     pub(super) socket: Option<PathBuf>,
     pub(super) http: Option<String>,
     pub(super) token: Option<String>,

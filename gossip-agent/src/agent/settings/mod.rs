@@ -8,7 +8,9 @@ mod warnings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, SealMode};
 
@@ -39,6 +41,8 @@ pub(crate) struct Settings {
     pub(crate) learn_keys: bool,
     pub(crate) seal: SealMode,
     pub(crate) data_dir: Option<PathBuf>,
+    pub(crate) seat: Option<Seat>,
+    pub(crate) lease_duration: Duration,
     pub(crate) socket: PathBuf,
     pub(crate) http: Option<String>,
     pub(crate) token: Option<String>,
@@ -77,6 +81,7 @@ impl Settings {
         }
         let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
+        let lease_duration = options.lease_duration.or(file.lease_duration);
         Ok(Self {
             config,
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
@@ -92,6 +97,8 @@ impl Settings {
             learn_keys,
             seal,
             data_dir: options.data_dir.or(file.data_dir).map(expand_tilde),
+            seat: options.seat.or(file.seat),
+            lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options.socket.or(file.socket).map_or_else(socket::default_path, expand_tilde),
             http: address([options.http, file.http]),
             has_file_token: file.token.is_some(),
