@@ -1,15 +1,206 @@
-//! The agent's part in leases.
+//! The leases that the agent holds for clients of its API.
+//!
+//! A client cannot be told reliably that its lease has ended, so each answer *promises* it a time. The agent gives a
+//! lease up only when the client releases it or the last promise has expired.
 
-use gossip_tokio::lease::Seat;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
 
-/// The lease settings of an agent.
-#[derive(Default)]
+use gossip_tokio::Gossip;
+use gossip_tokio::lease::{Lease, LeaseError, Seat};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
+
+use crate::api::types::lease::Grant;
+
+/// The lease settings of an agent, and its promises to clients.
 pub(crate) struct Leases {
     pub(crate) seat: Option<Seat>,
+    duration: Duration,
+    state: Arc<watch::Sender<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// By the name of the lease. An entry outlasts a lease that the node loses early.
+    promises: HashMap<String, Promise>,
+    /// Whether the agent leaves, and so promises nothing more.
+    is_closed: bool,
+}
+
+/// A lease, and the time until which its client may act.
+struct Promise {
+    /// Known to the client alone, unlike the term.
+    id: String,
+    lease: Lease,
+    until: Instant,
+}
+
+/// A reason why a client does not hold a lease.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(transparent)]
+    Node(#[from] LeaseError),
+    #[error("the agent leaves its cluster")]
+    Leaving,
+    #[error("no majority of the seats has renewed the lease in time")]
+    Lost,
+    #[error("the id is unknown: the lease has expired or was released, or the agent has restarted")]
+    Unknown,
+}
+
+impl Default for Leases {
+    fn default() -> Self {
+        Self::new(None, gossip_core::lease::Leases::DURATION)
+    }
 }
 
 impl Leases {
-    pub(super) fn new(seat: Option<Seat>) -> Self {
-        Self { seat }
+    pub(super) fn new(seat: Option<Seat>, duration: Duration) -> Self {
+        Self { seat, duration, state: Arc::default() }
+    }
+
+    /// Waits for a lease, and makes the first promise. Dropping the future withdraws the client.
+    pub(crate) async fn acquire(&self, gossip: &Gossip, name: &str) -> Result<Grant, Refusal> {
+        loop {
+            let lease = tokio::select! {
+                biased;
+                () = self.until(|state| state.is_closed) => return Err(Refusal::Leaving),
+                lease = gossip.lease(name).acquire() => lease?,
+            };
+            // The node may have lost the lease before its promise to the former client has expired.
+            self.until(|state| state.is_closed || !state.promises.contains_key(name)).await;
+            if let Some(grant) = self.insert(lease) {
+                tracing::info!("a client holds the lease {name:?} in term {}", grant.term);
+                tokio::spawn(expire(Arc::clone(&self.state), name.into(), grant.id.clone()));
+                return Ok(grant);
+            }
+        }
+    }
+
+    /// Promises a client the time that its lease has left.
+    pub(crate) fn renew(&self, name: &str, id: &str) -> Result<Grant, Refusal> {
+        let mut result = Err(Refusal::Unknown);
+        // Nobody waits for a longer promise.
+        self.state.send_if_modified(|state| {
+            let is_closed = state.is_closed;
+            result = match state.promise(name, id) {
+                None => Err(Refusal::Unknown),
+                Some(_) if is_closed => Err(Refusal::Leaving),
+                Some(promise) => promise.extend(self.duration).ok_or(Refusal::Lost),
+            };
+            false
+        });
+        result
+    }
+
+    /// Releases a lease whose client has stopped its work.
+    pub(crate) fn release(&self, name: &str, id: &str) -> Result<(), Refusal> {
+        if !self.state.send_if_modified(|state| state.remove(name, id)) {
+            return Err(Refusal::Unknown);
+        }
+        tracing::info!("a client has released the lease {name:?}");
+        Ok(())
+    }
+
+    /// Refuses all further promises, which tells the clients to stop.
+    pub(super) fn close(&self) {
+        self.state.send_modify(|state| state.is_closed = true);
+        for name in self.state.borrow().promises.keys() {
+            tracing::info!("the agent waits for the client that holds the lease {name:?}");
+        }
+    }
+
+    /// Waits until each promise is released or has expired.
+    pub(super) async fn drained(&self) {
+        self.until(|state| state.promises.is_empty()).await;
+    }
+
+    async fn until(&self, condition: impl FnMut(&State) -> bool) {
+        // The sender outlives this call.
+        let _ = self.state.subscribe().wait_for(condition).await;
+    }
+
+    /// Makes the first promise, unless the lease or the right to promise it is gone by now.
+    fn insert(&self, lease: Lease) -> Option<Grant> {
+        let (id, name) = (format!("{:032x}", rand::random::<u128>()), lease.name().to_owned());
+        let mut promise = Promise { id, lease, until: Instant::now() };
+        let grant = promise.extend(self.duration)?;
+        let is_inserted = self.state.send_if_modified(|state| {
+            let is_free = !state.is_closed && !state.promises.contains_key(&name);
+            is_free && state.promises.insert(name, promise).is_none()
+        });
+        is_inserted.then_some(grant)
+    }
+}
+
+impl State {
+    fn promise(&mut self, name: &str, id: &str) -> Option<&mut Promise> {
+        self.promises.get_mut(name).filter(|promise| promise.id == id)
+    }
+
+    fn remove(&mut self, name: &str, id: &str) -> bool {
+        self.promise(name, id).is_some() && self.promises.remove(name).is_some()
+    }
+}
+
+impl Promise {
+    /// Extends the promise to the present end of the lease. Returns `None` if that has passed.
+    fn extend(&mut self, duration: Duration) -> Option<Grant> {
+        let remaining = Some(self.lease.remaining()).filter(|time| !time.is_zero())?;
+        // Like any clock that a lease rests on, the client's may be slower by a tenth.
+        self.until = self.until.max(Instant::now() + remaining * 10 / 9);
+        Some(Grant {
+            id: self.id.clone(),
+            term: self.lease.term(),
+            remaining_ms: remaining.as_millis() as u64,
+            duration_ms: duration.as_millis() as u64,
+        })
+    }
+}
+
+/// Releases a lease once its client has let the last promise expire.
+async fn expire(state: Arc<watch::Sender<State>>, name: String, id: String) {
+    loop {
+        let mut until = None;
+        let has_expired = state.send_if_modified(|state| {
+            until = state.promise(&name, &id).map(|promise| promise.until);
+            until.is_some_and(|until| until <= Instant::now()) && state.remove(&name, &id)
+        });
+        if has_expired {
+            return tracing::warn!(
+                "the lease {name:?} has expired without a release by its client"
+            );
+        }
+        let Some(until) = until else { return };
+        sleep_until(until).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DURATION: Duration = Duration::from_millis(500);
+
+    async fn only_seat() -> Gossip {
+        let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test");
+        builder.seat(0, 1).lease_duration(DURATION).start().await.unwrap()
+    }
+
+    /// A second node stands in for the same one after an early loss, which takes a jump of the wall clock.
+    #[tokio::test]
+    async fn next_client_waits_for_promise_of_lost_lease() {
+        let (leases, before, after) =
+            (Leases::new(None, DURATION), only_seat().await, only_seat().await);
+        let first = leases.acquire(&before, "job").await.unwrap();
+        let until = leases.state.borrow().promises["job"].until;
+        before.shutdown().await;
+        assert!(leases.renew("job", &first.id).is_err());
+        let second = leases.acquire(&after, "job").await.unwrap();
+        assert!(Instant::now() >= until);
+        assert!(matches!(leases.release("job", &first.id), Err(Refusal::Unknown)));
+        leases.release("job", &second.id).unwrap();
     }
 }

@@ -97,7 +97,7 @@ async fn serve(
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let gossip = node::start(&settings, runtime).await?;
     settings.warnings().iter().for_each(|text| tracing::warn!("{text}"));
-    let leases = Leases::new(settings.seat);
+    let leases = Leases::new(settings.seat, settings.lease_duration);
     let agent = Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), leases);
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();

@@ -65,10 +65,16 @@ impl Agent {
         })
     }
 
-    /// Leaves the cluster, which ends the agent.
-    pub(crate) fn leave(&self) -> Pending<()> {
+    /// Leaves the cluster, which ends the agent. Leaving releases all leases, so their clients must stop first.
+    pub(crate) fn leave(self: &Arc<Self>) -> Pending<()> {
         self.is_stopping.store(true, Ordering::Relaxed);
-        self.gossip.leave()
+        self.leases.close();
+        let agent = Arc::clone(self);
+        tokio::spawn(async move {
+            agent.leases.drained().await;
+            agent.gossip.leave().await;
+        });
+        self.gossip.stopped()
     }
 
     /// Returns whether somebody asked the agent to end. Otherwise an error ended it.

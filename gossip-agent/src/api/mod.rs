@@ -5,6 +5,7 @@ mod drain;
 mod error;
 mod input;
 mod keys;
+mod leases;
 mod members;
 mod messages;
 mod metrics;
@@ -61,6 +62,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(keys::watch),
         routes!(messages::subscribe, messages::publish),
         routes!(messages::query),
+        routes!(leases::holder, leases::acquire, leases::renew, leases::release),
         routes!(seal::show),
         routes!(seal::add),
         routes!(seal::remove),

@@ -3,6 +3,8 @@
 //!
 //! A stream is sent as server-sent events: each has one line `data:` with a JSON object.
 
+pub(crate) mod lease;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};

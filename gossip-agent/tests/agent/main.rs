@@ -4,6 +4,7 @@ mod access;
 mod api;
 mod dns;
 mod handlers;
+mod leases;
 mod packaging;
 mod running;
 mod settings;
