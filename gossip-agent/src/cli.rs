@@ -2,6 +2,7 @@
 
 mod agent;
 mod kv;
+mod lease;
 mod read;
 
 use std::path::PathBuf;
@@ -12,6 +13,7 @@ use clap::{Args, Parser, Subcommand, value_parser};
 
 pub(crate) use self::agent::{AgentOptions, LogFormat, Profile};
 pub(crate) use self::kv::{KeyName, Kv, Prefix, RemoveKey, SetKey};
+pub(crate) use self::lease::Lease;
 pub(crate) use self::read::expand_tilde;
 use crate::agent::members::events::HISTORY_LEN;
 
@@ -72,6 +74,8 @@ pub(crate) enum Command {
     Nearest(Nearest),
     /// Show which members own a key: the same ones on every node
     Owners(Owners),
+    /// Run a command on only one member at a time, or show who holds the lease
+    Lease(Lease),
     /// Watch the cluster live in the terminal
     Top(ClientOptions),
     /// Explain captured datagrams field by field

@@ -11,7 +11,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, Response};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
@@ -70,6 +70,18 @@ pub(crate) enum CliError {
     /// The arguments make no sense.
     #[error("{0}")]
     Usage(String),
+    #[error(
+        "timed out waiting for the lease {name:?}: it has another holder, or no majority of the seats answers"
+    )]
+    LeaseTimeout { name: String },
+    #[error("the command was stopped because the lease {name:?} ends: {reason}")]
+    LeaseLost { name: String, reason: String },
+    #[error(
+        "the lease {name:?} has ended, but processes of the command have survived SIGKILL: end them"
+    )]
+    LeaseOutlived { name: String },
+    #[error("cannot run the command: {0}")]
+    Supervisor(io::Error),
     #[error("cannot write the output: {0}")]
     Output(#[from] io::Error),
 }
@@ -83,6 +95,9 @@ impl CliError {
             | Self::Forbidden { .. }
             | Self::Ended { .. }
             | Self::Silent { .. } => 3,
+            Self::LeaseTimeout { .. } => 124,
+            Self::LeaseLost { .. } | Self::LeaseOutlived { .. } => 125,
+            Self::Supervisor(_) => 126,
             _ => 1,
         }
     }
@@ -182,6 +197,19 @@ impl Client {
         serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
     }
 
+    /// Sends a POST without a body. Returns `None` if the agent reports a conflict.
+    pub(crate) async fn post_unless_conflict<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Option<T>, CliError> {
+        let response = self.send(Method::POST, path, Body::None).await?;
+        if response.status() == StatusCode::CONFLICT {
+            return Ok(None);
+        }
+        let bytes = self.read(self.successful(response).await?).await?;
+        serde_json::from_slice(&bytes).map(Some).map_err(|error| self.invalid_response(error))
+    }
+
     /// Sends a request that has no answer but its success.
     pub(crate) async fn request_unit(
         &self,
@@ -234,11 +262,27 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<Response<Incoming>, CliError> {
+        self.successful(self.send(method, path, body).await?).await
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Response<Incoming>, CliError> {
         let request = self.prepare(method, path, body)?;
-        let response = match &self.address {
+        match &self.address {
             Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
             Address::Socket(path) => self.exchange(UnixStream::connect(path), request).await,
-        }?;
+        }
+    }
+
+    /// Turns a refusal into its error.
+    async fn successful(
+        &self,
+        response: Response<Incoming>,
+    ) -> Result<Response<Incoming>, CliError> {
         if response.status().is_success() {
             return Ok(response);
         }

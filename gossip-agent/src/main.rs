@@ -16,6 +16,9 @@ use std::process::ExitCode;
 use cli::{Cli, Command};
 
 fn main() -> ExitCode {
+    if let Some(code) = command::run_subprocess() {
+        return code;
+    }
     match Cli::read().command {
         Command::Agent(options) => agent::run(&options),
         Command::Demo(options) => demo::run(&options),

@@ -63,6 +63,11 @@ pub(super) fn ttl(text: &str) -> Result<Duration, String> {
     parse_duration(text, Duration::from_millis(u64::MAX))
 }
 
+/// Reads the time for which a command waits for a lease.
+pub(super) fn lease_timeout(text: &str) -> Result<Duration, String> {
+    parse_duration(text, Duration::MAX)
+}
+
 /// Reads the time for which a query waits.
 pub(super) fn timeout(text: &str) -> Result<Duration, String> {
     parse_duration(text, MAX_QUERY_TIMEOUT)

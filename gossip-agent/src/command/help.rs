@@ -33,7 +33,9 @@ fn page() -> std::io::Result<Vec<u8>> {
     describe(&command, &mut page)?;
     writeln!(
         page,
-        ".SH EXIT STATUS\n0: done. 1: refused, or not found. 2: wrong arguments. 3: no agent answers."
+        ".SH EXIT STATUS\n0: done. 1: refused, or not found. 2: wrong arguments. 3: no agent answers. \
+         `gossip lease` passes on the status of its command, or 124: timeout. 125: lease lost. 126: cannot run. \
+         127: not found."
     )?;
     Ok(page)
 }

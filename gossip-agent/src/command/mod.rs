@@ -4,6 +4,7 @@ mod cluster;
 mod decode;
 mod help;
 mod kv;
+mod lease;
 mod members;
 mod messages;
 mod seal;
@@ -12,12 +13,11 @@ mod text;
 
 use std::process::ExitCode;
 
-use console::style;
-
 use crate::cli::{ClientOptions, Command, RoundTrips};
 use crate::client::{CliError, Client};
 use crate::top;
 
+pub(crate) use lease::run_subprocess;
 pub(crate) use members::{duplicate_names, name};
 pub(crate) use text::{
     age, cluster_name, into_text, millis, print_json, print_stderr, sanitize, tags,
@@ -29,21 +29,18 @@ pub(crate) fn run(command: Command) -> ExitCode {
     let result =
         runtime.map_err(CliError::from).and_then(|runtime| runtime.block_on(execute(command)));
     match result {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(fault) if fault.is_closed_pipe() => ExitCode::SUCCESS,
         Err(fault) => {
-            let fault_text = sanitize(&fault.to_string());
-            print_stderr(format_args!(
-                "{} {fault_text}",
-                style("error:").for_stderr().red().bold()
-            ));
+            text::print_error(&fault);
             ExitCode::from(fault.code())
         }
     }
 }
 
-async fn execute(command: Command) -> Result<(), CliError> {
-    match command {
+async fn execute(command: Command) -> Result<ExitCode, CliError> {
+    let result = match command {
+        Command::Lease(options) => return lease::run(&options).await,
         Command::Members(options) => members::list(options).await,
         Command::Rtt(RoundTrips { member: Some(one), other: Some(other), ask }) => {
             selection::distance(&one, &other, &ask).await
@@ -69,5 +66,6 @@ async fn execute(command: Command) -> Result<(), CliError> {
         Command::Completions { shell } => help::completions(shell),
         Command::Man => help::manual(),
         Command::Agent(_) | Command::Demo(_) => unreachable!("`main` runs agents"),
-    }
+    };
+    result.map(|()| ExitCode::SUCCESS)
 }

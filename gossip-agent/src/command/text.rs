@@ -32,6 +32,12 @@ pub(crate) fn print_stderr(line: impl Display) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
+/// Prints the reason why a command fails.
+pub(super) fn print_error(error: impl Display) {
+    let label = style("error:").for_stderr().red().bold();
+    print_stderr(format_args!("{label} {}", sanitize(&error.to_string())));
+}
+
 /// Prints a value as a line of JSON.
 pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
     print_line(serde_json::to_string(value).expect("the types of the API are JSON"))

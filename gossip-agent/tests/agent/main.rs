@@ -4,6 +4,7 @@ mod access;
 mod api;
 mod dns;
 mod handlers;
+mod leased_commands;
 mod leases;
 mod packaging;
 mod running;

@@ -1,0 +1,104 @@
+//! The requests that acquire, renew and release a lease.
+
+use std::time::{Duration, Instant};
+
+use hyper::Method;
+use tokio::time::{sleep, timeout};
+
+use super::deadline::{Deadline, Moment};
+use crate::api::types::lease::{Grant, MAX_WAIT};
+use crate::client::{Body, CliError, Client, url_encode};
+
+/// Longest pause between renewals. An agent that leaves waits for the next one, and then for the command.
+const MAX_RENEWAL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Time that the agent gets to answer a release, or to report the end of a wait.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A lease that the agent holds for this process.
+pub(super) struct Claim {
+    pub(super) name: String,
+    pub(super) term: u64,
+    duration: Duration,
+    client: Client,
+    /// The path with this client's id.
+    path: String,
+}
+
+/// Returns the path of a lease in the API.
+pub(super) fn path(name: &str) -> String {
+    format!("/v1/leases/{}", url_encode(name))
+}
+
+impl Claim {
+    /// Waits for a lease that has enough time left to start a command.
+    pub(super) async fn acquire(
+        client: Client,
+        name: &str,
+        limit: Option<Duration>,
+    ) -> Result<(Self, Deadline), CliError> {
+        let (limit, begun) = (limit.unwrap_or(Duration::MAX), Instant::now());
+        let left = || limit.saturating_sub(begun.elapsed());
+        loop {
+            let attempt = Self::attempt(&client, name, left().min(MAX_WAIT));
+            match timeout(left().saturating_add(ANSWER_TIMEOUT), attempt).await {
+                Ok(Ok(Some(acquired))) => return Ok(acquired),
+                Ok(Err(error)) => return Err(error),
+                _ if left().is_zero() => return Err(CliError::LeaseTimeout { name: name.into() }),
+                _ => {}
+            }
+        }
+    }
+
+    /// Waits for the next renewal that succeeds. Returns the agent's reason if it refuses one.
+    pub(super) async fn next_renewal(&self) -> Result<Deadline, String> {
+        loop {
+            sleep(MAX_RENEWAL_INTERVAL.min(self.duration / 16)).await;
+            match timeout(self.duration / 4, self.renew()).await {
+                Ok(Ok(deadline)) => return Ok(deadline),
+                Ok(Err(CliError::Refused(reason))) => return Err(reason),
+                // The agent may answer again before the deadline.
+                _ => {}
+            }
+        }
+    }
+
+    /// Releases the lease. If that fails, it expires.
+    pub(super) async fn release(&self) {
+        let release = self.client.request_unit(Method::DELETE, &self.path, Body::None);
+        let _ = timeout(ANSWER_TIMEOUT, release).await;
+    }
+
+    async fn attempt(
+        client: &Client,
+        name: &str,
+        wait: Duration,
+    ) -> Result<Option<(Self, Deadline)>, CliError> {
+        let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
+        let Some(grant) = client.post_unless_conflict::<Grant>(&request).await? else {
+            return Ok(None);
+        };
+        let claim = Self {
+            name: name.into(),
+            term: grant.term,
+            duration: Duration::from_millis(grant.duration_ms),
+            client: client.clone(),
+            path: format!("{}?id={}", path(name), url_encode(&grant.id)),
+        };
+        // The wait counts against the time of the first answer.
+        match claim.renew().await {
+            Ok(deadline) if !deadline.terminate.has_passed() => Ok(Some((claim, deadline))),
+            Ok(_) | Err(CliError::Refused(_)) => {
+                claim.release().await;
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn renew(&self) -> Result<Deadline, CliError> {
+        let asked = Moment::now();
+        let grant: Grant = self.client.request_json(Method::PUT, &self.path, Body::None).await?;
+        Ok(Deadline::new(asked, Duration::from_millis(grant.remaining_ms), self.duration))
+    }
+}

@@ -1,0 +1,75 @@
+//! `gossip lease`: runs a command while this machine holds a lease.
+//!
+//! The command must be gone before the lease ends, whatever happens to the agent or to this process. So the CLI keeps
+//! a [`Deadline`](deadline::Deadline) of its own, and a [`watchdog`] process enforces the same one.
+
+mod claim;
+mod deadline;
+mod group;
+mod launcher;
+mod reexec;
+mod supervise;
+mod terminal;
+mod watchdog;
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::{ExitCode, ExitStatus};
+
+use rustix::process::Signal;
+use tokio::signal::unix::{SignalKind, signal};
+
+use self::claim::Claim;
+use super::text::{print_json, print_line, sanitize, short};
+use super::{CliError, Client};
+use crate::api::types::lease::Holder;
+use crate::cli::Lease;
+
+/// Runs the launcher or the watchdog, if this process was started as one.
+pub(crate) fn run_subprocess() -> Option<ExitCode> {
+    let mut arguments = std::env::args_os();
+    match arguments.next()?.to_str()? {
+        launcher::NAME => launcher::run(arguments),
+        watchdog::NAME => watchdog::run(arguments),
+        _ => None,
+    }
+}
+
+pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
+    let client = Client::new(&options.ask)?;
+    if options.command.is_empty() {
+        return print_holder(&client, options).await.map(|()| ExitCode::SUCCESS);
+    }
+    // The first process of a container gets only the signals that it handles.
+    let mut terminate = signal(SignalKind::terminate()).map_err(CliError::Supervisor)?;
+    let (claim, deadline) = tokio::select! {
+        acquired = Claim::acquire(client, &options.name, options.timeout) => acquired?,
+        _ = terminate.recv() => return Ok(signal_code(Signal::TERM.as_raw())),
+    };
+    supervise::run(&claim, deadline, &options.command, terminate).await.map(exit_like)
+}
+
+async fn print_holder(client: &Client, options: &Lease) -> Result<(), CliError> {
+    let holder: Holder = client.get(&claim::path(&options.name)).await?;
+    if options.ask.json {
+        return print_json(&holder);
+    }
+    print_line(format_args!("holder {} ({})", sanitize(&holder.name), short(&holder.member)))?;
+    print_line(format_args!("term   {}", holder.term))
+}
+
+/// Passes on how the command has ended.
+fn exit_like(status: ExitStatus) -> ExitCode {
+    let Some(signal) = status.signal() else {
+        return status.code().map_or(ExitCode::FAILURE, |code| ExitCode::from(code as u8));
+    };
+    if signal == Signal::INT.as_raw() {
+        // After Ctrl-C, a shell ends its script or loop only if its child has died of the signal.
+        let _ = signal_hook::low_level::emulate_default_handler(signal);
+    }
+    signal_code(signal)
+}
+
+/// Returns the status that a shell reports for a death by a signal.
+fn signal_code(signal: i32) -> ExitCode {
+    ExitCode::from(128 + signal as u8)
+}

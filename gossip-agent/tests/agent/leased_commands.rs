@@ -1,0 +1,219 @@
+//! `gossip lease`. The commands detect an overlap themselves: they and their children share a file lock.
+
+use std::io::Write;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::running::{Agent, gossip, wait_for};
+
+/// Only SIGKILL to the whole group ends this.
+const STUBBORN: &str = "trap '' TERM; sleep 60 & started; wait";
+
+/// It notes the signal that ends it.
+const OBEDIENT: &str =
+    "for s in TERM HUP; do trap \"echo $s >> signals; exit 7\" $s; done; sleep 60 & started; wait";
+
+/// What each script begins with.
+const PRELUDE: &str = "exec 9>> lock; flock -n 9 || touch overlap
+started() { echo $GOSSIP_LEASE_TERM >> terms; }";
+
+/// The directory in which the commands of one lease run.
+struct Job(TempDir);
+
+/// A running `gossip lease`. Dropping it kills it.
+struct Cli(Child);
+
+impl Job {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn queue(&self, agent: &Agent, script: &str) -> Cli {
+        let script = format!("{PRELUDE}\n{script}");
+        let mut command = lease(agent, &["job", "--", "sh", "-c", &script]);
+        Cli(command.current_dir(self.0.path()).spawn().unwrap())
+    }
+
+    /// Waits until this many commands have started, and checks that they took turns.
+    fn until_started(&self, count: usize) {
+        let terms = wait_for("the start", || {
+            let terms: Vec<u64> = self.file("terms").lines().flat_map(str::parse).collect();
+            (terms.len() >= count).then_some(terms)
+        });
+        assert!(terms.is_sorted_by(|a, b| a < b), "{terms:?}");
+        assert!(!self.0.path().join("overlap").exists(), "command {count} met an earlier one");
+    }
+
+    fn file(&self, name: &str) -> String {
+        std::fs::read_to_string(self.0.path().join(name)).unwrap_or_default()
+    }
+}
+
+impl Cli {
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.0), signal).unwrap();
+    }
+
+    fn wait(&mut self) -> ExitStatus {
+        wait_for("the end of the CLI", || self.0.try_wait().unwrap())
+    }
+
+    fn watchdog(&self) -> Pid {
+        let children = format!("/proc/{0}/task/{0}/children", self.0.id());
+        let children = std::fs::read_to_string(children).unwrap();
+        let is_watchdog = |id: &&str| {
+            let command = std::fs::read(Path::new("/proc").join(id).join("cmdline"));
+            command.is_ok_and(|command| command.starts_with(b"lease-watchdog"))
+        };
+        let id = children.split_whitespace().find(is_watchdog).unwrap();
+        Pid::from_raw(id.parse().unwrap()).unwrap()
+    }
+}
+
+impl Drop for Cli {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn lease(agent: &Agent, arguments: &[&str]) -> Command {
+    let mut command = gossip(&["lease"]);
+    command.args(arguments).env("GOSSIP_AGENT", agent.socket()).stdin(Stdio::null());
+    command
+}
+
+fn only_seat(duration: &str) -> Agent {
+    Agent::start("first", &["--seat", "0/1", "--lease-duration", duration])
+}
+
+/// These cases share an agent, because a seat is silent for its first duration. That is long enough here for a busy
+/// machine to end no lease.
+#[test]
+fn healthy_lease_leaves_command_alone() {
+    let agent = only_seat("3s");
+    passes_on_name_and_status(&agent);
+    forwards_signals(&agent);
+    shows_holder_and_times_out(&agent);
+    if cfg!(target_os = "linux") {
+        lends_terminal(&agent);
+    }
+}
+
+fn passes_on_name_and_status(agent: &Agent) {
+    let name = "../a b?$(x)%2F#ü";
+    let output = lease(agent, &[name, "--", "printenv", "GOSSIP_LEASE_NAME"]).output().unwrap();
+    assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("{name}\n"));
+    let code = |arguments: &[&str]| lease(agent, arguments).output().unwrap().status.code();
+    assert_eq!(code(&["job", "--", "sh", "-c", "exit 42"]), Some(42));
+    assert_eq!(code(&["job", "--", "sh", "-c", "kill -9 $$"]), Some(137));
+    assert_eq!(code(&["job", "--", "/"]), Some(126));
+    assert_eq!(code(&["job", "--", "/nothing; true"]), Some(127));
+    assert_eq!(code(&["", "--", "true"]), Some(2));
+}
+
+fn forwards_signals(agent: &Agent) {
+    let job = Job::new();
+    for (count, signal) in [(1, Signal::TERM), (2, Signal::HUP)] {
+        let mut cli = job.queue(agent, OBEDIENT);
+        job.until_started(count);
+        cli.signal(signal);
+        assert_eq!(cli.wait().code(), Some(7));
+    }
+    assert_eq!(job.file("signals"), "TERM\nHUP\n");
+    let mut cli = job.queue(agent, "started; exec sleep 60");
+    job.until_started(3);
+    cli.signal(Signal::INT);
+    assert_eq!(cli.wait().signal(), Some(Signal::INT.as_raw()));
+}
+
+fn shows_holder_and_times_out(agent: &Agent) {
+    assert_eq!(lease(agent, &["job"]).output().unwrap().status.code(), Some(1));
+    let job = Job::new();
+    let mut cli = job.queue(agent, OBEDIENT);
+    job.until_started(1);
+    let holder = lease(agent, &["job", "--json"]).output().unwrap().stdout;
+    let holder: Value = serde_json::from_slice(&holder).unwrap();
+    assert_eq!(holder["name"], "first");
+    assert_eq!(holder["term"].to_string(), job.file("terms").trim());
+    let text = String::from_utf8(lease(agent, &["job"]).output().unwrap().stdout).unwrap();
+    assert!(text.starts_with("holder first (") && text.ends_with(&job.file("terms")), "{text}");
+    let late = lease(agent, &["job", "--timeout", "50ms", "--", "echo"]).output().unwrap();
+    assert_eq!((late.status.code(), late.stdout.len()), (Some(124), 0));
+    cli.signal(Signal::TERM);
+    cli.wait();
+}
+
+/// The command reads a line from a terminal, and the calling shell the next one.
+fn lends_terminal(agent: &Agent) {
+    let job = Job::new();
+    let script =
+        r#""$GOSSIP" lease job -- sh -c 'read a; echo $a > lines'; read b; echo $b >> lines"#;
+    let mut command = Command::new("script");
+    command.args(["-qec", script, "/dev/null"]).current_dir(job.0.path());
+    command.env("GOSSIP", env!("CARGO_BIN_EXE_gossip")).env("GOSSIP_AGENT", agent.socket());
+    command.env("SHELL", "/bin/sh").stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut shell = Cli(command.spawn().unwrap());
+    shell.0.stdin.as_ref().unwrap().write_all(b"one\ntwo\n").unwrap();
+    assert!(shell.wait().success());
+    assert_eq!(job.file("lines"), "one\ntwo\n");
+}
+
+#[test]
+fn command_and_children_end_whatever_happens_to_cli() {
+    let (agent, job) = (only_seat("1s"), Job::new());
+    let _left_child_behind = job.queue(&agent, "trap '' TERM; sleep 60 & started");
+    job.until_started(1);
+
+    let killed = job.queue(&agent, STUBBORN);
+    job.until_started(2);
+    killed.signal(Signal::KILL);
+
+    let mut stopped = job.queue(&agent, STUBBORN);
+    job.until_started(3);
+    stopped.signal(Signal::STOP);
+
+    let mut unguarded = job.queue(&agent, STUBBORN);
+    job.until_started(4);
+    if cfg!(target_os = "linux") {
+        kill_process(unguarded.watchdog(), Signal::KILL).unwrap();
+        assert_eq!(unguarded.wait().code(), Some(125));
+    }
+    stopped.signal(Signal::CONT);
+    assert_eq!(stopped.wait().code(), Some(125));
+}
+
+#[test]
+fn command_ends_whatever_happens_to_agent() {
+    let seat = only_seat("1s");
+    let start = |name| Agent::start(name, &["--join", &seat.address(), "--lease-duration", "1s"]);
+    let (agents, job) = (["stopped", "killed", "leaving"].map(start), Job::new());
+    let signals = [Signal::STOP, Signal::KILL, Signal::TERM];
+    let mut cli = job.queue(&agents[0], STUBBORN);
+    job.until_started(1);
+    for (index, (agent, signal)) in agents.iter().zip(signals).enumerate() {
+        let next = job.queue(agents.get(index + 1).unwrap_or(&seat), STUBBORN);
+        agent.signal(signal);
+        job.until_started(index + 2);
+        assert_eq!(cli.wait().code(), Some(125), "{signal:?}");
+        cli = next;
+    }
+}
+
+#[test]
+fn holder_without_majority_gets_sigterm_first() {
+    let seat = only_seat("2s");
+    let agent = Agent::start("second", &["--join", &seat.address(), "--lease-duration", "2s"]);
+    let job = Job::new();
+    let mut cli = job.queue(&agent, OBEDIENT);
+    job.until_started(1);
+    seat.signal(Signal::STOP);
+    assert_eq!(cli.wait().code(), Some(125));
+    assert_eq!(job.file("signals"), "TERM\n");
+}
