@@ -197,12 +197,13 @@ impl Client {
         serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
     }
 
-    /// Sends a POST without a body. Returns `None` if the agent reports a conflict.
-    pub(crate) async fn post_unless_conflict<T: DeserializeOwned>(
+    /// Sends a request without a body. Returns `None` if the agent reports a conflict.
+    pub(crate) async fn request_unless_conflict<T: DeserializeOwned>(
         &self,
+        method: Method,
         path: &str,
     ) -> Result<Option<T>, CliError> {
-        let response = self.send(Method::POST, path, Body::None).await?;
+        let response = self.send(method, path, Body::None).await?;
         if response.status() == StatusCode::CONFLICT {
             return Ok(None);
         }

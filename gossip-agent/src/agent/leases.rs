@@ -44,7 +44,7 @@ pub(crate) enum Refusal {
     Node(#[from] LeaseError),
     #[error("the agent leaves its cluster")]
     Leaving,
-    #[error("no majority of the seats has renewed the lease in time")]
+    #[error("the lease is lost: no majority of the seats has renewed it in time")]
     Lost,
     #[error("the id is unknown: the lease has expired or was released, or the agent has restarted")]
     Unknown,
@@ -87,7 +87,7 @@ impl Leases {
             let is_closed = state.is_closed;
             result = match state.promise(name, id) {
                 None => Err(Refusal::Unknown),
-                Some(_) if is_closed => Err(Refusal::Leaving),
+                Some(promise) if is_closed && promise.lease.is_held() => Err(Refusal::Leaving),
                 Some(promise) => promise.extend(self.duration).ok_or(Refusal::Lost),
             };
             false

@@ -93,8 +93,9 @@ pub(super) async fn acquire(
 /// Renew a lease
 ///
 /// Read a monotonic clock and the wall clock before each request, and stop the work before either has advanced by
-/// `remaining_ms`, unless a later answer extends that. Never wait to be told: the agent may be gone. After a refusal
-/// (409, or 503 from an agent that leaves) stop the work and release the lease. The last answer stays valid meanwhile.
+/// `remaining_ms`, unless a later answer extends that. Never wait to be told: the agent may be gone. After 503 (the
+/// agent leaves) or 404 (it does not know the id), stop within the time of the last answer, and release. After 409 the
+/// lease has ended already, so stop at once.
 #[utoipa::path(
     put,
     path = "/v1/leases/{*name}",
@@ -135,7 +136,8 @@ impl From<Refusal> for ApiError {
             Refusal::Node(LeaseError::TooMany) => StatusCode::INSUFFICIENT_STORAGE,
             Refusal::Node(_) => StatusCode::BAD_REQUEST,
             Refusal::Leaving => StatusCode::SERVICE_UNAVAILABLE,
-            Refusal::Lost | Refusal::Unknown => StatusCode::CONFLICT,
+            Refusal::Lost => StatusCode::CONFLICT,
+            Refusal::Unknown => StatusCode::NOT_FOUND,
         };
         Self::new(status, refusal.to_string())
     }

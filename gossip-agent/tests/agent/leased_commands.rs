@@ -1,6 +1,7 @@
 //! `gossip lease`. The commands detect an overlap themselves: they and their children share a file lock.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixListener;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -216,4 +217,24 @@ fn holder_without_majority_gets_sigterm_first() {
     seat.signal(Signal::STOP);
     assert_eq!(cli.wait().code(), Some(125));
     assert_eq!(job.file("signals"), "TERM\n");
+}
+
+/// An agent loses a lease early when its wall clock jumps, so a mock stands in for it.
+#[test]
+fn early_loss_kills_command_at_once() {
+    let job = Job::new();
+    let (socket, started) = (job.0.path().join("socket"), job.0.path().join("started"));
+    let listener = UnixListener::bind(&socket).unwrap();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            let status = if started.exists() { "409 Conflict" } else { "200 OK" };
+            let grant = r#"{"id":"1","term":1,"remaining_ms":3000000,"duration_ms":3600000}"#;
+            let _ = write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n\r\n{grant}");
+        }
+    });
+    let mut command =
+        gossip(&["lease", "job", "--", "sh", "-c", "trap '' TERM; > started; sleep 60"]);
+    command.env("GOSSIP_AGENT", socket).current_dir(job.0.path());
+    assert_eq!(Cli(command.spawn().unwrap()).wait().code(), Some(125));
 }

@@ -30,13 +30,13 @@ fn lease_passes_on_after_release_or_last_promise() {
     let holder = agent.get("/v1/leases/jobs%2Fa%20b");
     assert_eq!((holder["name"].as_str(), &holder["term"]), (Some("first"), &first["term"]));
     assert_eq!(agent.request("POST", "/v1/leases/jobs/a%20b?wait_ms=1", "").status, 409);
-    assert_eq!(agent.request("DELETE", "/v1/leases/jobs/a%20b?id=0", "").status, 409);
+    assert_eq!(agent.request("DELETE", "/v1/leases/jobs/a%20b?id=0", "").status, 404);
 
     let deadline = renew(&agent, &path);
     let (second, second_path) = acquire(&agent, "jobs/a%20b");
     assert!(Instant::now() > deadline);
     assert!(second["term"].as_u64() > first["term"].as_u64());
-    assert_eq!(agent.request("PUT", &path, "").status, 409);
+    assert_eq!(agent.request("PUT", &path, "").status, 404);
 
     assert_eq!(agent.request("DELETE", &second_path, "").status, 204);
     assert_eq!(agent.request("GET", "/v1/leases/jobs/a%20b", "").status, 404);

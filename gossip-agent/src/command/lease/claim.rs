@@ -75,7 +75,8 @@ impl Claim {
         wait: Duration,
     ) -> Result<Option<(Self, Deadline)>, CliError> {
         let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
-        let Some(grant) = client.post_unless_conflict::<Grant>(&request).await? else {
+        let Some(grant) = client.request_unless_conflict::<Grant>(Method::POST, &request).await?
+        else {
             return Ok(None);
         };
         let claim = Self {
@@ -98,7 +99,9 @@ impl Claim {
 
     async fn renew(&self) -> Result<Deadline, CliError> {
         let asked = Moment::now();
-        let grant: Grant = self.client.request_json(Method::PUT, &self.path, Body::None).await?;
-        Ok(Deadline::new(asked, Duration::from_millis(grant.remaining_ms), self.duration))
+        let grant = self.client.request_unless_conflict(Method::PUT, &self.path).await?;
+        // A conflict means that the lease has ended already, perhaps early because the agent's wall clock has jumped.
+        let remaining = grant.map_or(0, |grant: Grant| grant.remaining_ms);
+        Ok(Deadline::new(asked, Duration::from_millis(remaining), self.duration))
     }
 }
