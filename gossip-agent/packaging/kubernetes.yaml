@@ -4,6 +4,8 @@
 #         --from-literal=token="$(openssl rand -hex 32)"
 #     kubectl apply --server-side -f gossip-agent/packaging/kubernetes.yaml
 #     kubectl exec gossip-0 -- gossip members
+#
+# For `gossip lease` the agents need seats. "Leases" in docs/operations.md derives them from the pod ordinals.
 apiVersion: v1
 kind: Service
 metadata:
