@@ -15,7 +15,7 @@ mod watchdog;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus};
 
-use rustix::process::Signal;
+use rustix::process::{Signal, getpid};
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::claim::Claim;
@@ -62,8 +62,9 @@ fn exit_like(status: ExitStatus) -> ExitCode {
     let Some(signal) = status.signal() else {
         return status.code().map_or(ExitCode::FAILURE, |code| ExitCode::from(code as u8));
     };
-    if signal == Signal::INT.as_raw() {
-        // After Ctrl-C, a shell ends its script or loop only if its child has died of the signal.
+    // After Ctrl-C, a shell ends its script or loop only if its child has died of the signal. The first process of a
+    // container cannot, and would abort instead.
+    if signal == Signal::INT.as_raw() && !getpid().is_init() {
         let _ = signal_hook::low_level::emulate_default_handler(signal);
     }
     signal_code(signal)
