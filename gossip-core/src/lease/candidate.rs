@@ -1,20 +1,29 @@
 //! The side of a candidate: it asks for the leases that it wants, and renews those that it holds.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
-use super::message::{self, Action, NameHash, Request};
+use super::message::{self, Action, Item, NameHash, Request};
 use super::round::{Round, Tally};
-use super::{Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
+use super::{Clocks, Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
 use crate::topics::query::max_question;
 use crate::util::rng::Rng;
-use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic, time};
+use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 
 /// Number of durations without a majority of seats after which a candidate warns.
 const WARN_AFTER: u32 = 3;
+
+/// Numbers of open rounds at which attempts and releases wait, and so gather in fewer requests. A node has 64 queries,
+/// and renewals and the application need theirs.
+const MAX_ROUNDS_TO_ATTEMPT: usize = 8;
+const MAX_ROUNDS_TO_RELEASE: usize = 32;
+
+// A release that left after a later attempt would cancel the grants of that attempt.
+const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
 
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
@@ -29,7 +38,7 @@ pub(super) struct Candidate {
     wanted: BTreeMap<NameHash, Wanted>,
     rounds: Vec<Round>,
     /// The leases whose grants the next request releases.
-    releases: Vec<NameHash>,
+    releases: BTreeSet<NameHash>,
     /// When those are sent.
     release_at: Option<Instant>,
 }
@@ -39,7 +48,7 @@ pub(super) struct Candidate {
 struct Wanted {
     name: Box<str>,
     tenure: Option<Tenure>,
-    /// When to send the next request. `None` while an attempt to acquire is open.
+    /// When to send the next request, at the end of the tenure at the latest. `None` while an attempt to acquire is open.
     ask_at: Option<Instant>,
     /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
     is_vacated: bool,
@@ -59,7 +68,7 @@ impl Candidate {
             greatest_term: 0,
             wanted: BTreeMap::new(),
             rounds: Vec::new(),
-            releases: Vec::new(),
+            releases: BTreeSet::new(),
             release_at: None,
         }
     }
@@ -130,39 +139,74 @@ impl Candidate {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        let of = |it: &Wanted| time::earliest([it.ask_at, it.tenure.as_ref().map(Tenure::end)]);
-        self.wanted.values().filter_map(of).chain(self.release_at).min()
+        let may_ask = |wanted: &&Wanted| wanted.tenure.is_some() || self.may_attempt();
+        let requests = self.wanted.values().filter(may_ask).filter_map(|wanted| wanted.ask_at);
+        let rounds = self.rounds.iter().filter_map(|round| round.give_up_at);
+        requests.chain(rounds).chain(self.release_at.filter(|_| self.may_release())).min()
+    }
+
+    fn may_attempt(&self) -> bool {
+        self.rounds.len() < MAX_ROUNDS_TO_ATTEMPT
+    }
+
+    fn may_release(&self) -> bool {
+        self.rounds.len() < MAX_ROUNDS_TO_RELEASE
     }
 
     pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.expire(cx);
-        let now = cx.now.monotonic;
-        let is_due = |wanted: &Wanted| wanted.ask_at.is_some_and(|at| at <= now);
-        // All renewals share one request.
-        let renews = self.wanted.values().any(|wanted| wanted.tenure.is_some() && is_due(wanted));
-        let term = cx.now.wall.max(self.greatest_term.saturating_add(1));
-        let mut items = Vec::new();
-        for (&name, wanted) in &mut self.wanted {
-            match wanted.tenure {
-                Some(tenure) if renews => {
-                    items.push((name, Action::Renew { term: tenure.term() }));
-                    wanted.ask_at = Some(now + self.duration / 8);
-                }
-                None if is_due(wanted) => {
-                    items.push((name, Action::Acquire { term }));
-                    (wanted.ask_at, wanted.is_vacated, self.greatest_term) = (None, false, term);
-                }
-                _ => {}
+        for index in 0..self.rounds.len() {
+            let round = &mut self.rounds[index];
+            if round.give_up_at.is_some_and(|at| at <= cx.now.monotonic) {
+                let (attempts, targets) = (round.take_attempts(), round.targets);
+                self.plan_retries(cx, &attempts, targets);
             }
         }
         // In a request of their own, whose number is below that of a new attempt.
-        let releases: Vec<_> =
-            self.releases.drain(..).map(|name| (name, Action::Release)).collect();
-        self.release_at = None;
+        let releases = self.take_releases();
+        let items = [self.take_renewals(cx.now), self.take_attempts(cx.now)].concat();
         let room = (max_question(cx.node.config()) - Request::OVERHEAD) / Request::MAX_ITEM;
         for items in releases.chunks(room).chain(items.chunks(room)) {
             self.begin_round(cx, items);
         }
+    }
+
+    fn take_releases(&mut self) -> Vec<Item> {
+        if !self.may_release() {
+            return Vec::new();
+        }
+        self.release_at = None;
+        mem::take(&mut self.releases).into_iter().map(|name| (name, Action::Release)).collect()
+    }
+
+    /// Returns all renewals if one is due, so that they share a request.
+    fn take_renewals(&mut self, now: Clocks) -> Vec<Item> {
+        if !self.wanted.values().any(|it| it.tenure.is_some() && it.is_due(now.monotonic)) {
+            return Vec::new();
+        }
+        let renew = |(&name, wanted): (&NameHash, &mut Wanted)| {
+            let tenure = wanted.tenure?;
+            wanted.ask_at = Some(now.monotonic + tenure.remaining(now).min(self.duration / 8));
+            Some((name, Action::Renew { term: tenure.term() }))
+        };
+        self.wanted.iter_mut().filter_map(renew).collect()
+    }
+
+    /// Returns the attempts that are due, and with them those that soon are: each lease would keep its own rhythm of
+    /// requests otherwise.
+    fn take_attempts(&mut self, now: Clocks) -> Vec<Item> {
+        let is_due = |wanted: &Wanted, at| wanted.tenure.is_none() && wanted.is_due(at);
+        if !self.may_attempt() || !self.wanted.values().any(|it| is_due(it, now.monotonic)) {
+            return Vec::new();
+        }
+        let term = now.wall.max(self.greatest_term.saturating_add(1));
+        self.greatest_term = term;
+        let soon = now.monotonic + self.duration / 8;
+        let attempt = |(&name, wanted): (&NameHash, &mut Wanted)| {
+            (wanted.ask_at, wanted.is_vacated) = (None, false);
+            (name, Action::Acquire { term })
+        };
+        self.wanted.iter_mut().filter(|(_, wanted)| is_due(wanted, soon)).map(attempt).collect()
     }
 
     /// Ends the tenures that were not renewed in time.
@@ -179,21 +223,30 @@ impl Candidate {
     fn release_grants(&mut self, now: Instant, name: NameHash) {
         let tallies = self.rounds.iter_mut().flat_map(|round| &mut round.tallies);
         tallies.filter(|tally| tally.name == name).for_each(|tally| tally.is_closed = true);
-        self.releases.push(name);
+        self.releases.insert(name);
         self.release_at.get_or_insert(now);
     }
 
-    fn begin_round<A: Address>(&mut self, cx: &mut Context<'_, A>, items: &[(NameHash, Action)]) {
+    fn begin_round<A: Address>(&mut self, cx: &mut Context<'_, A>, items: &[Item]) {
         self.number += 1;
         let Self { process, number, topic, .. } = *self;
         let duration = self.duration.as_millis() as u32;
         let request = message::encode(&Request { process, number, duration }, items);
         let seats: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
         let (targets, seats) = (seats.len(), Targets::Members(seats));
-        let tallies = items.iter().map(|&(name, action)| Tally::new(name, action)).collect();
+        let tallies: Vec<_> =
+            items.iter().map(|&(name, action)| Tally::new(name, action)).collect();
         match cx.node.query(cx.now.monotonic, topic, &request, &seats, self.duration / 4) {
-            Ok(query) => self.rounds.push(Round { query, asked: cx.now, targets, tallies }),
-            Err(_) => self.plan_retries(cx, tallies, 0),
+            Ok(query) => {
+                self.rounds.push(Round {
+                    query,
+                    asked: cx.now,
+                    targets,
+                    give_up_at: None,
+                    tallies,
+                });
+            }
+            Err(_) => self.plan_retries(cx, &tallies, 0),
         }
     }
 
@@ -225,6 +278,10 @@ impl Candidate {
                 tally.is_closed = true;
             }
         }
+        // A seat that has just crashed would delay the next attempt until the query times out.
+        if round.tallies.iter().any(|it| it.is_open_attempt() && it.decided.is_majority()) {
+            round.give_up_at.get_or_insert(cx.now.monotonic + self.duration / 16);
+        }
         true
     }
 
@@ -236,7 +293,7 @@ impl Candidate {
     ) -> bool {
         let Some(index) = self.rounds.iter().position(|it| it.query == query) else { return false };
         let Round { tallies, targets, .. } = self.rounds.remove(index);
-        self.plan_retries(cx, tallies, targets);
+        self.plan_retries(cx, &tallies, targets);
         true
     }
 
@@ -252,14 +309,13 @@ impl Candidate {
     fn plan_retries<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        tallies: Vec<Tally>,
+        tallies: &[Tally],
         targets: usize,
     ) {
         let now = cx.now.monotonic;
         // Candidates that asked at the same time would split the seats again.
         let jitter = self.rng.within(self.duration / 16);
-        let is_attempt = |it: &Tally| !it.is_closed && matches!(it.action, Action::Acquire { .. });
-        for tally in tallies.into_iter().filter(is_attempt) {
+        for tally in tallies.iter().filter(|tally| tally.is_open_attempt()) {
             self.greatest_term = self.greatest_term.max(tally.greatest_term);
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
             let retry_at = tally.retry_at.unwrap_or(now + self.duration / 8);
@@ -284,6 +340,10 @@ impl Candidate {
 }
 
 impl Wanted {
+    fn is_due(&self, now: Instant) -> bool {
+        self.ask_at.is_some_and(|at| at <= now)
+    }
+
     /// Begins or extends the tenure.
     fn hold<A: Address>(&mut self, cx: &mut Context<'_, A>, tenure: Tenure, renew_at: Instant) {
         match self.tenure {

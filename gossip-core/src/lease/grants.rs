@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::message::{Action, Decision, NameHash, Request};
+use super::message::{Action, Decision, Item, NameHash, Request};
 use super::{Clocks, Leases, Seat};
 use crate::Instant;
 
@@ -17,8 +17,6 @@ pub(super) struct Grants {
     grants: BTreeMap<NameHash, Grant>,
     /// When all grants that this seat may have forgotten have ended.
     silent_until: Instant,
-    /// Whether `min_term` has been raised above the terms of those grants.
-    has_min_term: bool,
     /// A new holder's term must exceed this, whatever the name.
     min_term: u64,
 }
@@ -36,9 +34,11 @@ struct Grant {
 }
 
 impl Grants {
-    pub(super) fn new(now: Instant, seat: Seat, duration: Duration) -> Self {
-        let (grants, silent_until) = (BTreeMap::new(), now + duration);
-        Self { seat, duration, grants, silent_until, has_min_term: false, min_term: 0 }
+    pub(super) fn new(now: Clocks, seat: Seat, duration: Duration) -> Self {
+        let (grants, silent_until) = (BTreeMap::new(), now.monotonic);
+        let mut this = Self { seat, duration, grants, silent_until, min_term: 0 };
+        this.fall_silent(now);
+        this
     }
 
     pub(super) fn seat(&self) -> Seat {
@@ -46,8 +46,11 @@ impl Grants {
     }
 
     /// Grants nothing for one duration, because the memory of this process may be out of date.
-    pub(super) fn fall_silent(&mut self, now: Instant) {
-        (self.silent_until, self.has_min_term) = (now + self.duration, false);
+    pub(super) fn fall_silent(&mut self, now: Clocks) {
+        self.silent_until = now.monotonic + self.duration;
+        // Terms follow the wall clocks, so the forgotten ones are below this unless a clock was a duration ahead.
+        self.min_term =
+            self.min_term.max(now.wall.saturating_add(self.duration.as_millis() as u64));
     }
 
     pub(super) fn is_silent(&self, now: Instant) -> bool {
@@ -57,25 +60,20 @@ impl Grants {
     /// Decides on a request. Returns `None` if the candidate would hold a lease for longer than this seat keeps it.
     pub(super) fn decide(
         &mut self,
-        now: Clocks,
+        now: Instant,
         request: &Request,
-        items: &[(NameHash, Action)],
+        items: &[Item],
     ) -> Option<Vec<Decision>> {
         if Duration::from_millis(request.duration.into()) > self.duration {
             return None;
         }
-        if !core::mem::replace(&mut self.has_min_term, true) {
-            // Terms follow the wall clock, and the forgotten ones are a whole duration older than the end of the silence.
-            let since = now.monotonic.saturating_duration_since(self.silent_until);
-            self.min_term = self.min_term.max(now.wall.saturating_sub(since.as_millis() as u64));
-        }
         if self.grants.len() + items.len() > Leases::MAX_GRANTS {
-            self.evict_ended(now.monotonic);
+            self.evict_ended(now);
         }
         let decisions = items.iter().map(|&(name, action)| match action {
-            Action::Acquire { term } => self.grant(now.monotonic, request, name, term, false),
-            Action::Renew { term } => self.grant(now.monotonic, request, name, term, true),
-            Action::Release => self.release(now.monotonic, request, name),
+            Action::Acquire { term } => self.grant(now, request, name, term, false),
+            Action::Renew { term } => self.grant(now, request, name, term, true),
+            Action::Release => self.release(now, request, name),
         });
         Some(decisions.collect())
     }
@@ -92,7 +90,7 @@ impl Grants {
         match last {
             Some(last) if last.process != process && now < last.end => {
                 let left = last.end.saturating_duration_since(now);
-                let wait = if last.is_renewed { left } else { left.min(self.duration / 8) };
+                let wait = if last.is_renewed { left } else { left.min(self.duration / 16) };
                 return Decision::Refused { wait: wait.as_micros().div_ceil(1_000) as u32 };
             }
             // A later request has overtaken this one.

@@ -17,7 +17,7 @@ impl NameHash {
     }
 }
 
-/// The header of a candidate's request to all seats. Each item is a [`NameHash`] and an [`Action`].
+/// The header of a candidate's request to all seats. [`Item`]s follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
     /// A random number that names the candidate's process.
@@ -34,6 +34,9 @@ impl Request {
     pub(super) const OVERHEAD: usize = 8 + 10 + 5;
     pub(super) const MAX_ITEM: usize = 8 + 1 + 10;
 }
+
+/// One item of a request.
+pub(super) type Item = (NameHash, Action);
 
 /// What a candidate wants of one lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

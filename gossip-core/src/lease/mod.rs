@@ -11,6 +11,7 @@
 //!
 //! - No two processes have the same seat, and the seats' counts differ by at most one.
 //! - The monotonic clocks of all members run equally fast, within a tenth.
+//! - If a monotonic clock stands still while its machine sleeps, the wall clock counts that time.
 //! - The holder checks its [`Tenure`] before it acts, and does not pause in between. Where it might, the resource must
 //!   refuse a [term](Tenure::term) below the greatest one that it has seen.
 //! - No member forges a grant.
@@ -50,6 +51,8 @@ mod message;
 mod round;
 mod seat;
 mod tenure;
+#[cfg(test)]
+mod tests;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -163,7 +166,7 @@ impl Leases {
     ) -> Result<(), LeaseError> {
         directory::announce_seat(node, now.monotonic, seat)?;
         node.accept_queries(self.topic);
-        self.grants = Some(Grants::new(now.monotonic, seat, self.duration));
+        self.grants = Some(Grants::new(now, seat, self.duration));
         Ok(())
     }
 
@@ -203,12 +206,15 @@ impl Leases {
     /// node loses its leases, and its seat grants nothing for one duration.
     pub fn reseed<A: Address>(&mut self, node: &mut Node<A>, now: Clocks, entropy: &[u8; 32]) {
         if let Some(grants) = &mut self.grants {
-            grants.fall_silent(now.monotonic);
+            grants.fall_silent(now);
         }
         self.act(node, now, |candidate, cx| candidate.reseed(cx, entropy));
     }
 
     /// Handles an event of the node. Returns whether it belongs to the queries of leases, and so to nobody else.
+    ///
+    /// Read `now` after the datagram that caused the event has arrived. A grant counts from `now`, so with an earlier
+    /// reading it could end before the holder's tenure.
     pub fn handle_event<A: Address>(
         &mut self,
         node: &mut Node<A>,
@@ -308,6 +314,6 @@ impl Leases {
         }
         let (request, items) = message::decode(payload)?;
         let reply = Reply { ordinal: seat.ordinal() as u8, count: seat.count() as u8 };
-        Some(message::encode(&reply, &grants.decide(now, &request, &items)?))
+        Some(message::encode(&reply, &grants.decide(now.monotonic, &request, &items)?))
     }
 }

@@ -15,6 +15,8 @@ pub(super) struct Round {
     pub(super) asked: Clocks,
     /// Number of members that were asked.
     pub(super) targets: usize,
+    /// When its attempts fail without waiting for the other seats, because a majority has decided and not granted.
+    pub(super) give_up_at: Option<Instant>,
     /// One for each item of the request.
     pub(super) tallies: Vec<Tally>,
 }
@@ -24,7 +26,8 @@ pub(super) struct Round {
 pub(super) struct Tally {
     pub(super) name: NameHash,
     pub(super) action: Action,
-    /// Whether further decisions do not count: a majority has granted, or a later request releases the grants.
+    /// Whether further decisions do not count: a majority has granted, the attempt has failed, or a later request
+    /// releases the grants.
     pub(super) is_closed: bool,
     pub(super) granted: Votes,
     /// The seats that have granted or refused.
@@ -41,9 +44,23 @@ impl Tally {
         let is_closed = action == Action::Release;
         Self { name, action, is_closed, granted, decided, retry_at: None, greatest_term: 0 }
     }
+
+    /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
+    pub(super) fn is_open_attempt(&self) -> bool {
+        !self.is_closed && matches!(self.action, Action::Acquire { .. })
+    }
 }
 
 impl Round {
+    /// Closes the open attempts, and returns them.
+    pub(super) fn take_attempts(&mut self) -> Vec<Tally> {
+        self.give_up_at = None;
+        let attempts = self.tallies.iter_mut().filter(|tally| tally.is_open_attempt());
+        attempts
+            .map(|tally| core::mem::replace(tally, Tally { is_closed: true, ..*tally }))
+            .collect()
+    }
+
     /// Counts the answer of a seat. A wait of more than `max_wait` is cut short.
     pub(super) fn count(&mut self, now: Instant, answer: &[u8], max_wait: Duration) {
         let Some((Reply { ordinal, count }, decisions)) = message::decode(answer) else {

@@ -42,7 +42,8 @@ impl Tenure {
 
     /// Returns the fencing token: greater than that of every earlier tenure of this lease, on any member.
     ///
-    /// Across restarts of seats that holds only while all wall clocks differ by less than the lease's duration.
+    /// Across restarts of seats that holds only while all wall clocks differ by less than nine tenths of the lease's
+    /// duration.
     #[must_use]
     pub const fn term(&self) -> u64 {
         self.term

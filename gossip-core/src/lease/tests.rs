@@ -1,0 +1,276 @@
+//! Tests of one machine, with requests and answers in orders that a network rarely produces.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use super::message::{self, Action, Decision, NameHash, Reply, Request};
+use super::{Clocks, Grants, LeaseEvent, Leases, Seat, TOPIC};
+use crate::{Config, Epoch, Event, Instant, Local, Node, NodeId, QueryEvent, Targets, Topic};
+
+const T: Duration = Leases::DURATION;
+const NAME: &str = "janitor";
+
+/// The wall clock at the origin, and a term above all that a seat begins with.
+const WALL: u64 = 1_000_000;
+const TERM: u64 = 2 * WALL;
+
+fn at(millis: u64) -> Clocks {
+    Clocks::new(Instant::from_micros(1_000 * millis), WALL + millis)
+}
+
+fn seat() -> Grants {
+    Grants::new(at(0), Seat::new(0, 1).unwrap(), T)
+}
+
+/// Returns what a seat decides about the request with this number of a process.
+fn ask(seat: &mut Grants, millis: u64, (process, number): (u64, u64), action: Action) -> Decision {
+    let request = Request { process, number, duration: T.as_millis() as u32 };
+    seat.decide(at(millis).monotonic, &request, &[(NameHash::new(NAME), action)]).unwrap()[0]
+}
+
+fn acquire(term: u64) -> Action {
+    Action::Acquire { term: TERM + term }
+}
+
+fn is_refused(decision: Decision) -> bool {
+    matches!(decision, Decision::Refused { .. })
+}
+
+#[test]
+fn a_grant_excludes_others_for_a_duration_from_its_last_renewal() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 1), acquire(0)), Decision::Granted);
+    assert_eq!(ask(seat, 6_000, (1, 2), Action::Renew { term: TERM }), Decision::Granted);
+    assert_eq!(ask(seat, 9_999, (2, 1), acquire(1)), Decision::Refused { wait: 1 });
+    assert_eq!(ask(seat, 10_000, (2, 2), acquire(0)), Decision::StaleTerm { greatest: TERM });
+    assert_eq!(ask(seat, 10_000, (2, 3), acquire(1)), Decision::Granted);
+}
+
+#[test]
+fn a_release_ends_only_an_earlier_grant_of_its_own_process() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 3), acquire(0)), Decision::Granted);
+    for sender in [(1, 2), (2, 4)] {
+        ask(seat, 5_000, sender, Action::Release);
+        assert!(is_refused(ask(seat, 5_000, (3, 1), acquire(1))), "{sender:?}");
+    }
+    ask(seat, 5_000, (1, 4), Action::Release);
+    assert_eq!(ask(seat, 5_000, (3, 2), acquire(1)), Decision::Granted);
+}
+
+#[test]
+fn a_late_request_does_not_let_a_late_release_through() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 3), acquire(0)), Decision::Granted);
+    assert!(is_refused(ask(seat, 5_000, (1, 1), Action::Renew { term: 1 })));
+    ask(seat, 5_000, (1, 2), Action::Release);
+    assert!(is_refused(ask(seat, 5_000, (2, 1), acquire(1))));
+}
+
+#[test]
+fn the_least_term_is_the_wall_clock_at_the_end_of_the_silence() {
+    let seat = &mut seat();
+    let greatest = at(4_000).wall;
+    let decision = ask(seat, 3_600_000, (1, 1), Action::Acquire { term: greatest });
+    assert_eq!(decision, Decision::StaleTerm { greatest });
+}
+
+#[test]
+fn a_term_outlives_its_evicted_grant() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 1), acquire(7)), Decision::Granted);
+    let others = (0..Leases::MAX_GRANTS).map(|number| NameHash::new(&alloc::format!("{number}")));
+    let releases: Vec<_> = others.map(|name| (name, Action::Release)).collect();
+    seat.decide(at(9_000).monotonic, &Request { process: 2, number: 1, duration: 0 }, &releases);
+    assert_eq!(ask(seat, 9_000, (2, 2), acquire(7)), Decision::StaleTerm { greatest: TERM + 7 });
+}
+
+/// A node that has the only seat.
+struct Alone {
+    node: Node<u8>,
+    leases: Leases,
+}
+
+impl Alone {
+    fn new() -> Self {
+        let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1);
+        let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
+        let mut leases = Leases::new(&node, T, &[0; 32]).unwrap();
+        leases.take_seat(&mut node, at(0), Seat::new(0, 1).unwrap()).unwrap();
+        let mut this = Self { node, leases };
+        this.deliver(0);
+        this
+    }
+
+    /// Lets the candidate ask and the seat decide. Returns the answers and the ends of the queries, undelivered.
+    fn ask(&mut self, millis: u64) -> Vec<Event<u8>> {
+        self.leases.handle_timeout(&mut self.node, at(millis));
+        let mut replies = Vec::new();
+        while let Some(event) = self.node.poll_event() {
+            if matches!(
+                event,
+                Event::Query(QueryEvent::Answered { .. } | QueryEvent::Finished { .. })
+            ) {
+                replies.push(event);
+            } else {
+                self.handle(millis, &[event]);
+            }
+        }
+        replies
+    }
+
+    fn handle(&mut self, millis: u64, events: &[Event<u8>]) {
+        for event in events {
+            self.leases.handle_event(&mut self.node, at(millis), event);
+        }
+    }
+
+    fn deliver(&mut self, millis: u64) {
+        let replies = self.ask(millis);
+        self.handle(millis, &replies);
+    }
+
+    fn holds(&self, millis: u64) -> bool {
+        self.leases.tenure(NAME).is_some_and(|tenure| tenure.is_held(at(millis)))
+    }
+
+    fn holding() -> Self {
+        let mut this = Self::new();
+        this.leases.acquire(at(5_000), NAME).unwrap();
+        this.deliver(5_000);
+        assert!(this.holds(5_000));
+        this
+    }
+}
+
+#[test]
+fn a_machine_without_leases_has_no_deadline() {
+    let mut alone = Alone::holding();
+    alone.leases.release(&mut alone.node, at(5_000), NAME);
+    alone.deliver(5_000);
+    assert_eq!(alone.leases.poll_timeout(), None);
+}
+
+#[test]
+fn a_seat_is_silent_for_a_duration_after_its_start_and_after_a_reseed() {
+    let mut alone = Alone::new();
+    alone.leases.acquire(at(3_999), NAME).unwrap();
+    let is_declined = |replies: &[Event<u8>]| {
+        matches!(replies, [Event::Query(QueryEvent::Finished { declined: 1, .. })])
+    };
+    assert!(is_declined(&alone.ask(3_999)));
+
+    let mut alone = Alone::holding();
+    alone.leases.reseed(&mut alone.node, at(6_000), &[1; 32]);
+    assert!(!alone.holds(6_000));
+    assert!(is_declined(&alone.ask(9_999)));
+}
+
+#[test]
+fn a_grant_does_not_count_after_its_release() {
+    let mut alone = Alone::new();
+    alone.leases.acquire(at(5_000), NAME).unwrap();
+    let granted = alone.ask(5_000);
+    alone.leases.release(&mut alone.node, at(5_000), NAME);
+    alone.leases.acquire(at(5_000), NAME).unwrap();
+    alone.handle(5_000, &granted);
+    assert!(!alone.holds(5_000));
+}
+
+#[test]
+fn a_late_renewal_does_not_resume_a_tenure() {
+    let mut alone = Alone::holding();
+    let granted = alone.ask(8_000);
+    alone.handle(8_600, &granted);
+    assert!(!alone.holds(8_600));
+}
+
+#[test]
+fn a_short_sleep_brings_the_report_of_a_loss_forward() {
+    let mut alone = Alone::holding();
+    // The wall clock has gained 900 ms, so 100 ms of the tenure are left.
+    alone.leases.handle_timeout(&mut alone.node, Clocks::new(at(7_600).monotonic, at(8_500).wall));
+    assert_eq!(alone.leases.poll_timeout(), Some(at(7_700).monotonic));
+    alone.leases.handle_timeout(&mut alone.node, Clocks::new(at(7_700).monotonic, at(8_600).wall));
+    let last = core::iter::from_fn(|| alone.leases.poll_event()).last();
+    assert!(matches!(last, Some(LeaseEvent::Lost { .. })), "{last:?}");
+}
+
+#[test]
+fn payloads_have_the_bytes_of_the_protocol_page() {
+    let name = 0xae7d_0880_bf54_ed9a_u64.to_le_bytes();
+    let request = Request { process: 1, number: 2, duration: 4_000 };
+    let actions = [Action::Acquire { term: 300 }, Action::Renew { term: 5 }, Action::Release];
+    let items = actions.map(|action| (NameHash::new(NAME), action));
+    let header = [1, 0, 0, 0, 0, 0, 0, 0, 2, 0xa0, 0x1f];
+    let expected = [&header[..], &name, &[0, 0xac, 2], &name, &[1, 5], &name, &[2]].concat();
+    assert_eq!(message::encode(&request, &items), expected);
+
+    let (refused, stale) = (Decision::Refused { wait: 300 }, Decision::StaleTerm { greatest: 5 });
+    let decisions = [Decision::Granted, refused, stale, Decision::Full, Decision::Released];
+    let answer = message::encode(&Reply { ordinal: 1, count: 3 }, &decisions);
+    assert_eq!(answer, [1, 3, 0, 1, 0xac, 2, 2, 5, 3, 4]);
+}
+
+/// Draws a valid payload with extreme numbers, and damages it or not; or any bytes.
+fn payloads(valid: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
+    let damage = (vec(any::<(usize, u8)>(), 0..3), 0..200_usize);
+    let damaged = (valid, damage).prop_map(|(mut bytes, (changes, len))| {
+        for (place, byte) in changes {
+            let place = place % bytes.len();
+            bytes[place] = byte;
+        }
+        bytes.truncate(len);
+        bytes
+    });
+    prop_oneof![3 => damaged, 1 => vec(any::<u8>(), 0..64)]
+}
+
+fn numbers() -> impl Strategy<Value = u64> {
+    prop_oneof![Just(0), Just(u64::MAX), any::<u64>()]
+}
+
+fn questions() -> impl Strategy<Value = Vec<u8>> {
+    let item = (0..3_usize, numbers()).prop_map(|(kind, term)| {
+        (
+            NameHash::new(NAME),
+            [Action::Acquire { term }, Action::Renew { term }, Action::Release][kind],
+        )
+    });
+    payloads((numbers(), numbers(), vec(item, 0..4)).prop_map(|(process, number, items)| {
+        message::encode(&Request { process, number, duration: 4_000 }, &items)
+    }))
+}
+
+fn answers() -> impl Strategy<Value = Vec<u8>> {
+    let decision = (0..4_usize, numbers()).prop_map(|(kind, greatest)| {
+        let refused = Decision::Refused { wait: greatest as u32 };
+        [Decision::Granted, refused, Decision::StaleTerm { greatest }, Decision::Full][kind]
+    });
+    payloads((0..17_u8, 0..17_u8, vec(decision, 0..4)).prop_map(|(ordinal, count, decisions)| {
+        message::encode(&Reply { ordinal, count }, &decisions)
+    }))
+}
+
+proptest! {
+    #[test]
+    fn no_question_and_no_answer_panics(steps in vec((questions(), answers()), 1..12)) {
+        let mut alone = Alone::new();
+        alone.leases.acquire(at(5_000), NAME).unwrap();
+        for (millis, (question, answer)) in (5_000..).step_by(1_500).zip(steps) {
+            let now = at(millis).monotonic;
+            alone.node.query(now, Topic::new(TOPIC), &question, &Targets::All, T).unwrap();
+            for reply in alone.ask(millis) {
+                if let Event::Query(QueryEvent::Answered { id, from, .. }) = reply {
+                    let payload = answer.as_slice().into();
+                    alone.handle(millis, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
+                }
+                alone.handle(millis, &[reply]);
+            }
+            prop_assert!(alone.leases.poll_timeout().is_some(), "the candidate goes on");
+        }
+    }
+}
