@@ -19,8 +19,8 @@ pub use network::traffic::Traffic;
 pub use network::{Access, AccessStats, Latency, Link, LinkStats, Network};
 pub use report::log::{LoggedEvent, PacketTap, Place};
 pub use scenarios::{
-    DeliveryCounts, random_absences, random_churn, random_deliveries, random_faults,
-    random_messages,
+    DeliveryCounts, LeaseCounts, random_absences, random_churn, random_deliveries, random_faults,
+    random_leases, random_messages,
 };
 pub use sim::{DetectionTimes, Sim, SimConfig, local};
 

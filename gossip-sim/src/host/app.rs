@@ -3,11 +3,13 @@
 use std::any::Any;
 use std::time::Duration;
 
+use gossip_core::lease::{Clocks, LeaseError, LeaseEvent, Tenure};
 use gossip_core::{
     CommandError, Delivery, Event, Instant, Node, NodeId, Order, QueryId, QuestionId, Scope,
     SendId, Targets, Topic,
 };
 
+use crate::host::leases::HostedLeases;
 use crate::invariants::writes::{Write, Writes};
 use crate::random::Random;
 use crate::report::notes::Notes;
@@ -20,6 +22,10 @@ use crate::report::notes::Notes;
 pub trait App: Any + Send {
     /// Handles an event of the node. The node's table already contains the change.
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>);
+
+    /// Handles an event of the leases that the application [wants](Cx::acquire_lease), or of the node's seat. The
+    /// queries of leases do not reach [`on_event`](Self::on_event).
+    fn on_lease_event(&mut self, _cx: &mut Cx<'_>, _event: &LeaseEvent) {}
 
     /// Handles the deadline, at [`due`](Self::due) or later. Afterwards, the deadline must be in the
     /// future, or there must be none.
@@ -34,8 +40,10 @@ pub trait App: Any + Send {
 /// The surroundings of an application while it acts: its node, its clock, and its randomness.
 pub struct Cx<'a> {
     pub(crate) now: Instant,
+    pub(crate) wall: u64,
     pub(crate) index: usize,
     pub(crate) node: &'a mut Node<u32>,
+    pub(crate) leases: &'a mut HostedLeases,
     pub(crate) random: &'a mut Random,
     pub(crate) notes: &'a mut Notes,
     pub(crate) writes: &'a mut Writes,
@@ -48,6 +56,12 @@ impl Cx<'_> {
     #[must_use]
     pub const fn now(&self) -> Instant {
         self.now
+    }
+
+    /// Returns both clocks of the node, for [`Tenure::is_held`] and [`Tenure::remaining`].
+    #[must_use]
+    pub const fn clocks(&self) -> Clocks {
+        Clocks::new(self.now, self.wall)
     }
 
     /// Returns the number of the node.
@@ -182,9 +196,33 @@ impl Cx<'_> {
         self.node.set_meta(self.now, meta)
     }
 
-    /// Lets the node leave: [`Node::leave`]. Its process stays, with the application.
+    /// Competes for a lease until it is released, and again whenever it is lost:
+    /// [`Leases::acquire`](gossip_core::lease::Leases::acquire). Some nodes need [seats](crate::Sim::set_seats).
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Leases::acquire`](gossip_core::lease::Leases::acquire).
+    pub fn acquire_lease(&mut self, name: &str) -> Result<(), LeaseError> {
+        self.leases.acquire(self.clocks(), name)
+    }
+
+    /// Ends the tenure of a lease, or the wait for it, without an event:
+    /// [`Leases::release`](gossip_core::lease::Leases::release).
+    pub fn release_lease(&mut self, name: &str) {
+        let now = self.clocks();
+        self.leases.release(self.node, now, name);
+    }
+
+    /// Returns the tenure of a lease, if the node holds it now.
+    #[must_use]
+    pub fn tenure(&self, name: &str) -> Option<Tenure> {
+        self.leases.machine.tenure(name).filter(|tenure| tenure.is_held(self.clocks()))
+    }
+
+    /// Releases all leases, and lets the node leave: [`Node::leave`]. Its process stays, with the application.
     pub fn leave(&mut self) {
-        self.node.leave(self.now);
+        let now = self.clocks();
+        self.leases.leave(self.node, now);
     }
 
     /// Writes a line into the report of a broken property; see [`Sim::always`](crate::Sim::always).

@@ -3,16 +3,20 @@
 pub(crate) mod app;
 pub(crate) mod clock;
 pub(crate) mod keys_file;
+pub(crate) mod leases;
 pub(crate) mod protocols;
 pub(crate) mod wall_clock;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
+use gossip_core::lease::{Clocks, Leases, Seat, Tenure};
 use gossip_core::{Config, Instant, Local, Node};
 
 use crate::host::app::HostedApp;
 use crate::host::clock::Clock;
 use crate::host::keys_file::KeysFile;
+use crate::host::leases::HostedLeases;
 use crate::host::protocols::Protocols;
 use crate::host::wall_clock::WallClock;
 use crate::network::connection::ConnectionId;
@@ -80,11 +84,14 @@ pub(crate) struct Host {
     /// The nodes that each generation of the node keeps contacting.
     pub(crate) seeds: Vec<usize>,
     pub(crate) node: Option<Node<u32>>,
+    pub(crate) leases: Option<Box<HostedLeases>>,
     pub(crate) app: Option<HostedApp>,
     pub(crate) local: Local<u32>,
     pub(crate) config: Config,
-    /// The protocols of the next generation.
+    /// The protocols, the seat and the duration of leases of the next generation.
     pub(crate) protocols: Protocols,
+    pub(crate) seat: Option<Seat>,
+    pub(crate) lease_duration: Duration,
     /// Input that waits.
     pub(crate) inbox: VecDeque<Input>,
     /// Microseconds that each datagram takes, sent or received.
@@ -109,10 +116,13 @@ impl Host {
             save_keys_at: None,
             seeds: Vec::new(),
             node: None,
+            leases: None,
             app: None,
             local,
             config,
             protocols,
+            seat: None,
+            lease_duration: Leases::DURATION,
             inbox: VecDeque::new(),
             datagram_time: 0,
             busy_until: 0,
@@ -130,12 +140,38 @@ impl Host {
         self.source.unwrap_or(self.address)
     }
 
-    /// Returns the virtual time of the next deadline of the node, its application or its keys file, or
+    /// Reads both clocks at a virtual time.
+    pub(crate) fn clocks(&self, time: Instant) -> Clocks {
+        Clocks::new(self.clock.read(time), self.wall_clock.read(time))
+    }
+
+    /// Lets the lease machine act at a virtual time. Returns `None` without a process.
+    pub(crate) fn with_leases<R>(
+        &mut self,
+        time: Instant,
+        action: impl FnOnce(&mut HostedLeases, &mut Node<u32>, Clocks) -> R,
+    ) -> Option<R> {
+        let now = self.clocks(time);
+        Some(action(self.leases.as_mut()?, self.node.as_mut()?, now))
+    }
+
+    /// Returns the tenure of a lease, if the node holds it at a virtual time.
+    pub(crate) fn tenure(&self, time: Instant, name: &str) -> Option<Tenure> {
+        self.leases.as_ref()?.machine.tenure(name).filter(|it| it.is_held(self.clocks(time)))
+    }
+
+    /// Returns the deadline of the lease machine, by the clock of the node.
+    pub(crate) fn lease_deadline(&self) -> Option<Instant> {
+        self.leases.as_ref()?.machine.poll_timeout()
+    }
+
+    /// Returns the virtual time of the next deadline of the node, its leases, its application or its keys file, or
     /// when the host can read more input.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let node = self.node.as_ref().and_then(Node::poll_timeout);
         let app = self.app.as_ref().and_then(HostedApp::due);
-        let first = node.into_iter().chain(app).chain(self.save_keys_at).min();
+        let first =
+            node.into_iter().chain(self.lease_deadline()).chain(app).chain(self.save_keys_at).min();
         let reads = self.state == State::Running && !self.inbox.is_empty();
         let read = reads.then(|| Instant::from_micros(self.busy_until));
         first.map(|first| self.clock.time_of(first)).into_iter().chain(read).min()

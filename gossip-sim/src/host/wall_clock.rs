@@ -35,24 +35,26 @@ impl WallClock {
 
     /// Gives a node the wall clock, unless the node has it. `now` is the node's own clock at the virtual `time`.
     /// After a jump the machine may have slept, or have gone back to an earlier image, so the node also gets new
-    /// entropy.
+    /// entropy. Returns whether there was a jump.
     pub(crate) fn sync(
         &mut self,
         node: &mut Node<u32>,
         now: Instant,
         time: Instant,
         entropy: &mut Random,
-    ) {
+    ) -> bool {
         let wall = self.read(time);
         let origin = wall.saturating_sub(now.as_micros() / 1_000);
         let synced = self.synced;
         if synced.is_some_and(|synced| synced.abs_diff(origin) <= MAX_DRIFT) {
-            return;
+            return false;
         }
         self.synced = Some(origin);
         node.set_wall_clock(now, wall);
-        if synced.is_some_and(|synced| synced.abs_diff(origin) > MIN_JUMP) {
+        let has_jumped = synced.is_some_and(|synced| synced.abs_diff(origin) > MIN_JUMP);
+        if has_jumped {
             node.reseed(&entropy.bytes());
         }
+        has_jumped
     }
 }

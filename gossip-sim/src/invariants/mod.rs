@@ -2,6 +2,7 @@
 
 pub(crate) mod deliveries;
 pub(crate) mod keys;
+pub(crate) mod leases;
 pub(crate) mod topics;
 pub(crate) mod writes;
 
@@ -9,6 +10,7 @@ use gossip_core::{Event, Incarnation, Member, MemberEvent, Node, Status};
 use twox_hash::XxHash3_64;
 
 use crate::invariants::keys::KeyChecks;
+use crate::invariants::leases::LeaseChecks;
 use crate::invariants::topics::TopicChecks;
 
 /// The state of a subject according to an observer's events.
@@ -44,6 +46,7 @@ pub(crate) struct Checks {
     /// Subjects of the events since the last check of the table.
     unchecked: Vec<usize>,
     pub(crate) keys: KeyChecks,
+    pub(crate) leases: LeaseChecks,
     pub(crate) topics: TopicChecks,
 }
 

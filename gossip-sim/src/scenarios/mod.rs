@@ -4,6 +4,7 @@ mod absences;
 mod churn;
 pub(crate) mod deliveries;
 mod faults;
+mod leases;
 mod messages;
 mod mix;
 
@@ -11,4 +12,5 @@ pub use absences::random_absences;
 pub use churn::random_churn;
 pub use deliveries::{DeliveryCounts, random_deliveries};
 pub use faults::random_faults;
+pub use leases::{LeaseCounts, random_leases};
 pub use messages::random_messages;

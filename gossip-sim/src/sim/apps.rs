@@ -2,6 +2,8 @@
 
 use std::any::Any;
 
+use gossip_core::lease::Clocks;
+
 use super::Sim;
 use crate::host::app::{App, Cx, HostedApp};
 use crate::random::Random;
@@ -48,13 +50,23 @@ impl Sim {
     pub(super) fn start_app(&mut self, index: usize) {
         let Some(make) = &mut self.app_factory else { return };
         let host = &mut self.hosts[index];
-        let Some(node) = &mut host.node else { return };
+        let Clocks { monotonic: now, wall, .. } = host.clocks(self.now);
+        let (Some(node), Some(leases)) = (&mut host.node, &mut host.leases) else { return };
         // The nodes use the streams without this bit.
         let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.generation);
         let mut random = Random::new(self.config.seed, stream);
-        let (now, time, notes) = (host.clock.read(self.now), self.now, &mut self.notes);
-        let writes = &mut self.writes;
-        let app = make(&mut Cx { now, index, node, random: &mut random, notes, writes, time });
+        let (time, notes, writes) = (self.now, &mut self.notes, &mut self.writes);
+        let app = make(&mut Cx {
+            now,
+            wall,
+            index,
+            node,
+            leases,
+            random: &mut random,
+            notes,
+            writes,
+            time,
+        });
         host.app = Some(HostedApp { app, random });
     }
 
@@ -65,9 +77,13 @@ impl Sim {
         action: impl FnOnce(&mut dyn App, &mut Cx<'_>) -> R,
     ) -> Option<R> {
         let host = &mut self.hosts[index];
-        let (node, HostedApp { app, random }) = (host.node.as_mut()?, host.app.as_mut()?);
-        let (now, time, notes) = (host.clock.read(self.now), self.now, &mut self.notes);
-        let writes = &mut self.writes;
-        Some(action(&mut **app, &mut Cx { now, index, node, random, notes, writes, time }))
+        let Clocks { monotonic: now, wall, .. } = host.clocks(self.now);
+        let HostedApp { app, random } = host.app.as_mut()?;
+        let (node, leases) = (host.node.as_mut()?, host.leases.as_mut()?);
+        let (time, notes, writes) = (self.now, &mut self.notes, &mut self.writes);
+        Some(action(
+            &mut **app,
+            &mut Cx { now, wall, index, node, leases, random, notes, writes, time },
+        ))
     }
 }

@@ -53,6 +53,7 @@ impl Sim {
                 format!("after its timer fired it wants to be woken at {timeout:?}")
             });
         }
+        self.wake_leases(index);
         if self.hosts[index].app.as_ref().is_some_and(|app| app.is_due(now)) {
             self.with_app(index, |app, cx| app.on_timeout(cx));
             self.drain(index);

@@ -1,4 +1,4 @@
-//! Passes the events of a node to the invariant checks, its application and the log.
+//! Passes the events of a node to the invariant checks, its leases, its application and the log.
 
 use gossip_core::{Event, LocalEvent, Member, MemberEvent, Status};
 
@@ -7,18 +7,22 @@ use crate::host::State;
 use crate::invariants::keys::check_limits;
 
 impl Sim {
-    /// Passes on the events of a node. Returns whether an application got one, and so may have
-    /// caused more output.
+    /// Passes on the events of a node. Returns whether its leases or its application may have acted, and so caused more
+    /// output.
     pub(super) fn drain_events(&mut self, index: usize) -> bool {
-        let mut has_app_run = false;
+        let mut has_acted = self.drain_lease_events(index);
         while let Some(event) = self.hosts[index].node.as_mut().and_then(|node| node.poll_event()) {
             self.on_event(index, &event);
             self.track_delivery(index, &event);
-            has_app_run |= self.with_app(index, |app, cx| app.on_event(cx, &event)).is_some();
+            has_acted |= self.pass_to_leases(index, &event)
+                || self.with_app(index, |app, cx| app.on_event(cx, &event)).is_some()
+                || self.hosts[index].leases.as_ref().is_some_and(|leases| leases.is_in_use());
+            self.drain_lease_events(index);
             self.log.record_event(self.now, index, event);
         }
         self.check_node(index);
-        has_app_run
+        self.check_tenures(index);
+        has_acted
     }
 
     /// Checks the invariants of a node after its outputs are drained.

@@ -125,6 +125,7 @@ impl Sim {
     fn stop(&mut self, index: usize, state: State) {
         let host = &mut self.hosts[index];
         host.node = None;
+        host.leases = None;
         host.app = None;
         host.state = state;
         host.clock.resume(self.now);

@@ -11,6 +11,7 @@ mod faults;
 mod network;
 
 mod keys_files;
+mod leases;
 mod membership;
 mod messages;
 mod properties;

@@ -6,6 +6,7 @@ use gossip_core::{Instant, JoinId, Node, NodeId};
 
 use super::Sim;
 use crate::host::State;
+use crate::host::leases::HostedLeases;
 
 /// Nodes: read a node, and give it commands.
 impl Sim {
@@ -117,8 +118,12 @@ impl Sim {
         self.hosts[index].seeds.iter().map(|&seed| self.address(seed)).collect()
     }
 
-    /// Lets a node leave. The node stops by itself, and its process stays.
+    /// Releases the leases of a node, and lets it leave. The node stops by itself, and its process stays.
     pub fn leave(&mut self, index: usize) {
-        self.command(index, |node, now| node.leave(now));
+        let host = &mut self.hosts[index];
+        assert!(!host.is_suspended(), "node {index} is paused");
+        let left = host.with_leases(self.now, HostedLeases::leave);
+        assert!(left.is_some(), "node {index} does not run");
+        self.drain(index);
     }
 }

@@ -33,6 +33,7 @@ pub struct SimConfig {
     /// incarnation, or returns in a generation that ended. Events and table agree. No datagram, frame or
     /// queue exceeds its limit. No node shows a version of a key again that it showed and that was
     /// replaced or removed, or has ended. No node reports a message to all twice, or in a gap as well.
+    /// No two nodes hold one lease, and its terms grow.
     /// The checks take 40 bytes per pair of nodes, about 150 bytes per node and key, or origin of
     /// messages, and some more for each version of a key.
     pub checks: bool,
@@ -218,6 +219,7 @@ impl Sim {
             checks.reset(index);
             checks.topics.on_start(self.hosts[index].local.id);
         }
+        self.start_leases(index);
         self.start_app(index);
         self.drain(index);
     }

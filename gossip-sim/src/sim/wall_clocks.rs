@@ -1,6 +1,7 @@
 //! Gives nodes the wall clocks of their hosts, as drivers do.
 
 use super::Sim;
+use crate::host::leases::HostedLeases;
 
 impl Sim {
     /// Sets a host's wall clock wrong by this many seconds, or right with zero.
@@ -22,6 +23,8 @@ impl Sim {
     pub(super) fn sync_wall_clock(&mut self, index: usize) {
         let host = &mut self.hosts[index];
         let Some(node) = host.node.as_mut().filter(|_| self.syncs_wall_clocks) else { return };
-        host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy);
+        if host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy) {
+            host.with_leases(self.now, HostedLeases::reseed);
+        }
     }
 }

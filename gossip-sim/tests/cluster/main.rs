@@ -25,6 +25,7 @@ mod join;
 mod keys;
 mod keys_files;
 mod late_return;
+mod leases;
 mod leave;
 mod loss;
 mod messages;

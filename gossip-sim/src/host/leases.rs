@@ -1,0 +1,70 @@
+//! The lease machine of a process, and what drivers do about it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use gossip_core::lease::{Clocks, LeaseError, Leases};
+use gossip_core::{Event, LocalEvent, Node};
+
+use crate::random::Random;
+
+/// The lease machine of one process.
+pub(crate) struct HostedLeases {
+    pub(crate) machine: Leases,
+    /// The leases that the application wants or holds.
+    pub(crate) wanted: BTreeSet<String>,
+    entropy: Random,
+}
+
+impl HostedLeases {
+    pub(crate) fn new(
+        node: &Node<u32>,
+        duration: Duration,
+        mut entropy: Random,
+    ) -> Result<Self, LeaseError> {
+        let machine = Leases::new(node, duration, &entropy.bytes())?;
+        Ok(Self { machine, wanted: BTreeSet::new(), entropy })
+    }
+
+    pub(crate) fn acquire(&mut self, now: Clocks, name: &str) -> Result<(), LeaseError> {
+        self.machine.acquire(now, name)?;
+        self.wanted.insert(name.into());
+        Ok(())
+    }
+
+    pub(crate) fn release(&mut self, node: &mut Node<u32>, now: Clocks, name: &str) {
+        self.machine.release(node, now, name);
+        self.wanted.remove(name);
+    }
+
+    /// Lets the node leave. The releases go first, while it may still send queries.
+    pub(crate) fn leave(&mut self, node: &mut Node<u32>, now: Clocks) {
+        for name in std::mem::take(&mut self.wanted) {
+            self.machine.release(node, now, &name);
+        }
+        self.machine.handle_timeout(node, now);
+        node.leave(now.monotonic);
+    }
+
+    pub(crate) fn reseed(&mut self, node: &mut Node<u32>, now: Clocks) {
+        self.machine.reseed(node, now, &self.entropy.bytes());
+    }
+
+    /// Handles an event of the node. Returns whether it belongs to leases alone.
+    pub(crate) fn handle_event(
+        &mut self,
+        node: &mut Node<u32>,
+        now: Clocks,
+        event: &Event<u32>,
+    ) -> bool {
+        // The other process may be a copy of this one.
+        if matches!(event, Event::Local(LocalEvent::Conflict { .. })) {
+            self.reseed(node, now);
+        }
+        self.machine.handle_event(node, now, event)
+    }
+
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.machine.seat().is_some() || !self.wanted.is_empty()
+    }
+}
