@@ -95,6 +95,7 @@ fn each_scenario_gives_one_object_with_its_fields() {
             "links --runs 2",
             "runs errors owed lost goodput_share_median goodput_share_min worst_seed",
         ),
+        ("lease --runs 1 --samples 1", "failures tenures crash_s_max drop_s_max bytes_per_node_s"),
         ("liar --runs 4 --seed 2", "runs disagreements silent panics failures agreed_s_max"),
     ];
     for (arguments, fields) in cases {

@@ -46,6 +46,15 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             let run = |done: OnProgress<'_>| liar.run(options.seed, cores(), done);
             return run_seeds(options, liar.runs, "liar --runs 1", run);
         }
+        Scenario::Lease(lease) => {
+            let run = |done: OnProgress<'_>| lease.run(options.seed, cores(), done);
+            return run_seeds(
+                options,
+                lease.runs + lease.samples,
+                "lease --runs 1 --samples 0",
+                run,
+            );
+        }
         Scenario::Links(scenario) => {
             let run = |done: OnProgress<'_>| {
                 let runs = scenario.run(options.seed, cores(), done);
@@ -156,6 +165,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Zombie(_) => "zombie",
         Scenario::Seal(_) => "seal",
         Scenario::Liar(_) => "liar",
+        Scenario::Lease(_) => "lease",
         Scenario::Links(_) => "links",
         Scenario::Swarm(_) => "swarm",
         Scenario::Zones(_) => "zones",

@@ -17,6 +17,7 @@ pub mod delivery;
 pub mod detect;
 pub mod flow;
 pub mod join;
+pub mod lease;
 pub mod liar;
 pub mod links;
 mod listener;
@@ -101,6 +102,15 @@ pub enum Scenario {
     Soak(soak::Soak),
     /// A liar among honest nodes, which must agree when it falls silent.
     Liar(liar::Liar),
+    /// Leases: how soon the next holder follows, and many seeds of random faults in which no two may overlap.
+    ///
+    /// The samples have five candidates and three seats. `crash_s`, `cut_s`, `drop_s` and `leave_s` run from that end of
+    /// a holder to the next holder. A holder that is cut off hears of its loss `lost_before_s` earlier, and holds for
+    /// `minority_s` on a side with one seat. `lost_by_restarts` counts the tenures that end while the seats restart in
+    /// turn, and `lost_by_loss` those in 30 minutes of 30 % loss per sample. Bytes include pings.
+    ///
+    /// `tenures` and `resizes` count the new terms and the changes of the number of seats in the random runs.
+    Lease(lease::Lease),
     /// Bulk transfers over random limited links, in clusters and swarms.
     ///
     /// Each seed draws 2 to 12 members, one or several publishers, uplinks or downlinks or both of 0.5 to 5 Mbit/s, a
@@ -202,7 +212,7 @@ impl Scenario {
             Self::Store(scenario) => scenario.run(seed),
             Self::Zombie(scenario) => scenario.run(seed),
             Self::Swarm(scenario) => scenario.run(seed),
-            Self::Soak(_) | Self::Liar(_) | Self::Links(_) => {
+            Self::Soak(_) | Self::Liar(_) | Self::Lease(_) | Self::Links(_) => {
                 Err("it consists of many runs".into())
             }
         }
