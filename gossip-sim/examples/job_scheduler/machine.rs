@@ -1,11 +1,14 @@
 //! A job scheduler without a leader: each node runs the jobs that fall to it among the live members.
+//!
+//! This spreads work, and is no lock: a job runs twice while nodes disagree about the members, and so during a
+//! partition. A job that must never run twice needs a lease; see [`Cx::acquire_lease`].
 
 use std::collections::BTreeSet;
 
 use gossip_core::{Event, MemberEvent, NodeId};
 use gossip_sim::{App, Cx};
 
-/// Number of jobs. Each must run on exactly one node.
+/// Number of jobs. Once the nodes agree about the members, each runs on exactly one of them.
 pub(crate) const JOBS: u64 = 8;
 
 /// The way in which a scheduler follows the membership.
