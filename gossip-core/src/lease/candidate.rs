@@ -48,7 +48,7 @@ pub(super) struct Candidate {
 struct Wanted {
     name: Box<str>,
     tenure: Option<Tenure>,
-    /// When to send the next request, at the end of the tenure at the latest. `None` while an attempt to acquire is open.
+    /// When to send the next request, never after the end of the tenure. `None` while an attempt to acquire is open.
     ask_at: Option<Instant>,
     /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
     is_vacated: bool,
@@ -318,7 +318,7 @@ impl Candidate {
         for tally in tallies.iter().filter(|tally| tally.is_open_attempt()) {
             self.greatest_term = self.greatest_term.max(tally.greatest_term);
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
-            let retry_at = tally.retry_at.unwrap_or(now + self.duration / 8);
+            let retry_at = tally.retry_at().unwrap_or(now + self.duration / 8);
             wanted.ask_at = Some(if wanted.is_vacated { now } else { retry_at.max(now) } + jitter);
             if tally.decided.is_majority() {
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);

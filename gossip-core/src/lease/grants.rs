@@ -90,7 +90,12 @@ impl Grants {
         match last {
             Some(last) if last.process != process && now < last.end => {
                 let left = last.end.saturating_duration_since(now);
-                let wait = if last.is_renewed { left } else { left.min(self.duration / 16) };
+                let wait = match last.is_renewed {
+                    true => left,
+                    // Of candidates that split the seats, the greatest process asks again first, and so alone.
+                    false if process > last.process => left.min(self.duration / 32),
+                    false => left.min(self.duration / 4),
+                };
                 return Decision::Refused { wait: wait.as_micros().div_ceil(1_000) as u32 };
             }
             // A later request has overtaken this one.

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::message::{self, Action, Decision, NameHash, Reply};
 use super::seat::Votes;
 use super::{Clocks, Seat};
-use crate::{Instant, QueryId, time};
+use crate::{Instant, QueryId};
 
 #[derive(Clone, Debug)]
 pub(super) struct Round {
@@ -22,7 +22,7 @@ pub(super) struct Round {
 }
 
 /// The decisions on one lease.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Tally {
     pub(super) name: NameHash,
     pub(super) action: Action,
@@ -32,8 +32,8 @@ pub(super) struct Tally {
     pub(super) granted: Votes,
     /// The seats that have granted or refused.
     pub(super) decided: Votes,
-    /// The earliest time at which a seat that refused may grant.
-    pub(super) retry_at: Option<Instant>,
+    /// Those seats, and from when each may grant the next attempt, the earliest first.
+    free_at: Vec<(Instant, Seat)>,
     /// The greatest term that a refusal has named.
     pub(super) greatest_term: u64,
 }
@@ -42,7 +42,16 @@ impl Tally {
     pub(super) fn new(name: NameHash, action: Action) -> Self {
         let (granted, decided) = (Votes::default(), Votes::default());
         let is_closed = action == Action::Release;
-        Self { name, action, is_closed, granted, decided, retry_at: None, greatest_term: 0 }
+        Self { name, action, is_closed, granted, decided, free_at: Vec::new(), greatest_term: 0 }
+    }
+
+    /// Returns when a majority may grant the next attempt, if a majority has decided on this one.
+    pub(super) fn retry_at(&self) -> Option<Instant> {
+        let mut free = Votes::default();
+        self.free_at.iter().find_map(|&(at, seat)| {
+            free.insert(seat);
+            free.is_majority().then_some(at)
+        })
     }
 
     /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
@@ -56,9 +65,12 @@ impl Round {
     pub(super) fn take_attempts(&mut self) -> Vec<Tally> {
         self.give_up_at = None;
         let attempts = self.tallies.iter_mut().filter(|tally| tally.is_open_attempt());
-        attempts
-            .map(|tally| core::mem::replace(tally, Tally { is_closed: true, ..*tally }))
-            .collect()
+        let close = |tally: &mut Tally| {
+            let open = tally.clone();
+            tally.is_closed = true;
+            open
+        };
+        attempts.map(close).collect()
     }
 
     /// Counts the answer of a seat. A wait of more than `max_wait` is cut short.
@@ -71,19 +83,18 @@ impl Round {
             let wait = match decision {
                 Decision::Granted => {
                     tally.granted.insert(seat);
-                    None
+                    Duration::ZERO
                 }
-                Decision::Refused { wait } => {
-                    Some(Duration::from_millis(wait.into()).min(max_wait))
-                }
+                Decision::Refused { wait } => Duration::from_millis(wait.into()).min(max_wait),
                 Decision::StaleTerm { greatest } => {
                     tally.greatest_term = tally.greatest_term.max(greatest);
-                    Some(Duration::ZERO)
+                    Duration::ZERO
                 }
                 Decision::Full | Decision::Released => continue,
             };
             tally.decided.insert(seat);
-            tally.retry_at = time::earliest([tally.retry_at, wait.map(|wait| now + wait)]);
+            tally.free_at.push((now + wait, seat));
+            tally.free_at.sort_unstable();
         }
     }
 }

@@ -50,6 +50,29 @@ fn a_grant_excludes_others_for_a_duration_from_its_last_renewal() {
 }
 
 #[test]
+fn of_candidates_that_split_the_seats_the_greater_process_asks_again_first() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (2, 1), acquire(0)), Decision::Granted);
+    assert_eq!(ask(seat, 5_000, (3, 1), acquire(1)), Decision::Refused { wait: 125 });
+    assert_eq!(ask(seat, 5_000, (1, 1), acquire(1)), Decision::Refused { wait: 1_000 });
+}
+
+#[test]
+fn a_refused_candidate_waits_until_a_majority_may_grant() {
+    let mut alone = Alone::new();
+    alone.leases.acquire(at(5_000), NAME).unwrap();
+    let replies = alone.ask(5_000);
+    let Event::Query(QueryEvent::Answered { id, from, .. }) = replies[0] else { panic!() };
+    for (ordinal, wait) in [(0, 3_000), (1, 100), (2, 2_000)] {
+        let payload = message::encode(&Reply { ordinal, count: 3 }, &[Decision::Refused { wait }]);
+        alone.handle(5_000, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
+    }
+    alone.handle(5_000, &replies[1..]);
+    let retry_at = alone.leases.poll_timeout().unwrap();
+    assert!((at(7_000).monotonic..=at(7_250).monotonic).contains(&retry_at), "{retry_at:?}");
+}
+
+#[test]
 fn a_release_ends_only_an_earlier_grant_of_its_own_process() {
     let seat = &mut seat();
     assert_eq!(ask(seat, 5_000, (1, 3), acquire(0)), Decision::Granted);
