@@ -104,10 +104,10 @@ pub enum Scenario {
     Liar(liar::Liar),
     /// Leases: how soon the next holder follows, and many seeds of random faults in which no two may overlap.
     ///
-    /// The samples have five candidates and three seats. `crash_s`, `cut_s`, `drop_s` and `leave_s` run from that end of
-    /// a holder to the next holder. A holder that is cut off hears of its loss `lost_before_s` earlier, and holds for
-    /// `minority_s` on a side with one seat. `lost_by_restarts` counts the tenures that end while the seats restart in
-    /// turn, and `lost_by_loss` those in 30 minutes of 30 % loss per sample. Bytes include pings.
+    /// The samples have five candidates and three seats. `crash_s`, `cut_s`, `drop_s` and `leave_s` run from that end
+    /// of a holder to the next holder. A holder that is cut off hears of its loss `lost_before_s` earlier, and holds
+    /// for `minority_s` on a side with one seat. `lost_by_restarts` counts the tenures that end while the seats restart
+    /// in turn, and `lost_by_loss` those in 30 minutes of 30 % loss per sample. Bytes include pings.
     ///
     /// `tenures` and `resizes` count the new terms and the changes of the number of seats in the random runs.
     Lease(lease::Lease),
