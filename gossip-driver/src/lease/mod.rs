@@ -104,7 +104,7 @@ impl Lease {
     /// Returns the fencing token, which is greater than that of every earlier holder. A process can pause between its
     /// check and its action, so pass the term to the resource, and let that refuse one below the greatest it has seen.
     ///
-    /// Across restarts of seats, terms grow only while all wall clocks differ by less than the lease's duration.
+    /// Across restarts of seats, terms grow only while all wall clocks differ by less than 90 % of the duration.
     #[must_use]
     pub fn term(&self) -> u64 {
         self.term
