@@ -163,7 +163,7 @@ pub use swarm::Swarm;
 pub use time::Instant;
 pub use topics::query::Targets;
 pub use transport::Transmit;
-pub use transport::requests::{Request, RequestId};
+pub use transport::requests::{Bottleneck, Request, RequestId};
 
 /// Secret keys and identities: the parts of a [`KeyRing`], and who admits whom.
 pub mod security {

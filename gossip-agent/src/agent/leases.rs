@@ -42,7 +42,7 @@ struct Promise {
 pub(crate) enum Refusal {
     #[error(transparent)]
     Node(#[from] LeaseError),
-    #[error("the agent leaves its cluster")]
+    #[error("the agent is leaving its cluster")]
     Leaving,
     #[error("the lease is lost: no majority of the seats has renewed it in time")]
     Lost,

@@ -26,9 +26,13 @@ impl<A: Address> Context<'_, A> {
         self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)
     }
 
-    /// Starts a request, unless an equal one is in flight: a retry must not compete with it for the link.
+    /// Starts a request that a retry would start again, if there is room. An equal one may still be in flight, and must
+    /// not compete with it for the link.
     pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind) {
-        if !self.transport.requests.kinds().any(|other| other.carries_the_same_as(&kind)) {
+        let requests = &self.transport.requests;
+        if requests.bottleneck(self.config, to).is_none()
+            && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
+        {
             self.request(to, kind);
         }
     }

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use crate::membership::Membership;
 use crate::{
-    Address, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId, SendId, Stats,
-    Verdict,
+    Address, Bottleneck, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId,
+    SendId, Stats, Verdict,
 };
 
 /// Joining and leaving.
@@ -246,6 +246,14 @@ impl<A: Address> Node<A> {
     /// [`CommandError::RequestsDisabled`] for [`Delivery::Request`] without requests.
     pub fn max_payload(&self, delivery: Delivery) -> Result<usize, CommandError> {
         delivery.max_payload(self.config())
+    }
+
+    /// Returns what a payload for a member should wait for, so that requests remain for other members and for the
+    /// protocol: 16 requests to the member, or three quarters of
+    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight). Calls keep to this; [`send`](Self::send) does not.
+    #[must_use]
+    pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
+        self.membership.state.transport.requests.bottleneck(self.config(), to)
     }
 
     /// Sets whether this node refuses payloads that come by request, because the application has no room for them. Their

@@ -6,8 +6,10 @@ use crate::journal::Host;
 use crate::membership::context::Context;
 use crate::topics::Topics;
 use crate::topics::query::call::max_call;
+use crate::topics::query::max_question;
 use crate::{
-    Address, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets, Topic,
+    Address, Bottleneck, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets,
+    Topic,
 };
 
 /// Messages to all members. Without topics, commands return [`CommandError::NotAttached`] and the rest does nothing.
@@ -116,9 +118,8 @@ impl<A: Address> Node<A> {
     ///
     /// - [`CommandError::TooLarge`] with the limit, which is that of a query if requests are disabled.
     /// - [`CommandError::UnknownMember`] or [`CommandError::NotLive`].
-    /// - [`CommandError::Busy`] if 32 calls are open on this topic of the member, 128 to the member or 1,024 in all; or
-    ///   if the payload needs a stream, and 4 MiB of calls or 16 requests are open to the member. Try again after a call
-    ///   or a request has ended.
+    /// - [`CommandError::Busy`] if there is a [bottleneck](Self::call_bottleneck). Try again after a call or a request
+    ///   has ended.
     /// - [`CommandError::Stopped`].
     pub fn call(
         &mut self,
@@ -131,6 +132,25 @@ impl<A: Address> Node<A> {
         self.command_topics(now, |topics, cx| {
             topics.queries.call(cx, to, topic, payload, (timeout, cx.timeout()))
         })
+    }
+
+    /// Returns what a [call](Self::call) of `len` bytes has to wait for, if anything.
+    ///
+    /// | bottleneck | for each call | for one that exceeds [`max_question`](Self::max_question) |
+    /// |---|---|---|
+    /// | topic | 32 open calls | 4 MiB of open calls |
+    /// | member | 128 open calls | 1 MiB of calls in flight, or [requests](Self::request_bottleneck) |
+    /// | node | 1,024 open calls | [requests](Self::request_bottleneck) |
+    #[must_use]
+    pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
+        let state = (self.config(), &self.membership.state.transport.requests);
+        self.attached.topics.get()?.queries.free_slot(state, (to, topic), len).err()
+    }
+
+    /// Returns the largest payload of a [query](Self::query), and of a call that travels in a datagram.
+    #[must_use]
+    pub fn max_question(&self) -> usize {
+        max_question(self.config())
     }
 
     /// Returns the largest payload of a [call](Self::call).
@@ -177,8 +197,8 @@ impl<A: Address> Node<A> {
     /// - [`CommandError::TooLarge`]: more than 64 KiB, or than [`max_frame`](crate::RequestsConfig::max_frame) for a
     ///   [call](Self::call), or without requests more than a datagram holds.
     /// - [`CommandError::QuestionOver`] if the asker waits no longer, or this node has answered.
-    /// - [`CommandError::Busy`] if the answer needs a stream, and 4 MiB of answers or too many requests are on their
-    ///   way. Try again after a request has ended.
+    /// - [`CommandError::Busy`] if the answer needs a stream, and too many answers or requests are in
+    ///   flight. Try again after a request has ended.
     /// - [`CommandError::Stopped`].
     pub fn answer(
         &mut self,

@@ -22,6 +22,21 @@ pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 /// Number of requests to one member from which on those that can wait do so.
 const MAX_PER_MEMBER: usize = 16;
 
+/// Bytes of calls, or of answers, in flight to one member. One may be larger. More of them would share a slow link, and
+/// time out together.
+pub(crate) const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
+
+/// The limit for which a call or a request has to wait. It tells a driver what else in its backlog it need not try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Bottleneck {
+    /// That of one topic of the member.
+    Topic,
+    /// That of the member.
+    Member,
+    /// That of this node, for all members together.
+    Node,
+}
+
 /// Identifier of one request of this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(u64);
@@ -191,10 +206,13 @@ impl Requests {
         true
     }
 
-    /// Returns whether a request that can wait should start now. It leaves room for other members, and for the protocol.
-    pub(crate) fn has_room_for(&self, config: &Config, to: NodeId) -> bool {
+    /// Returns what a request that can wait should wait for. It leaves room for other members, and for the protocol.
+    pub(crate) fn bottleneck(&self, config: &Config, to: NodeId) -> Option<Bottleneck> {
+        if 4 * self.in_flight.len() >= 3 * config.requests.max_in_flight {
+            return Some(Bottleneck::Node);
+        }
         let of_member = self.in_flight.values().filter(|request| request.to == to).count();
-        of_member < MAX_PER_MEMBER && 4 * self.in_flight.len() < 3 * config.requests.max_in_flight
+        (of_member >= MAX_PER_MEMBER).then_some(Bottleneck::Member)
     }
 
     /// Takes the next request for the driver, with its receiver and its draft.

@@ -2,10 +2,10 @@
 
 use gossip_core::{CommandError, Instant, NodeId, QuestionId};
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Blocked};
 use crate::Node;
 
-/// Bytes of waiting answers from which on the application gets no further question.
+/// Bytes of waiting answers from which on the application gets no further question of their askers.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The answers by their askers. They need no deadline, because the node refuses one whose asker waits no longer.
@@ -22,6 +22,10 @@ impl WaitingAnswers {
 
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= MAX_BYTES
+    }
+
+    pub(super) fn holds_back(&self, asker: NodeId) -> bool {
+        self.is_full() && self.waiting.has_waiting(asker)
     }
 
     /// Sends an answer, at once or when there is room.
@@ -47,8 +51,12 @@ impl WaitingAnswers {
 
     /// Sends the next answer that need not wait any longer, or drops it. Returns whether there was one.
     pub(super) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
-        let next = self.waiting.start_next(|_, _, (question, answer)| {
-            (node.answer(now, *question, answer) != Err(CommandError::Busy)).then_some(answer.len())
+        let next = self.waiting.start_next(|asker, _, (question, answer)| {
+            Blocked::check_requests(node, asker)?;
+            match node.answer(now, *question, answer) {
+                Err(CommandError::Busy) => Err(Blocked::UpTo(asker)),
+                _ => Ok(answer.len()),
+            }
         });
         next.inspect(|started| self.bytes -= started.outcome).is_some()
     }

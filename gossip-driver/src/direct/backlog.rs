@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use gossip_core::Instant;
+use gossip_core::{Bottleneck, Instant, NodeId};
+
+use crate::Node;
 
 /// The lane of an operation, and its number.
 pub(super) type Ticket<L> = (L, u64);
@@ -56,37 +58,59 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    pub(super) fn pop_expired(&mut self, now: Instant) -> Option<T> {
+    pub(super) fn pop_expired(&mut self, now: Instant) -> Option<(L, T)> {
         let &(_, ticket) = self.deadlines.first().filter(|(deadline, _)| *deadline <= now)?;
-        self.remove(ticket)
+        Some((ticket.0, self.remove(ticket)?))
     }
 
     /// Offers the first operation of each lane in turn to `start`, until that returns an outcome. Takes that operation.
+    ///
+    /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the number
+    /// of lanes that wait.
     pub(super) fn start_next<R>(
         &mut self,
-        mut start: impl FnMut(L, Instant, &T) -> Option<R>,
+        mut start: impl FnMut(L, Instant, &T) -> Result<R, Blocked<L>>,
     ) -> Option<Started<L, T, R>> {
-        let first = self.first_after(self.last_lane)?;
-        let mut ticket = first;
-        loop {
-            let &(deadline, ref operation) = self.waiting.get(&ticket)?;
-            if let Some(outcome) = start(ticket.0, deadline, operation) {
-                self.last_lane = Some(ticket.0);
-                return Some(Started {
-                    ticket,
-                    deadline,
-                    operation: self.remove(ticket)?,
-                    outcome,
-                });
+        // The lanes after the last one that started, and then those up to it.
+        let passes = [Some((self.last_lane, None)), self.last_lane.map(|lane| (None, Some(lane)))];
+        for (mut after, last) in passes.into_iter().flatten() {
+            while let Some((&ticket, &(deadline, ref operation))) = self.first_after(after)
+                && last.is_none_or(|last| ticket.0 <= last)
+            {
+                match start(ticket.0, deadline, operation) {
+                    Ok(outcome) => {
+                        self.last_lane = Some(ticket.0);
+                        let operation = self.remove(ticket)?;
+                        return Some(Started { ticket, deadline, operation, outcome });
+                    }
+                    Err(Blocked::UpTo(lane)) => after = Some(lane),
+                    Err(Blocked::All) => return None,
+                }
             }
-            ticket = self.first_after(Some(ticket.0)).filter(|next| *next != first)?;
         }
+        None
     }
 
-    /// Returns the first operation of the next lane, which after the last one is the first.
-    fn first_after(&self, lane: Option<L>) -> Option<Ticket<L>> {
-        let after = |lane| self.waiting.range((Excluded((lane, u64::MAX)), Unbounded)).next();
-        lane.and_then(after).or_else(|| self.waiting.first_key_value()).map(|(ticket, _)| *ticket)
+    fn first_after(&self, lane: Option<L>) -> Option<(&Ticket<L>, &(Instant, T))> {
+        let start = lane.map_or(Unbounded, |lane| Excluded((lane, u64::MAX)));
+        self.waiting.range((start, Unbounded)).next()
+    }
+}
+
+/// The lanes that have to wait, from the one that was offered on.
+pub(super) enum Blocked<L> {
+    UpTo(L),
+    All,
+}
+
+impl Blocked<NodeId> {
+    /// Checks that a request to a member need not wait.
+    pub(super) fn check_requests(node: &Node, to: NodeId) -> Result<(), Self> {
+        match node.request_bottleneck(to) {
+            None => Ok(()),
+            Some(Bottleneck::Node) => Err(Self::All),
+            Some(Bottleneck::Member | Bottleneck::Topic) => Err(Self::UpTo(to)),
+        }
     }
 }
 
@@ -110,11 +134,25 @@ mod tests {
         for (lane, name) in [(1, "a"), (1, "b"), (1, "c"), (2, "blocked"), (3, "x"), (3, "y")] {
             backlog.push(lane, Instant::from_micros(9), name);
         }
-        let next = || backlog.start_next(|lane, _, _| (lane != 2).then_some(()));
+        let next =
+            || backlog.start_next(|lane, _, _| (lane != 2).then_some(()).ok_or(Blocked::UpTo(2)));
         let started: Vec<_> = from_fn(next).map(|started| started.operation).collect();
         assert_eq!(started, ["a", "x", "b", "y", "c"]);
         assert_eq!(backlog.pop_expired(Instant::from_micros(8)), None);
-        assert_eq!(backlog.pop_expired(Instant::from_micros(9)), Some("blocked"));
+        assert_eq!(backlog.pop_expired(Instant::from_micros(9)), Some((2, "blocked")));
         assert!(backlog.is_empty() && backlog.deadline().is_none());
+    }
+
+    #[test]
+    fn lanes_that_are_blocked_together_get_one_offer() {
+        let mut backlog = Backlog::default();
+        (0..1_000).for_each(|lane| _ = backlog.push(lane, Instant::ORIGIN, ()));
+        let mut offers = Vec::new();
+        let started = backlog.start_next(|lane, _, ()| {
+            offers.push(lane);
+            Err::<(), _>(if lane < 800 { Blocked::UpTo(lane + 399) } else { Blocked::All })
+        });
+        assert!(started.is_none());
+        assert_eq!(offers, [0, 400, 800]);
     }
 }

@@ -1,23 +1,37 @@
 //! The calls of this node: those that wait for a slot, and those that are open.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use gossip_core::{CommandError, Instant, NodeId, QueryEvent, QueryId, Topic};
+use gossip_core::{Bottleneck, CommandError, Instant, NodeId, QueryEvent, QueryId, Topic};
 
 use super::CallError;
-use super::backlog::{Backlog, Started, Ticket};
+use super::backlog::{Backlog, Blocked, Started, Ticket};
 use super::outcome::Outcome;
 use crate::Node;
 use crate::wait::notifier::Notifiers;
 
-pub(super) type Lane = (NodeId, Topic);
 pub(super) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
+
+/// A member and a topic. `None` only stands for the end of a member's lanes, so it sorts last.
+type Lane = (NodeId, Reverse<Option<Topic>>);
+
+/// The place of a waiting call: whether it needs a stream, and its ticket.
+pub(super) type Place = (bool, Ticket<Lane>);
 
 #[derive(Debug, Default)]
 pub(super) struct Calls {
-    pub(super) waiting: Backlog<Lane, (Vec<u8>, CallOutcome)>,
+    /// Those that fit into a datagram, and those that need a stream and so have more to wait for.
+    waiting: [Backlog<Lane, Waiting>; 2],
     open: BTreeMap<QueryId, Open>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    topic: Topic,
+    payload: Vec<u8>,
+    outcome: CallOutcome,
 }
 
 #[derive(Debug)]
@@ -28,43 +42,75 @@ struct Open {
 }
 
 impl Calls {
-    /// Makes a call. Returns its ticket if it has to wait.
+    pub(super) fn has_waiting(&self) -> bool {
+        self.waiting.iter().any(|backlog| !backlog.is_empty())
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.waiting.iter().filter_map(Backlog::deadline).min()
+    }
+
+    /// Makes a call. Returns its place if it has to wait.
     pub(super) fn call(
         &mut self,
         (node, now): (&mut Node, Instant),
-        (lane, deadline): (Lane, Instant),
+        (to, topic, deadline): (NodeId, Topic, Instant),
         payload: &[u8],
         outcome: CallOutcome,
-    ) -> Result<Option<Ticket<Lane>>, CallError> {
-        // The node reports a payload that is too large before it reports `Busy`.
-        let is_queued = self.waiting.has_waiting(lane) && payload.len() <= node.max_call();
-        match if is_queued { None } else { start(node, now, lane, deadline, payload) } {
-            Some(started) => {
-                self.open.insert(started?, Open { deadline, answer: None, outcome });
-                Ok(None)
-            }
-            None => Ok(Some(self.waiting.push(lane, deadline, (payload.to_vec(), outcome)))),
+    ) -> Result<Option<Place>, CallError> {
+        if payload.len() > node.max_call() {
+            return Err(CallError::Command(CommandError::TooLarge { limit: node.max_call() }));
         }
+        let (is_large, lane) = (payload.len() > node.max_question(), (to, Reverse(Some(topic))));
+        let waiting = &mut self.waiting[usize::from(is_large)];
+        if waiting.has_waiting(lane) || node.call_bottleneck(to, topic, payload.len()).is_some() {
+            let call = Waiting { topic, payload: payload.to_vec(), outcome };
+            return Ok(Some((is_large, waiting.push(lane, deadline, call))));
+        }
+        let id = start(node, now, (to, topic, deadline), payload)?;
+        self.open.insert(id, Open { deadline, answer: None, outcome });
+        Ok(None)
     }
 
-    /// Makes the next call that need not wait any longer. Returns whether there was one.
+    pub(super) fn withdraw(&mut self, (is_large, ticket): Place) {
+        self.waiting[usize::from(is_large)].remove(ticket);
+    }
+
+    /// Makes the next call of each size that need not wait any longer. Returns whether there was one.
     pub(super) fn start_next(
         &mut self,
         node: &mut Node,
         now: Instant,
         due: &mut Notifiers,
     ) -> bool {
-        let next = self
-            .waiting
-            .start_next(|lane, deadline, (payload, _)| start(node, now, lane, deadline, payload));
-        let Some(Started { deadline, operation: (_, outcome), outcome: started, .. }) = next else {
-            return false;
-        };
-        match started {
-            Ok(id) => drop(self.open.insert(id, Open { deadline, answer: None, outcome })),
-            Err(error) => outcome.set(Err(error), due),
+        let mut has_started = false;
+        // Large ones first: small ones have fewer limits, and would take each slot that becomes free.
+        for waiting in self.waiting.iter_mut().rev() {
+            let next =
+                waiting.start_next(|lane @ (to, _), deadline, Waiting { topic, payload, .. }| {
+                    match node.call_bottleneck(to, *topic, payload.len()) {
+                        None => Ok(start(node, now, (to, *topic, deadline), payload)),
+                        Some(Bottleneck::Topic) => Err(Blocked::UpTo(lane)),
+                        Some(Bottleneck::Member) => Err(Blocked::UpTo((to, Reverse(None)))),
+                        Some(Bottleneck::Node) => Err(Blocked::All),
+                    }
+                });
+            let Some(Started {
+                deadline,
+                operation: Waiting { outcome, .. },
+                outcome: started,
+                ..
+            }) = next
+            else {
+                continue;
+            };
+            has_started = true;
+            match started {
+                Ok(id) => drop(self.open.insert(id, Open { deadline, answer: None, outcome })),
+                Err(error) => outcome.set(Err(error), due),
+            }
         }
-        true
+        has_started
     }
 
     /// Handles an event of queries. Returns it if it belongs to no call.
@@ -95,8 +141,10 @@ impl Calls {
 
     /// Ends the waiting calls whose deadline is `now` or earlier.
     pub(super) fn end_waiting(&mut self, now: Instant, error: CallError, due: &mut Notifiers) {
-        while let Some((_, outcome)) = self.waiting.pop_expired(now) {
-            outcome.set(Err(error), due);
+        for waiting in &mut self.waiting {
+            while let Some((_, call)) = waiting.pop_expired(now) {
+                call.outcome.set(Err(error), due);
+            }
         }
     }
 
@@ -108,18 +156,15 @@ impl Calls {
     }
 }
 
-/// Passes a call to the node. Returns `None` if it has to wait.
 fn start(
     node: &mut Node,
     now: Instant,
-    (to, topic): Lane,
-    deadline: Instant,
+    (to, topic, deadline): (NodeId, Topic, Instant),
     payload: &[u8],
-) -> Option<Result<QueryId, CallError>> {
-    match node.call(now, to, topic, payload, deadline.saturating_duration_since(now)) {
-        Ok(id) => Some(Ok(id)),
-        Err(CommandError::Busy) => None,
-        Err(CommandError::Stopped) => Some(Err(CallError::Stopped)),
-        Err(error) => Some(Err(CallError::Command(error))),
-    }
+) -> Result<QueryId, CallError> {
+    let called = node.call(now, to, topic, payload, deadline.saturating_duration_since(now));
+    called.map_err(|error| match error {
+        CommandError::Stopped => CallError::Stopped,
+        error => CallError::Command(error),
+    })
 }

@@ -17,7 +17,7 @@ use crate::node::engine::{Engine, State};
 use crate::wait::Pending;
 use crate::wait::notifier::Notifiers;
 
-/// The longest timeout of a call: that of a query.
+/// The longest timeout that the core gives a call. The deadline here must agree, to tell a timeout from a lost member.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
 /// Everything that this node has for single members, and has not finished.
@@ -36,18 +36,18 @@ pub(crate) struct Direct {
 
 impl Direct {
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.calls.waiting.deadline().into_iter().chain(self.sends.deadline()).min()
+        self.calls.deadline().into_iter().chain(self.sends.deadline()).min()
     }
 
     pub(crate) fn expire(&mut self, now: Instant) {
         self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
-        self.sends.expire(now, SendError::Refused, &mut self.due);
+        self.sends.expire(now, &mut self.due);
         self.may_have_room = true;
     }
 
-    /// Returns whether so many answers wait that the application should get no further question.
-    pub(crate) fn holds_back_questions(&self) -> bool {
-        self.answers.is_full()
+    /// Returns whether so many answers wait that the application should get no further question of this member.
+    pub(crate) fn holds_back_questions_of(&self, asker: NodeId) -> bool {
+        self.answers.holds_back(asker)
     }
 
     /// Handles an event of payloads. Returns whether it is the outcome of a reliable send, which only its caller gets.
@@ -68,9 +68,10 @@ impl State {
         calls.on_event((&self.node, now), event, due)
     }
 
-    /// Ends the open calls, since the node has lost events.
-    pub(crate) fn end_lagged_calls(&mut self) {
+    /// Ends the open calls and the sends in flight, since the node has lost events.
+    pub(crate) fn end_lagged_direct(&mut self) {
         self.direct.calls.end_open(&mut self.node, CallError::Lagged, &mut self.direct.due);
+        self.direct.sends.end_in_flight(&mut self.direct.due);
         self.direct.may_have_room = true;
     }
 
@@ -80,7 +81,7 @@ impl State {
             (&mut self.direct, Instant::from_micros(u64::MAX));
         calls.end_waiting(end, CallError::Stopped, due);
         calls.end_open(&mut self.node, CallError::Stopped, due);
-        sends.expire(end, SendError::Command(CommandError::Stopped), due);
+        sends.end(due);
     }
 
     /// Starts what has waited for room. Returns whether the node may have output now.
@@ -94,7 +95,7 @@ impl State {
             }
         }
         let Direct { calls, answers, sends, has_backlog, .. } = &mut self.direct;
-        let is_waiting = !(calls.waiting.is_empty() && answers.is_empty() && sends.is_empty());
+        let is_waiting = calls.has_waiting() || !answers.is_empty() || !sends.is_empty();
         if replace(has_backlog, is_waiting) != is_waiting {
             self.node.set_backlog(now, is_waiting);
             self.drain_events(now);
@@ -107,7 +108,7 @@ impl State {
         let (Direct { calls, answers, sends, due, .. }, node) = (&mut self.direct, &mut self.node);
         let was_full = answers.is_full();
         let has_answered = answers.start_next(node, now);
-        self.has_delivered |= was_full && !answers.is_full();
+        self.has_delivered |= was_full && has_answered;
         // One of each kind, so that none takes all requests.
         has_answered | calls.start_next(node, now, due) | sends.start_next(node, now, due)
     }
@@ -116,7 +117,7 @@ impl State {
 impl Engine {
     pub(crate) fn call(
         self: &Arc<Self>,
-        lane: (NodeId, Topic),
+        (to, topic): (NodeId, Topic),
         payload: &[u8],
         timeout: Duration,
     ) -> Pending<Result<Vec<u8>, CallError>> {
@@ -124,12 +125,13 @@ impl Engine {
         let called = self.shared.command(|State { node, driver, direct, .. }, now| {
             driver.ensure_running().or(Err(CallError::Stopped))?;
             let deadline = now + timeout.min(MAX_TIMEOUT);
-            direct.calls.call((node, now), (lane, deadline), payload, outcome.share())
+            direct.calls.call((node, now), (to, topic, deadline), payload, outcome.share())
         });
         match called {
             Ok(None) => outcome.pending(|| ()),
-            Ok(Some(ticket)) => outcome
-                .pending(self.withdrawal(move |direct| drop(direct.calls.waiting.remove(ticket)))),
+            Ok(Some(place)) => {
+                outcome.pending(self.withdrawal(move |direct| direct.calls.withdraw(place)))
+            }
             Err(error) => Pending::ready(Err(error)),
         }
     }
@@ -148,11 +150,12 @@ impl Engine {
                 return Err(CommandError::TooLarge { limit });
             }
             direct.may_have_room = true;
-            Ok(direct.sends.waiting.push(to, now + timeout, (payload.to_vec(), outcome.share())))
+            Ok(direct.sends.push(to, now + timeout, payload, outcome.share()))
         });
         match queued {
-            Ok(ticket) => outcome
-                .pending(self.withdrawal(move |direct| drop(direct.sends.waiting.remove(ticket)))),
+            Ok(ticket) => {
+                outcome.pending(self.withdrawal(move |direct| direct.sends.withdraw(ticket)))
+            }
             Err(error) => Pending::ready(Err(SendError::Command(error))),
         }
     }

@@ -48,6 +48,9 @@ pub enum SendError {
     /// The member had no room for the payload until the timeout: its program reads no events, or too slowly.
     #[error("the member had no room for the payload in time: it reads no events, or too slowly")]
     Refused,
+    /// The time ran out while the payload waited behind others on this node.
+    #[error("the payload was not sent in time, because too many others were in flight")]
+    TimedOut,
     /// The connection failed, the time ran out or this node stopped while the payload was on its way.
     #[error("the member did not acknowledge the payload, which may have arrived all the same")]
     Unconfirmed,

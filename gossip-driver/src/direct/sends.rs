@@ -1,19 +1,19 @@
 //! The reliable sends of this node. A payload that the receiver refuses is sent again, with exponential backoff.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, MessageEvent, NodeId, SendId};
 
 use super::SendError;
-use super::backlog::{Backlog, Started, Ticket};
+use super::backlog::{Backlog, Blocked, Started, Ticket};
 use super::outcome::Outcome;
 use crate::Node;
 use crate::wait::notifier::Notifiers;
 
-/// Number of payloads in flight to one member, and their bytes from which on the next one waits.
-const MAX_PER_MEMBER: usize = 8;
-const MAX_BYTES_PER_MEMBER: usize = 4 << 20;
+/// Bytes in flight to one member. One payload may be larger. More would share a slow link, and time out together.
+const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
 
 /// The first and the longest pause after a refusal.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
@@ -23,7 +23,7 @@ pub(super) type SendOutcome = Outcome<Result<(), SendError>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Sends {
-    pub(super) waiting: Backlog<NodeId, (Vec<u8>, SendOutcome)>,
+    waiting: Backlog<NodeId, (Vec<u8>, SendOutcome)>,
     in_flight: BTreeMap<SendId, InFlight>,
     /// The members that have refused their last payload.
     backoffs: BTreeMap<NodeId, Backoff>,
@@ -34,7 +34,8 @@ struct InFlight {
     ticket: Ticket<NodeId>,
     deadline: Instant,
     payload: Vec<u8>,
-    outcome: SendOutcome,
+    /// `None` once the caller waits no longer. The request goes on until its own timeout.
+    outcome: Option<SendOutcome>,
     is_refused: bool,
 }
 
@@ -52,8 +53,28 @@ impl Sends {
 
     pub(super) fn deadline(&self) -> Option<Instant> {
         let pauses = self.backoffs.values().filter_map(|backoff| backoff.until);
-        let in_flight = self.in_flight.values().map(|send| send.deadline);
+        let in_flight =
+            self.in_flight.values().filter(|it| it.outcome.is_some()).map(|it| it.deadline);
         pauses.chain(in_flight).chain(self.waiting.deadline()).min()
+    }
+
+    pub(super) fn push(
+        &mut self,
+        to: NodeId,
+        deadline: Instant,
+        payload: &[u8],
+        outcome: SendOutcome,
+    ) -> Ticket<NodeId> {
+        self.waiting.push(to, deadline, (payload.to_vec(), outcome))
+    }
+
+    /// Drops a payload that waits, and makes the present attempt of one that is in flight its last.
+    pub(super) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
+        self.waiting.remove(ticket);
+        self.in_flight
+            .values_mut()
+            .filter(|it| it.ticket == ticket)
+            .for_each(|it| it.outcome = None);
     }
 
     /// Sends the next payload that need not wait any longer. Returns whether there was one.
@@ -64,22 +85,19 @@ impl Sends {
         due: &mut Notifiers,
     ) -> bool {
         let Self { waiting, in_flight, backoffs } = self;
-        // The protocol needs requests, too.
-        if in_flight.len() >= node.config().requests.max_in_flight.div_ceil(2) {
-            return false;
-        }
         let next = waiting.start_next(|to, _, (payload, _)| {
-            let lens =
-                || in_flight.values().filter(|it| it.ticket.0 == to).map(|it| it.payload.len());
-            let has_room = match backoffs.get(&to) {
-                // One payload is enough to learn whether the member has room again.
-                Some(backoff) => backoff.until.is_none() && lens().count() == 0,
-                None => {
-                    lens().count() < MAX_PER_MEMBER && lens().sum::<usize>() < MAX_BYTES_PER_MEMBER
-                }
-            };
-            let sent = has_room.then(|| node.send(now, to, payload, Delivery::Request));
-            sent.filter(|sent| *sent != Err(CommandError::Busy))
+            let backoff = backoffs.get(&to);
+            if backoff.is_some_and(|backoff| backoff.until.is_some()) {
+                return Err(Blocked::UpTo(to));
+            }
+            Blocked::check_requests(node, to)?;
+            let lens = in_flight.values().filter(|it| it.ticket.0 == to).map(|it| it.payload.len());
+            // After a refusal, one payload is enough to learn whether the member has room again.
+            let is_full = |bytes| backoff.is_some() || bytes + payload.len() > MAX_BYTES_PER_MEMBER;
+            if lens.reduce(|sum, len| sum + len).is_some_and(is_full) {
+                return Err(Blocked::UpTo(to));
+            }
+            Ok(node.send(now, to, payload, Delivery::Request))
         });
         let Some(Started { ticket, deadline, operation: (payload, outcome), outcome: sent }) = next
         else {
@@ -87,6 +105,7 @@ impl Sends {
         };
         match sent {
             Ok(id) => {
+                let outcome = Some(outcome);
                 in_flight
                     .insert(id, InFlight { ticket, deadline, payload, outcome, is_refused: false });
             }
@@ -109,16 +128,20 @@ impl Sends {
             MessageEvent::Delivered { id } => {
                 let Some(send) = self.in_flight.remove(id) else { return false };
                 self.backoffs.remove(&send.ticket.0);
-                send.outcome.set(Ok(()), due);
+                if let Some(outcome) = send.outcome {
+                    outcome.set(Ok(()), due);
+                }
                 true
             }
             MessageEvent::Failed { id } => {
                 let Some(send) = self.in_flight.remove(id) else { return false };
-                if send.is_refused {
-                    self.back_off(now, send.ticket.0);
-                    self.waiting.insert(send.ticket, send.deadline, (send.payload, send.outcome));
-                } else {
-                    send.outcome.set(Err(SendError::Unconfirmed), due);
+                match send.outcome {
+                    Some(outcome) if send.is_refused => {
+                        self.back_off(now, send.ticket.0);
+                        self.waiting.insert(send.ticket, send.deadline, (send.payload, outcome));
+                    }
+                    Some(outcome) => outcome.set(Err(SendError::Unconfirmed), due),
+                    None => {}
                 }
                 true
             }
@@ -135,17 +158,32 @@ impl Sends {
         }
     }
 
-    /// Ends the pauses and the sends whose deadline is `now` or earlier. Those that are waiting end with `error`.
-    pub(super) fn expire(&mut self, now: Instant, error: SendError, due: &mut Notifiers) {
-        while let Some((_, outcome)) = self.waiting.pop_expired(now) {
-            outcome.set(Err(error), due);
+    /// Ends the sends in flight, because their events are lost or will not come.
+    pub(super) fn end_in_flight(&mut self, due: &mut Notifiers) {
+        let outcomes = take(&mut self.in_flight).into_values().filter_map(|send| send.outcome);
+        outcomes.for_each(|outcome| outcome.set(Err(SendError::Unconfirmed), due));
+    }
+
+    /// Ends all sends, because the node has stopped.
+    pub(super) fn end(&mut self, due: &mut Notifiers) {
+        self.end_in_flight(due);
+        while let Some((_, (_, outcome))) = self.waiting.pop_expired(Instant::from_micros(u64::MAX))
+        {
+            outcome.set(Err(SendError::Command(CommandError::Stopped)), due);
         }
-        self.in_flight.retain(|_, send| {
-            if send.deadline <= now {
-                send.outcome.share().set(Err(SendError::Unconfirmed), due);
-            }
-            now < send.deadline
-        });
+    }
+
+    /// Ends the pauses and the sends whose time has come.
+    pub(super) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
+        while let Some((to, (_, outcome))) = self.waiting.pop_expired(now) {
+            let is_refused = self.backoffs.contains_key(&to);
+            outcome
+                .set(Err(if is_refused { SendError::Refused } else { SendError::TimedOut }), due);
+        }
+        let late = self.in_flight.values_mut().filter(|send| send.deadline <= now);
+        for outcome in late.filter_map(|send| send.outcome.take()) {
+            outcome.set(Err(SendError::Unconfirmed), due);
+        }
         self.backoffs.retain(|to, backoff| {
             backoff.until.take_if(|until| *until <= now);
             backoff.until.is_some()

@@ -31,6 +31,7 @@ impl State {
                     self.has_delivered = true;
                     self.topic_subscribers.lost();
                     self.end_queries();
+                    self.end_lagged_direct();
                     self.subscribers.lost(lost);
                     self.has_published = true;
                     self.log.push(Entry::Update(Arc::new(Update::Lagged { lost }), None));

@@ -22,7 +22,8 @@ pub use crate::node::{Event, JoinEvent, LocalEvent, MemberEvent};
 /// [`Questions`](crate::Questions) yield them.
 ///
 /// It holds a bounded number of updates. A subscriber that is too slow receives
-/// [`Update::Lagged`], but [reliable payloads](crate::Gossip::send_reliable) are refused rather than lost. A subscription does not keep the node running.
+/// [`Update::Lagged`], but [reliable payloads](crate::Gossip::send_reliable) are refused rather than lost.
+/// A subscription does not keep the node running.
 ///
 /// With the feature `stream` it is a [`Stream`] of the updates, which ends as [`next`](Self::next)
 /// does.

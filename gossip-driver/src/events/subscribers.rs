@@ -189,6 +189,11 @@ impl Subscribers {
         self.queues.values().any(|queue| queue.is_reserved)
     }
 
+    /// Ends the reservation, which a request without a payload has not used.
+    pub(crate) fn cancel_reservation(&mut self) {
+        self.queues.values_mut().for_each(|queue| queue.is_reserved = false);
+    }
+
     fn push_snapshot(&mut self, key: u64, members: Vec<Member>) {
         if let Some(queue) = self.queues.get_mut(&key) {
             queue.updates.push_back(Arc::new(Update::Snapshot(members)));

@@ -32,7 +32,6 @@ impl State {
 
     /// Ends all queries, since the node has lost events: answers may be missing.
     pub(crate) fn end_queries(&mut self) {
-        self.end_lagged_calls();
         for id in self.queries.lost() {
             self.node.cancel_query(id);
         }

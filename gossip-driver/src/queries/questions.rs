@@ -12,9 +12,9 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The questions on a topic: the result of [`Gossip::questions`](crate::Gossip::questions).
 ///
-/// It yields the questions of queries and [calls](crate::Gossip::call) that members ask from then on, this node included. Several readers of one topic
-/// share its questions: each goes to one of them. A topic holds up to [`CAPACITY`](Self::CAPACITY)
-/// questions. A full one declines the oldest. One whose asker waits no longer is not yielded.
+/// It yields the questions of queries and [calls](crate::Gossip::call) that members ask from then on, this node included.
+/// Several readers of one topic share its questions: each goes to one of them. A topic holds up to
+/// [`CAPACITY`](Self::CAPACITY) questions. One whose asker waits no longer is not yielded.
 ///
 /// Dropping the last reader of a topic declines all its questions from then on. It does not keep the
 /// node running.
@@ -73,11 +73,12 @@ impl Queue for QuestionQueue {
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Question>> {
         let State { node, queries, driver, direct, .. } = &mut *engine.shared.lock();
-        if direct.holds_back_questions() {
-            return driver.next_or_end(None);
-        }
         let now = engine.now();
-        let waiting = queries.pop_question(self.0, |id| node.is_question_open(now, id));
+        let waiting = queries.pop_question(
+            self.0,
+            |id| node.is_question_open(now, id),
+            |asker| direct.holds_back_questions_of(asker),
+        );
         driver.next_or_end(waiting.map(|waiting| Question::new(Arc::clone(engine), waiting)))
     }
 
@@ -116,7 +117,7 @@ impl Question {
     }
 
     /// Answers the question. A large answer may wait in the node for room. While 16 MiB of them do, [`Questions`] yields
-    /// nothing.
+    /// no further question of their askers.
     ///
     /// # Errors
     ///

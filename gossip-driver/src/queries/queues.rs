@@ -163,25 +163,30 @@ impl QueryQueues {
         waiting.pop_front().map(|oldest| oldest.id)
     }
 
-    /// Drops the questions that are not open any more, whenever many bytes have come. The node bounds only the bytes of
+    /// Drops the questions that are not open any more, if the queue is full or many bytes have come. The node bounds only
     /// the open ones.
     pub(crate) fn drop_ended(&mut self, topic: Topic, is_open: impl Fn(&QuestionId) -> bool) {
-        if let Some(questions) =
-            self.questions.get_mut(&topic).filter(|it| it.new_bytes > MAX_BYTES)
+        if let Some(questions) = self
+            .questions
+            .get_mut(&topic)
+            .filter(|it| it.new_bytes > MAX_BYTES || it.waiting.len() >= MAX_QUESTIONS)
         {
             questions.waiting.retain(|question| is_open(&question.id));
             questions.new_bytes = 0;
         }
     }
 
-    /// Takes the next question on a topic, and forgets those before it that are not open any more.
+    /// Takes the next question on a topic whose asker is not held back, and forgets those before it that are not open any
+    /// more.
     pub(crate) fn pop_question(
         &mut self,
         topic: Topic,
         is_open: impl Fn(&QuestionId) -> bool,
+        is_held_back: impl Fn(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
         let waiting = &mut self.questions.get_mut(&topic)?.waiting;
-        std::iter::from_fn(|| waiting.pop_front()).find(|question| is_open(&question.id))
+        let next = || waiting.remove(waiting.iter().position(|it| !is_held_back(it.from))?);
+        std::iter::from_fn(next).find(|question| is_open(&question.id))
     }
 }
 
@@ -249,8 +254,10 @@ mod tests {
         let returned = |number| queues.asked(topic, waiting(number)).is_some();
         let returned = (1..=MAX_QUESTIONS as u128 + 1).map(returned);
         assert_eq!(returned.filter(|returned| *returned).count(), 1);
-        assert_eq!(queues.pop_question(topic, |_| true).unwrap().from, member(2));
-        assert_eq!(queues.remove_reader(topic).unwrap().len(), MAX_QUESTIONS - 1);
+        assert_eq!(queues.pop_question(topic, |_| true, |_| false).unwrap().from, member(2));
+        let held_back = queues.pop_question(topic, |_| true, |asker| asker == member(3));
+        assert_eq!(held_back.unwrap().from, member(4));
+        assert_eq!(queues.remove_reader(topic).unwrap().len(), MAX_QUESTIONS - 2);
         assert!(queues.questions.is_empty());
     }
 }

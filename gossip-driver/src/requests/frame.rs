@@ -16,7 +16,7 @@ const STEP: usize = 16 << 10;
 
 /// Puts the length in front of `frame`, so that one write sends both.
 pub fn wrap(frame: &mut Vec<u8>) {
-    // The core writes no frame larger than `requests.max_frame`, which is at most 2^24.
+    // The core writes no frame larger than `requests.frame_limit()`, which is little more than 2^24.
     let prefix = (frame.len() as u32).to_be_bytes();
     frame.splice(..0, prefix);
 }

@@ -235,7 +235,7 @@ impl Sim {
         while let Some(node) = &mut self.hosts[index].node
             && let Some(request) = node.poll_request(now, &mut self.frame)
         {
-            let (len, limit) = (self.frame.len(), self.hosts[index].config.requests.max_frame);
+            let (len, limit) = (self.frame.len(), self.hosts[index].config.requests.frame_limit());
             self.check(index, len <= limit, || format!("a request of {len} bytes"));
             self.count_traffic(index, Traffic::frame(len));
             self.connect(index, &request);

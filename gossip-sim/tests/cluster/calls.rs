@@ -92,6 +92,15 @@ fn large_call_crosses_a_slow_link_once() {
     assert!(sim.node(1).stats().traffic.frame_bytes_sent < 510_000);
 }
 
+/// Frames that shared the link would all time out.
+#[test]
+fn largest_calls_and_answers_cross_a_slow_link_one_by_one() {
+    let mut sim = cluster(2, 6);
+    sim.set_access(1, Access::default().uplink(Link::mbit(2.0)).downlink(Link::mbit(2.0)));
+    call_at_full_rate(&mut sim, 4, |_| 1 << 20);
+    assert_eq!([0, 1].map(|node| sim.node(node).stats().traffic.requests_failed), [0, 0]);
+}
+
 #[test]
 fn calls_in_a_row_take_two_datagrams_each() {
     let mut sim = cluster(2, 4);

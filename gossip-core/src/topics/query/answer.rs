@@ -72,7 +72,10 @@ impl Queries {
             return Err(CommandError::TooLarge { limit });
         }
         let is_large = len > max_datagram_answer(cx.config);
-        if is_call && is_large && !cx.transport.requests.has_room_for(cx.config, question.from) {
+        if is_call
+            && is_large
+            && cx.transport.requests.bottleneck(cx.config, question.from).is_some()
+        {
             let is_open = self.asked.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }

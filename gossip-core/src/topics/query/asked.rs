@@ -6,12 +6,17 @@ use core::time::Duration;
 use super::MAX_ANSWER;
 use super::message::Question;
 use crate::events::query::QuestionId;
+use crate::transport::requests::MAX_BYTES_PER_MEMBER;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
-use crate::{Instant, NodeId};
+use crate::{Instant, NodeId, Topic};
 
 /// Number of questions whose askers may still wait.
 const MAX_QUESTIONS: usize = 1_024;
+
+/// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
+const MAX_CALLS: usize = 768;
+const MAX_CALLS_PER_TOPIC: usize = 512;
 
 /// Numbers of open queries and of open calls of one member. Members ask no more at once.
 const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
@@ -19,13 +24,15 @@ const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
 /// Number of questions that a node remembers after their askers have said that they are over.
 const MAX_FINISHED: usize = 4_096;
 
-/// Bytes of all answers that a node keeps in case they get lost. Those that fit into a datagram always have room, and
-/// the last one may exceed it.
-const MAX_BYTES: usize = 4 << 20;
+/// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that fit
+/// into a datagram always have room, and the last one may exceed it.
+const MAX_BYTES: [usize; 2] = [4 << 20, 16 << 20];
 
 /// Bytes of open questions from which on a node refuses further ones, unless they are small.
 const MAX_QUESTION_BYTES: usize = 16 << 20;
-const MAX_SMALL_QUESTION: usize = 1_500;
+
+/// Bytes up to which a question or an answer counts as small: about a datagram.
+const MAX_SMALL: usize = 1_500;
 
 /// Time after which an answer counts as delivered, and may be evicted to make room.
 const ANSWER_RETENTION: Duration = Duration::from_secs(300);
@@ -53,6 +60,7 @@ struct Entry {
     due: Instant,
     /// When the asker waits no longer.
     end: Instant,
+    topic: Topic,
     /// The slot, if the question is a call.
     slot: Option<u8>,
 }
@@ -130,7 +138,7 @@ impl Questions {
             return Outcome::Over;
         }
         let (known, slot) = (self.all.remove(&id), question.call.map(|call| call.slot));
-        if known.is_none() && !self.make_room(now, id.from, slot, question.payload.len()) {
+        if known.is_none() && !self.make_room(now, id.from, question) {
             return Outcome::Refused;
         }
         let outcome = known.as_ref().map_or(Outcome::New, |entry| {
@@ -138,8 +146,8 @@ impl Questions {
             Outcome::Known { answered }
         });
         let end = now + Duration::from_millis(question.timeout.into());
-        let entry =
-            known.unwrap_or(Entry { state: State::Open(question.payload.len()), due, end, slot });
+        let (state, topic) = (State::Open(question.payload.len()), question.topic);
+        let entry = known.unwrap_or(Entry { state, due, end, topic, slot });
         self.keep(now, id, Entry { end, ..entry });
         outcome
     }
@@ -156,7 +164,6 @@ impl Questions {
 
     /// Remembers of a question only that it is over: the asker has the answer, or waits no longer.
     pub(super) fn finish(&mut self, now: Instant, question: QuestionId) {
-        self.close(now, &question);
         self.all.remove(&question);
         self.finished.set(question, now + QUESTION_RETENTION, ());
         if self.finished.len() > MAX_FINISHED {
@@ -164,30 +171,40 @@ impl Questions {
         }
     }
 
-    /// Handles the end of an asker. If it was declared dead in error, its next question says that it waits.
+    /// Handles the end of an asker. If it was declared dead in error, its next question says that it waits. An
+    /// open call is declined then, because the application may have dropped it meanwhile.
     pub(super) fn on_gone(&mut self, now: Instant, asker: NodeId) {
         for (question, entry) in self.all.iter_mut() {
             if question.from == asker {
                 entry.end = entry.end.min(now);
+                if entry.slot.is_some() && matches!(entry.state, State::Open(_)) {
+                    entry.state = State::Closed;
+                }
             }
         }
     }
 
-    /// Makes room for a question of a member, which is a call if it has a slot. Returns `false` if too many are needed.
-    fn make_room(&mut self, now: Instant, from: NodeId, slot: Option<u8>, len: usize) -> bool {
+    /// Makes room for a question of a member. Returns `false` if too many are needed.
+    fn make_room(&mut self, now: Instant, from: NodeId, question: &Question<'_>) -> bool {
+        let slot = question.call.map(|call| call.slot);
         let is_rival = |id: &QuestionId, entry: &Entry| {
             id.from == from && entry.slot.is_some() == slot.is_some() && entry.is_open(now)
         };
-        let (mut rivals, mut bytes, mut acked) = (0, 0, None);
+        let (mut rivals, mut bytes, mut calls, mut on_topic, mut acked) = (0, 0, 0, 0, None);
         for (id, _, entry) in self.all.iter_with_deadlines() {
             rivals += usize::from(is_rival(id, entry));
             match entry.state {
-                State::Open(open) if now < entry.end => bytes += open,
+                State::Open(len) if now < entry.end => bytes += len,
                 // An open call stays: the new one may be an earlier one that was delayed.
                 _ if slot.is_some() && (id.from, entry.slot) == (from, slot) => {
                     acked = acked.max(Some(*id));
+                    continue;
                 }
                 _ => {}
+            }
+            if entry.slot.is_some() && entry.is_needed(now) {
+                calls += 1;
+                on_topic += usize::from(entry.topic == question.topic);
             }
         }
         if let Some(acked) = acked {
@@ -200,13 +217,20 @@ impl Questions {
             // The asker has given up one of them, and the cancellation got lost.
             self.close(now, &first);
         }
+        if slot.is_some() && (calls >= MAX_CALLS || on_topic >= MAX_CALLS_PER_TOPIC)
+            || bytes >= MAX_QUESTION_BYTES && question.payload.len() > MAX_SMALL
+        {
+            return false;
+        }
         if self.all.len() >= MAX_QUESTIONS {
             let first = self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due));
             let Some(first) = first else { return false };
-            self.close(now, &first);
-            self.all.remove(&first);
+            if self.all.remove(&first).is_some_and(|entry| entry.slot.is_some()) {
+                // Its caller may have been marked as dead in error, and retry.
+                self.finish(now, first);
+            }
         }
-        bytes < MAX_QUESTION_BYTES || len <= MAX_SMALL_QUESTION
+        true
     }
 
     /// Returns the question for which `time` is the earliest, of those that have one.
@@ -237,15 +261,8 @@ impl Questions {
         if !self.is_open(now, &question) {
             return Err(AnswerError::Over);
         }
-        let len = answer.map_or(0, <[u8]>::len);
-        while is_large
-            && self.all.values().map(Entry::len).sum::<usize>() + len.min(MAX_ANSWER) > MAX_BYTES
-        {
-            let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
-            let first = self.earliest_by(|_, entry| {
-                (entry.len() > 0 && !is_of_use(entry)).then_some(entry.due)
-            });
-            self.close(now, &first.ok_or(AnswerError::Full)?);
+        if is_large {
+            self.make_room_for_answer(now, question, answer.map_or(0, <[u8]>::len))?;
         }
         let mut entry = self.all.remove(&question).ok_or(AnswerError::Over)?;
         entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
@@ -253,6 +270,38 @@ impl Questions {
         let may_send = entry.due == now;
         self.keep(now, question, entry);
         Ok(may_send)
+    }
+
+    fn make_room_for_answer(
+        &mut self,
+        now: Instant,
+        question: QuestionId,
+        len: usize,
+    ) -> Result<(), AnswerError> {
+        let is_call = self.is_call(&question);
+        let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
+        loop {
+            let (mut bytes, mut of_asker) = (0, 0);
+            for (id, _, entry) in self.all.iter_with_deadlines() {
+                if entry.slot.is_some() == is_call {
+                    bytes += entry.len();
+                    let is_in_flight = entry.len() > MAX_SMALL && is_of_use(entry);
+                    of_asker +=
+                        if id.from == question.from && is_in_flight { entry.len() } else { 0 };
+                }
+            }
+            if is_call && of_asker > 0 && of_asker + len > MAX_BYTES_PER_MEMBER {
+                return Err(AnswerError::Full);
+            }
+            if bytes + len.min(MAX_ANSWER) <= MAX_BYTES[usize::from(is_call)] {
+                return Ok(());
+            }
+            let first = self.earliest_by(|_, entry| {
+                (entry.len() > 0 && entry.slot.is_some() == is_call && !is_of_use(entry))
+                    .then_some(entry.due)
+            });
+            self.close(now, &first.ok_or(AnswerError::Full)?);
+        }
     }
 
     /// Returns whether the asker of a question waits for the answer of this node.
@@ -264,8 +313,9 @@ impl Questions {
         self.all.get(question).is_some_and(|entry| entry.slot.is_some())
     }
 
+    /// Returns whether a caller may still lack its answer.
     pub(super) fn has_open_calls(&self, now: Instant) -> bool {
-        self.all.values().any(|entry| entry.slot.is_some() && entry.is_open(now))
+        self.all.values().any(|entry| entry.slot.is_some() && entry.is_needed(now))
     }
 
     /// Returns the answer to a question, `None` in it if this node declined.

@@ -14,14 +14,15 @@ use crate::events::query::QueryId;
 use crate::journal::topic::Topic;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
+use crate::transport::requests::{Bottleneck, MAX_BYTES_PER_MEMBER, Requests};
 use crate::{Address, CommandError, Config, Instant, NodeId};
 
 /// Number of open calls in all, and on one topic of one member. A slow topic leaves slots to the others.
 const MAX_CALLS: usize = 1_024;
 const MAX_CALLS_PER_TOPIC: usize = 32;
 
-/// Bytes of open calls to one member from which on a further large one waits.
-const MAX_BYTES_PER_MEMBER: usize = 4 << 20;
+/// Bytes of open calls on one topic of a member from which on a further large one waits.
+const MAX_BYTES_PER_TOPIC: usize = 4 << 20;
 
 /// An answer that has arrived, while its callee does not know that.
 #[derive(Clone, Copy, Debug)]
@@ -56,11 +57,15 @@ impl Queries {
             return Err(CommandError::NotLive);
         }
         let target_tag = cx.table.target_tag(&to, member.incarnation());
-        let slot = self.free_slot(cx, to, topic, payload.len()).ok_or(CommandError::Busy)?;
+        let slot = self
+            .free_slot((cx.config, &cx.transport.requests), (to, topic), payload.len())
+            .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
+        // This node hands a question to itself once, and needs no copy for retries.
+        let is_local = to == cx.table.local().member.id;
         let plan = Plan {
             topic,
-            payload: payload.into(),
+            payload: if is_local { &[] } else { payload }.into(),
             is_broadcast: false,
             timeout: times.0.min(MAX_TIMEOUT),
             spread: Duration::ZERO,
@@ -75,27 +80,41 @@ impl Queries {
         Ok(self.open(cx, vec![to], plan, payload))
     }
 
-    /// Returns the lowest slot that no open call to a member has, unless this call has to wait.
-    fn free_slot<A: Address>(
+    /// Returns the lowest slot that no open call to a member has, or what a call of `len` bytes has to wait for.
+    pub(crate) fn free_slot(
         &self,
-        cx: &Context<'_, A>,
-        to: NodeId,
-        topic: Topic,
+        (config, requests): (&Config, &Requests),
+        (to, topic): (NodeId, Topic),
         len: usize,
-    ) -> Option<u8> {
-        let (mut all, mut on_topic, mut bytes, mut slots) = (0, 0, 0, 0_u128);
-        for call in self.open.iter().filter_map(|open| open.call()) {
+    ) -> Result<u8, Bottleneck> {
+        let is_large = |len| len > max_question(config);
+        let (mut all, mut slots, mut in_flight, mut on_topic, mut topic_bytes) =
+            (0, 0_u128, 0, 0, 0);
+        for (open, call) in self.open.iter().filter_map(|open| Some((open, open.call()?))) {
             all += 1;
             if call.to == to {
-                on_topic += usize::from(call.topic == topic);
-                bytes += call.len;
                 slots |= 1 << call.header.slot;
+                in_flight += Some(open.payload_len()).filter(|len| is_large(*len)).unwrap_or(0);
+                if call.topic == topic {
+                    (on_topic, topic_bytes) = (on_topic + 1, topic_bytes + call.len);
+                }
             }
         }
-        let has_stream = len <= max_question(cx.config)
-            || bytes < MAX_BYTES_PER_MEMBER && cx.transport.requests.has_room_for(cx.config, to);
-        let has_room = all < MAX_CALLS && on_topic < MAX_CALLS_PER_TOPIC && slots != u128::MAX;
-        (has_room && has_stream).then_some(slots.trailing_ones() as u8)
+        if all >= MAX_CALLS {
+            return Err(Bottleneck::Node);
+        }
+        if let Some(bottleneck) = requests.bottleneck(config, to).filter(|_| is_large(len)) {
+            return Err(bottleneck);
+        }
+        if slots == u128::MAX
+            || is_large(len) && in_flight > 0 && in_flight + len > MAX_BYTES_PER_MEMBER
+        {
+            return Err(Bottleneck::Member);
+        }
+        if on_topic >= MAX_CALLS_PER_TOPIC || is_large(len) && topic_bytes >= MAX_BYTES_PER_TOPIC {
+            return Err(Bottleneck::Topic);
+        }
+        Ok(slots.trailing_ones() as u8)
     }
 
     /// Acknowledges the answers whose slots have stayed idle.

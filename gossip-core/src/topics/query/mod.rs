@@ -148,7 +148,7 @@ impl Queries {
         Ok(self.open(cx, members, plan, payload))
     }
 
-    /// Begins a query of distinct live members. `payload` is that of the plan.
+    /// Begins a query of distinct live members. `payload` is what this node asks itself.
     fn open<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,

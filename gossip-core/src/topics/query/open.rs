@@ -105,6 +105,11 @@ impl OpenQuery {
         self.plan.call.as_ref()
     }
 
+    /// Returns the length of the payload that a retry would carry.
+    pub(super) fn payload_len(&self) -> usize {
+        self.plan.payload.len()
+    }
+
     pub(super) fn response_timeout(&self) -> Duration {
         self.plan.response_timeout
     }

@@ -192,18 +192,53 @@ fn call(
 #[test]
 fn answers_to_calls_stay_until_their_slots_are_used_again() {
     let (mut world, mut queries) = (World::new(Config::lan(), 9), queries());
-    for number in 0..1_024 {
-        let question =
-            call(&mut world, &mut queries, (1 + number / 128, number), number as u8 % 128, b"?");
+    for number in 0..512 {
+        let slot = number as u8 % 128;
+        let question = call(&mut world, &mut queries, (1 + number / 128, number), slot, b"?");
         queries.answer(&mut world.cx(), question, Some(b"!")).unwrap();
     }
-    assert_eq!(received_questions(&mut world), 1_024);
+    assert_eq!(received_questions(&mut world), 512);
     call(&mut world, &mut queries, (9, 2_000), 0, b"?");
     assert_eq!(received_questions(&mut world), 0, "no answer may be forgotten");
     call(&mut world, &mut queries, (1, 2_001), 5, b"?");
     assert_eq!(received_questions(&mut world), 1);
     let duplicate = call(&mut world, &mut queries, (1, 5), 5, b"?");
     assert_eq!((received_questions(&mut world), queries.kept_answer(&duplicate)), (0, None));
+}
+
+#[test]
+fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 20), queries());
+    let taken = [1, 2].map(|flood| {
+        let topic = Topic(flood);
+        queries.accept(topic);
+        for number in 1_024 * flood..1_024 * (flood + 1) {
+            let call = Some(Call { target_tag: world.table.local_tag(), slot: number as u8 % 128 });
+            let question =
+                Question { id: number, topic, spread: 0, timeout: 9, payload: b"", call };
+            queries.on_question(&mut world.cx(), id(number / 128 - 7), question);
+        }
+        received_questions(&mut world)
+    });
+    assert_eq!(taken, [512, 256]);
+    ask(&mut world, &mut queries, 1, 0);
+    assert_eq!(received_questions(&mut world), 1);
+}
+
+#[test]
+fn call_of_member_that_was_marked_as_dead_ends_and_does_not_arrive_again() {
+    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+    let question = call(&mut world, &mut queries, (1, 7), 0, b"?");
+    queries.on_gone(&mut world.cx(), id(1));
+    assert_eq!(queries.kept_answer(&question), Some(None), "a retry is declined");
+    for number in 0..1_100 {
+        world.wait(1);
+        let other = ask(&mut world, &mut queries, 2, number);
+        queries.answer(&mut world.cx(), other, None).unwrap();
+    }
+    assert_eq!(received_questions(&mut world), 1_101);
+    call(&mut world, &mut queries, (1, 7), 0, b"?");
+    assert_eq!(received_questions(&mut world), 0);
 }
 
 #[test]

@@ -90,10 +90,13 @@ impl Engine {
     /// refused in the same way, so the answer does not tell which tag this cluster has.
     pub(crate) fn handle_request(&self, from: SocketAddr, frame: &mut [u8]) -> Option<Vec<u8>> {
         let mut reply = Vec::new();
-        let result = self.shared.command(|State { node, subscribers, .. }, now| {
+        let result = self.shared.command(|state, now| {
             let read_since = now.saturating_sub(self.config.requests.timeout);
-            node.refuse_payloads(!subscribers.reserve(frame.len(), read_since));
-            node.handle_request(now, &from, frame, &mut reply)
+            state.node.refuse_payloads(!state.subscribers.reserve(frame.len(), read_since));
+            let result = state.node.handle_request(now, &from, frame, &mut reply);
+            state.drain_events(now);
+            state.subscribers.cancel_reservation();
+            result
         });
         trace::served(self.link.id, from, frame.len(), result);
         match result {

@@ -69,7 +69,9 @@ pub(super) fn large_answers_wait_for_room(adapter: Adapter) {
 pub(super) fn slow_topic_delays_no_other_call(adapter: Adapter) {
     let nodes = adapter.cluster(2);
     let (_unread, _) = (nodes[1].questions("slow"), echo(&nodes[1]));
-    let slow: Vec<_> = (0..100).map(|_| nodes[0].call(id(2), "slow", "", TIMEOUT)).collect();
+    let lens = (0..100).map(|number| if number < 6 { MIB } else { 0 });
+    let slow: Vec<_> = lens.map(|len| nodes[0].call(id(2), "slow", payload(0, len), TIMEOUT)).collect();
+    assert_eq!(done(nodes[0].call(id(2), "echo", [7; 2_000], TIMEOUT)).unwrap().len(), 2_000);
     assert_eq!(done(nodes[0].call(id(2), "echo", "hi", TIMEOUT)).unwrap(), b"hi");
     assert!(nodes[0].query("echo").ask().is_ok());
 
@@ -95,11 +97,11 @@ pub(super) fn failed_call_names_its_reason(adapter: Adapter) {
     assert_eq!(done(open), Err(CallError::Gone));
 }
 
-pub(super) fn leave_waits_for_calls_on_both_sides(adapter: Adapter) {
-    let nodes = adapter.cluster(3);
+pub(super) fn leaving_member_completes_its_calls(adapter: Adapter) {
+    let nodes = adapter.cluster(2);
     let mut questions = nodes[1].questions("put");
-    let call = |from: usize, number| nodes[from].call(id(2), "put", payload(number, 8), TIMEOUT);
-    let mut calls: Vec<_> = (0..200).map(|number| call(0, number)).collect();
+    let call = |number| nodes[0].call(id(2), "put", payload(number, 8), TIMEOUT);
+    let mut calls: Vec<_> = (0..200).map(call).collect();
     drop(calls.pop());
     let leaving = nodes[0].leave();
     let mut arrived = BTreeSet::new();
@@ -111,10 +113,30 @@ pub(super) fn leave_waits_for_calls_on_both_sides(adapter: Adapter) {
     done(leaving);
     assert!(calls.into_iter().all(|call| done(call).is_ok()));
     assert_eq!(arrived, (0..199).map(|number| payload(number, 8)).collect(), "one is withdrawn");
+}
 
-    let (call, question) = (call(2, 0), questions.wait_timeout(TIMEOUT).unwrap());
-    assert!(nodes[1].leave().wait_timeout(Duration::from_millis(200)).is_none());
-    question.answer(vec![7; 100_000]).unwrap();
-    assert_eq!(done(call).unwrap().len(), 100_000);
-    done(nodes[1].stopped());
+pub(super) fn leaving_member_delivers_its_answers(adapter: Adapter) {
+    for len in [2, 100_000] {
+        let nodes = adapter.cluster(2);
+        let mut questions = nodes[1].questions("get");
+        let call = nodes[0].call(id(2), "get", "", TIMEOUT);
+        let question = questions.wait_timeout(TIMEOUT).unwrap();
+        assert!(nodes[1].leave().wait_timeout(Duration::from_millis(100)).is_none());
+        question.answer(vec![7; len]).unwrap();
+        assert_eq!(done(call).unwrap().len(), len);
+        done(nodes[1].stopped());
+    }
+}
+
+pub(super) fn expired_calls_displace_no_open_one(adapter: Adapter) {
+    let nodes = adapter.cluster(1);
+    let mut questions = nodes[0].questions("get");
+    let call = |payload: &str, timeout| nodes[0].call(id(1), "get", payload, timeout);
+    let open = call("open", TIMEOUT);
+    for _ in 0..50 {
+        let short: Vec<_> = (0..30).map(|_| call("", Duration::from_millis(1))).collect();
+        assert!(short.into_iter().all(|call| done(call) == Err(CallError::TimedOut)));
+    }
+    questions.wait_timeout(TIMEOUT).unwrap().answer("late").unwrap();
+    assert_eq!(done(open).unwrap(), b"late");
 }

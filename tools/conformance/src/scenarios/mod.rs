@@ -31,9 +31,11 @@ scenarios! {
     calls {
         call_carries_a_mebibyte_each_way
         concurrent_calls_all_complete_once
+        expired_calls_displace_no_open_one
         failed_call_names_its_reason
         large_answers_wait_for_room
-        leave_waits_for_calls_on_both_sides
+        leaving_member_completes_its_calls
+        leaving_member_delivers_its_answers
         slow_topic_delays_no_other_call
     }
     joins {
@@ -93,6 +95,8 @@ scenarios! {
         payloads_arrive_both_ways
         refused_request_is_reported
         reliable_send_waits_for_a_slow_reader
+        stalled_member_takes_few_requests
+        withdrawn_send_is_not_retried
     }
     encryption {
         sealed_nodes_tell_wrong_keys

@@ -1,3 +1,4 @@
+use std::net::TcpListener;
 use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery};
@@ -5,7 +6,7 @@ use gossip_driver::{Event, MessageEvent, SeedError, SendError};
 
 use crate::Adapter;
 use crate::adapter::{id, probeless_config};
-use crate::wait::{TIMEOUT, done, event, message};
+use crate::wait::{TIMEOUT, done, event, message, until};
 
 pub(super) fn burst_of_requests_is_served(adapter: Adapter) {
     let config = probeless_config();
@@ -135,4 +136,35 @@ pub(super) fn leave_waits_for_reliable_sends(adapter: Adapter) {
     done(nodes[2].leave());
     assert!(sends.into_iter().all(|send| done(send).is_ok()));
     assert!((0..140).all(|_| message(&mut events).1 == part));
+}
+
+pub(super) fn stalled_member_takes_few_requests(adapter: Adapter) {
+    let nodes = adapter.cluster_with(3, probeless_config());
+    let (_inbox, mut events) = (nodes[2].events(), nodes[0].events());
+    // The system accepts connections at the member's new address, and nobody reads them.
+    let stalled = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = stalled.local_addr().unwrap();
+    nodes[1].set_address(address).unwrap();
+    until(&nodes[0], move |node| node.member(&id(2)).is_some_and(|it| *it.address() == address));
+    for _ in 0..10 {
+        let send = |_| nodes[0].send_reliable(id(2), "entry", Duration::from_millis(5));
+        let sends: Vec<_> = (0..8).map(send).collect();
+        assert!(sends.into_iter().all(|send| done(send).is_err()));
+    }
+    assert!(nodes[0].send(id(3), b"entry", Delivery::Request).is_ok());
+    drop(stalled);
+    let is_delivered = |event| match event {
+        Event::Message(event) => Some(matches!(event, MessageEvent::Delivered { .. })),
+        _ => None,
+    };
+    assert!(event(&mut events, is_delivered), "only the caller hears of a reliable send");
+}
+
+pub(super) fn withdrawn_send_is_not_retried(adapter: Adapter) {
+    let nodes = adapter.cluster_with(2, probeless_config());
+    drop(nodes[0].send_reliable(id(2), "withdrawn", TIMEOUT));
+    until(&nodes[1], |node| node.stats().direct.payloads_refused > 0);
+    let mut events = nodes[1].events();
+    done(nodes[0].send_reliable(id(2), "next", TIMEOUT)).unwrap();
+    assert_eq!(message(&mut events).1, b"next");
 }
