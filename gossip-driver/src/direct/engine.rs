@@ -4,57 +4,16 @@ use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{
-    CommandError, Delivery, Instant, MessageEvent, NodeId, QueryEvent, QuestionId, Topic,
-};
+use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, QuestionId, Topic};
 
-use super::answers::WaitingAnswers;
-use super::calls::Calls;
 use super::outcome::Outcome;
-use super::sends::Sends;
+use super::queues::Direct;
 use super::{CallError, SendError};
 use crate::node::engine::{Engine, State};
 use crate::wait::Pending;
-use crate::wait::notifier::Notifiers;
 
 /// The longest timeout that the core gives a call. The deadline here must agree, to tell a timeout from a lost member.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
-
-/// Everything that this node has for single members, and has not finished.
-#[derive(Debug, Default)]
-pub(crate) struct Direct {
-    calls: Calls,
-    answers: WaitingAnswers,
-    sends: Sends,
-    /// Whether a call, a request or a pause has ended since the backlogs were last served.
-    pub(crate) may_have_room: bool,
-    /// What the node was last told about the backlogs.
-    has_backlog: bool,
-    /// The callers to wake.
-    pub(crate) due: Notifiers,
-}
-
-impl Direct {
-    pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.calls.deadline().into_iter().chain(self.sends.deadline()).min()
-    }
-
-    pub(crate) fn expire(&mut self, now: Instant) {
-        self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
-        self.sends.expire(now, &mut self.due);
-        self.may_have_room = true;
-    }
-
-    /// Returns whether so many answers wait that the application should get no further question of this member.
-    pub(crate) fn holds_back_questions_of(&self, asker: NodeId) -> bool {
-        self.answers.holds_back(asker)
-    }
-
-    /// Handles an event of payloads. Returns whether it is the outcome of a reliable send, which only its caller gets.
-    pub(crate) fn on_message_event(&mut self, now: Instant, event: &MessageEvent) -> bool {
-        self.sends.on_event(now, event, &mut self.due)
-    }
-}
 
 impl State {
     /// Passes an event of queries to its call. Returns it if it belongs to none.

@@ -7,11 +7,10 @@ mod backlog;
 mod calls;
 mod engine;
 mod outcome;
+pub(crate) mod queues;
 mod sends;
 
 use gossip_core::CommandError;
-
-pub(crate) use self::engine::Direct;
 
 /// Reason why a call has no answer. After any error but `Command` the member may have handled the call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -7,7 +7,7 @@ use gossip_core::lease::Leases;
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
 use crate::clock::{Clock, WallClockMonitor};
-use crate::direct::Direct;
+use crate::direct::queues::Direct;
 use crate::entropy::entropy;
 use crate::events::subscribers::Subscribers;
 use crate::events::warning_filter::WarningFilter;

@@ -1,0 +1,45 @@
+//! The calls, answers and reliable sends of a node, together.
+
+use gossip_core::{Instant, MessageEvent, NodeId};
+
+use super::CallError;
+use super::answers::WaitingAnswers;
+use super::calls::Calls;
+use super::sends::Sends;
+use crate::wait::notifier::Notifiers;
+
+/// Everything that this node has for single members, and has not finished.
+#[derive(Debug, Default)]
+pub(crate) struct Direct {
+    pub(super) calls: Calls,
+    pub(super) answers: WaitingAnswers,
+    pub(super) sends: Sends,
+    /// Whether a call, a request or a pause has ended since the backlogs were last served.
+    pub(crate) may_have_room: bool,
+    /// What the node was last told about the backlogs.
+    pub(super) has_backlog: bool,
+    /// The callers to wake.
+    pub(crate) due: Notifiers,
+}
+
+impl Direct {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.calls.deadline().into_iter().chain(self.sends.deadline()).min()
+    }
+
+    pub(crate) fn expire(&mut self, now: Instant) {
+        self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
+        self.sends.expire(now, &mut self.due);
+        self.may_have_room = true;
+    }
+
+    /// Returns whether so many answers wait that the application should get no further question of this member.
+    pub(crate) fn holds_back_questions_of(&self, asker: NodeId) -> bool {
+        self.answers.holds_back(asker)
+    }
+
+    /// Handles an event of payloads. Returns whether it is the outcome of a reliable send, which only its caller gets.
+    pub(crate) fn on_message_event(&mut self, now: Instant, event: &MessageEvent) -> bool {
+        self.sends.on_event(now, event, &mut self.due)
+    }
+}
