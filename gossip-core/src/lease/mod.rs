@@ -165,6 +165,8 @@ impl Leases {
         seat: Seat,
     ) -> Result<(), LeaseError> {
         directory::announce_seat(node, now.monotonic, seat)?;
+        // A driver may discard the events of its set-up.
+        self.directory = Directory::new(node);
         node.accept_queries(self.topic);
         self.grants = Some(Grants::new(now, seat, self.duration));
         Ok(())
@@ -200,6 +202,12 @@ impl Leases {
     #[must_use]
     pub fn holder<A: Address>(node: &Node<A>, name: &str) -> Option<(NodeId, u64)> {
         directory::holder(node, name)
+    }
+
+    /// Returns the live members that have announced a seat. It looks at all members.
+    #[must_use]
+    pub fn seats<A: Address>(node: &Node<A>) -> Vec<(NodeId, Seat)> {
+        Directory::new(node).seats(node).collect()
     }
 
     /// Handles the news that the memory of this process may have been copied or restored; see [`Node::reseed`]. The

@@ -41,7 +41,8 @@ impl Seat {
     }
 
     /// Returns whether two majorities could miss each other if both seats granted. Those of n and n + 1 always meet.
-    pub(super) fn conflicts_with(self, other: Self) -> bool {
+    #[must_use]
+    pub fn conflicts_with(self, other: Self) -> bool {
         self.ordinal == other.ordinal || self.count.abs_diff(other.count) > 1
     }
 }
