@@ -53,14 +53,20 @@ impl State {
                 self.drain_events(now);
             }
         }
+        has_output | self.report_backlog(now)
+    }
+
+    /// Tells the node whether leaving has to wait for the driver. Returns whether that has changed.
+    pub(crate) fn report_backlog(&mut self, now: Instant) -> bool {
         let Direct { calls, answers, sends, has_backlog, .. } = &mut self.direct;
-        let is_waiting = calls.has_waiting() || !answers.is_empty() || !sends.is_empty();
-        if replace(has_backlog, is_waiting) != is_waiting {
+        let has_data = calls.has_waiting() || !answers.is_empty() || !sends.is_empty();
+        let is_waiting = has_data || self.leases.release_at().is_some();
+        let has_changed = replace(has_backlog, is_waiting) != is_waiting;
+        if has_changed {
             self.node.set_backlog(now, is_waiting);
             self.drain_events(now);
-            has_output = true;
         }
-        has_output
+        has_changed
     }
 
     fn start_next(&mut self, now: Instant) -> bool {

@@ -127,8 +127,8 @@ impl<'a> Keys<'a> {
         self.write(scope, key.as_ref(), value.as_ref(), None)
     }
 
-    /// Sets a key that ends by itself after `ttl`, on all members, unless it is set again. A lease, for
-    /// instance, is set again after a third of its time.
+    /// Sets a key that ends by itself after `ttl`, on all members, unless it is set again. To keep it, set it again
+    /// after a third of its TTL. It is no lock: use a [`lease`](crate::Gossip::lease) for that.
     ///
     /// # Errors
     ///

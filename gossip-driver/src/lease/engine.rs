@@ -29,7 +29,7 @@ impl State {
 
     pub(crate) fn handle_lease_timeout(&mut self, now: Instant) {
         let now = self.clocks(now);
-        self.leases.machine.handle_timeout(&mut self.node, now);
+        self.leases.handle_timeout(&mut self.node, now);
         self.drain_lease_events(now);
     }
 

@@ -86,8 +86,9 @@ impl fmt::Debug for LeaseHandle {
 
 /// A lease that this node has acquired. The node renews it until it is dropped or lost.
 ///
-/// Dropping it releases it, and so does [`Gossip::leave`](crate::Gossip::leave). Another member may hold it a moment
-/// later, so stop the work first. A lease that is lost stays lost: acquire it again. It does not keep the node running.
+/// Dropping it releases it. Another member may hold it a moment later, so stop the work first. When the node
+/// [leaves](crate::Gossip::leave), the lease is lost at once, and released when it is dropped or after a quarter of its
+/// duration. A lease that is lost stays lost: acquire it again. It does not keep the node running.
 #[must_use = "dropping the lease releases it"]
 pub struct Lease {
     place: Place,
@@ -116,7 +117,7 @@ impl Lease {
         !self.remaining().is_zero()
     }
 
-    /// Returns the time until the lease is lost, unless it is renewed or released before. While renewals succeed, that
+    /// Returns the time until the lease is lost, unless it is renewed or the node leaves. While renewals succeed, that
     /// is 65 % to 90 % of its duration, less an RTT.
     #[must_use]
     pub fn remaining(&self) -> Duration {

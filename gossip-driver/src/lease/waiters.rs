@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
+use gossip_core::Instant;
 use gossip_core::lease::{Clocks, LeaseError, LeaseEvent, LeaseWarning, Leases};
 
 use crate::Node;
@@ -20,6 +21,8 @@ pub(crate) struct LeaseWaiters {
     /// Notified when a tenure begins or ends.
     pub(crate) changed: Notifier,
     pub(super) has_changed: bool,
+    /// When a node that leaves releases the leases that their holders have not dropped.
+    release_at: Option<Instant>,
 }
 
 /// The callers for one lease. A tenure belongs to the first.
@@ -33,7 +36,7 @@ struct Queue {
 impl LeaseWaiters {
     pub(crate) fn new(machine: Leases) -> Self {
         let (queues, changed) = (BTreeMap::new(), Notifier::default());
-        Self { machine, queues, next: 0, changed, has_changed: false }
+        Self { machine, queues, next: 0, changed, has_changed: false, release_at: None }
     }
 
     pub(super) fn enqueue(&mut self, now: Clocks, name: &str) -> Result<Ticket, LeaseError> {
@@ -60,6 +63,10 @@ impl LeaseWaiters {
         if queue.tickets.is_empty() {
             self.queues.remove(name);
             self.machine.release(node, now, name);
+            if self.release_at.is_some() {
+                // The node may stop before the next timeout.
+                self.machine.handle_timeout(node, now);
+            }
         } else if index == 0 && take(&mut queue.is_claimed) {
             self.machine.release(node, now, name);
             // The machine has taken this name before, and has just made room for it.
@@ -67,11 +74,29 @@ impl LeaseWaiters {
         }
     }
 
-    /// Releases all leases at once: the node leaves.
-    pub(crate) fn release_all(&mut self, node: &mut Node, now: Clocks) {
-        take(&mut self.queues).keys().for_each(|name| self.machine.release(node, now, name));
+    /// Withdraws the callers that wait, because the node leaves. Holders get a quarter of the duration to stop their work.
+    pub(crate) fn leave(&mut self, node: &mut Node, now: Clocks) {
+        self.queues.retain(|name, queue| {
+            queue.tickets.truncate(1);
+            if !queue.is_claimed {
+                self.machine.release(node, now, name);
+            }
+            queue.is_claimed
+        });
+        self.release_at = Some(now.monotonic + self.machine.duration() / 4);
         self.machine.handle_timeout(node, now);
-        self.has_changed = true;
+    }
+
+    /// Returns until when leaving waits for holders, if it does.
+    pub(crate) fn release_at(&self) -> Option<Instant> {
+        self.release_at.filter(|_| !self.queues.is_empty())
+    }
+
+    pub(super) fn handle_timeout(&mut self, node: &mut Node, now: Clocks) {
+        if self.release_at().is_some_and(|at| at <= now.monotonic) {
+            take(&mut self.queues).keys().for_each(|name| self.machine.release(node, now, name));
+        }
+        self.machine.handle_timeout(node, now);
     }
 
     /// Handles the events of the machine up to the next warning, and returns that.

@@ -511,7 +511,7 @@ impl Gossip {
     /// Leaves the cluster and stops; the other members see this node leave, not fail. Joins in
     /// progress end with [`SeedError::Stopped`](crate::SeedError::Stopped).
     ///
-    /// It releases the node's leases at once. Completes when enough members know, the calls and reliable sends in
+    /// The node's [leases](crate::Lease) end. Completes when enough members know, the calls and reliable sends in
     /// progress have ended and all live members have this node's messages, or after
     /// [`Config::leave_timeout`](gossip_core::Config::leave_timeout), and when the sockets are closed
     /// and the snapshot is written.

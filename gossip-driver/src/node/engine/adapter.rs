@@ -126,6 +126,7 @@ impl Engine {
         let deadlines = [
             state.node.poll_timeout(),
             state.leases.machine.poll_timeout(),
+            state.leases.release_at(),
             state.direct.deadline(),
             state.joins.deadline(),
             state.readiness.deadline(),

@@ -143,14 +143,15 @@ impl Engine {
         self.shared.after_stop(|shared| shared.link.join_thread())
     }
 
-    /// Tells the node to leave, which also ends the waiting for joins, and releases its leases.
+    /// Tells the node to leave, which also ends the waiting for joins, and its leases.
     pub(crate) fn leave(&self) {
         self.shared.command(|state, now| {
             if state.driver == DriverState::Running {
                 state.driver = DriverState::Leaving;
                 state.joins.stop();
-                let now = state.clocks(now);
-                state.leases.release_all(&mut state.node, now);
+                let clocks = state.clocks(now);
+                state.leases.leave(&mut state.node, clocks);
+                state.report_backlog(now);
             }
             state.node.leave(now);
         });

@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use gossip_core::CommandError;
 use gossip_driver::{Error, Gossip, LeaseError, LeaseWarning, Warning};
@@ -51,6 +51,25 @@ pub(super) fn lease_passes_from_holder_to_holder(adapter: Adapter) {
     done(nodes[4].shutdown());
     done(third.lost());
     assert!(done(waiting).unwrap().term() > third.term());
+}
+
+pub(super) fn leaving_node_waits_for_its_holder(adapter: Adapter) {
+    let duration = 2 * DURATION;
+    let nodes = cluster(adapter, 4, duration);
+    let lease = done(nodes[3].lease("janitor").acquire()).unwrap();
+    let (next, begun) = (nodes[0].lease("janitor").acquire(), Instant::now());
+    let leaving = nodes[3].leave();
+    assert!(!lease.is_held());
+    let _next = done(next).unwrap();
+    assert!(begun.elapsed() >= duration / 4, "the holder has had no time to stop");
+    done(leaving);
+}
+
+pub(super) fn seat_with_files_grants_its_own_node(adapter: Adapter) {
+    let folder = tempfile::tempdir().unwrap();
+    let node = adapter.node(1).snapshot(folder.path().join("snapshot")).keys_file(folder.path().join("keys"));
+    let node = node.seat(0, 1).lease_duration(DURATION / 4).start().unwrap();
+    assert!(done(node.lease("janitor").acquire()).is_ok());
 }
 
 pub(super) fn minority_of_seats_holds_no_lease(adapter: Adapter) {

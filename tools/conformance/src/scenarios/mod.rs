@@ -73,7 +73,9 @@ scenarios! {
     }
     leases {
         lease_passes_from_holder_to_holder
+        leaving_node_waits_for_its_holder
         minority_of_seats_holds_no_lease
+        seat_with_files_grants_its_own_node
         wrong_seat_or_lease_name_is_refused
     }
     pages {
