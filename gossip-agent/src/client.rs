@@ -70,10 +70,8 @@ pub(crate) enum CliError {
     /// The arguments make no sense.
     #[error("{0}")]
     Usage(String),
-    #[error(
-        "timed out waiting for the lease {name:?}: it has another holder, or no majority of the seats answers"
-    )]
-    LeaseTimeout { name: String },
+    #[error("timed out waiting for the lease {name:?}: {reason}")]
+    LeaseTimeout { name: String, reason: String },
     #[error("the command was stopped because the lease {name:?} ends: {reason}")]
     LeaseLost { name: String, reason: String },
     #[error(

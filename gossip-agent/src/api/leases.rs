@@ -57,9 +57,34 @@ pub(super) async fn holder(
     Name(Lease { name }): Name<Lease>,
 ) -> ApiResult<Json<Holder>> {
     let (id, term) = agent.gossip.read(|node| Leases::holder(node, &name)).ok_or_else(|| {
-        ApiError::new(StatusCode::NOT_FOUND, format!("no live member holds the lease {name:?}"))
+        let reason = seat_fault(&agent).map(|fault| format!(": {fault}")).unwrap_or_default();
+        ApiError::new(
+            StatusCode::NOT_FOUND,
+            format!("no live member holds the lease {name:?}{reason}"),
+        )
     })?;
     Ok(Json(Holder { member: id.to_string(), name: agent.name(&id), term }))
+}
+
+/// Returns what keeps the seats from granting leases, as far as their keys tell.
+fn seat_fault(agent: &Agent) -> Option<String> {
+    let seats = agent.gossip.read(Leases::seats);
+    for (index, (member, seat)) in seats.iter().enumerate() {
+        if let Some((rival, other)) = seats[..index].iter().find(|it| it.1.conflicts_with(*seat)) {
+            let (member, rival) = (agent.name(member), agent.name(rival));
+            return Some(format!(
+                "the seat {seat} of {member} conflicts with the seat {other} of {rival}"
+            ));
+        }
+    }
+    let Some(count) = seats.iter().map(|(_, seat)| seat.count()).min() else {
+        return Some(
+            "no member has a seat; start three agents with --seat 0/3, 1/3 and 2/3".into(),
+        );
+    };
+    let (live, needed) = (seats.len(), count / 2 + 1);
+    (live < needed)
+        .then(|| format!("it needs {needed} of {count} seats, but live members have only {live}"))
 }
 
 /// Wait for a lease, and acquire it

@@ -147,6 +147,8 @@ fn shows_holder_and_times_out(agent: &Agent) {
     assert!(text.starts_with("holder first (") && text.ends_with(&job.file("terms")), "{text}");
     let late = lease(agent, &["job", "--timeout", "50ms", "--", "echo"]).output().unwrap();
     assert_eq!((late.status.code(), late.stdout.len()), (Some(124), 0));
+    assert!(String::from_utf8(late.stderr).unwrap().contains("first holds it"));
+    assert_eq!(lease(agent, &["job", "--"]).output().unwrap().status.code(), Some(2));
     cli.signal(Signal::TERM);
     cli.wait();
 }

@@ -112,8 +112,8 @@ fn new_datagram_budget_needs_a_restart() {
 fn wrong_seat_or_lease_duration_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     for (setting, variable, value, fault) in [
-        ("seat", "GOSSIP_SEAT", "3/3", "such as 0/3, 1/3 or 2/3"),
-        ("seat", "GOSSIP_SEAT", "1", "such as 0/3, 1/3 or 2/3"),
+        ("seat", "GOSSIP_SEAT", "3/3", "such as 0/3"),
+        ("seat", "GOSSIP_SEAT", "1", "such as 0/3"),
         ("lease-duration", "GOSSIP_LEASE_DURATION", "4", "unit"),
         ("lease-duration", "GOSSIP_LEASE_DURATION", "2h", "must be 100 ms to 1 h"),
     ] {

@@ -33,7 +33,7 @@ impl Display for LeaseError {
         match self {
             Self::Seat => write!(
                 f,
-                "a seat is an ordinal from 0 and a greater count of at most {MAX_SEATS}, such as 0/3, 1/3 or 2/3"
+                "a seat is ORDINAL/COUNT, such as 0/3, with ORDINAL from 0 to COUNT - 1 and COUNT at most {MAX_SEATS}"
             ),
             Self::Duration => f.write_str("the duration of a lease must be 100 ms to 1 h"),
             Self::Name => {

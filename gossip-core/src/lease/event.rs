@@ -63,7 +63,8 @@ impl Display for LeaseWarning {
             }
             Self::NoMajority { name, count, missing } => write!(
                 f,
-                "the lease {name:?} needs a majority of {count} seats, but the seats {missing:?} are missing"
+                "the lease {name:?} needs {} of {count} seats, but the seats {missing:?} do not answer, or decline",
+                count / 2 + 1
             ),
             Self::SeatConflict { seat, member, other } => write!(
                 f,

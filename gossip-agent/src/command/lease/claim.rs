@@ -6,7 +6,7 @@ use hyper::Method;
 use tokio::time::{sleep, timeout};
 
 use super::deadline::{Deadline, Moment};
-use crate::api::types::lease::{Grant, MAX_WAIT};
+use crate::api::types::lease::{Grant, Holder, MAX_WAIT};
 use crate::client::{Body, CliError, Client, url_encode};
 
 /// Longest pause between renewals. An agent that leaves waits for the next one, and then for the command.
@@ -30,6 +30,15 @@ pub(super) fn path(name: &str) -> String {
     format!("/v1/leases/{}", url_encode(name))
 }
 
+/// Returns the holder of a lease, or the agent's reason why there is none.
+pub(super) async fn reason_to_wait(client: &Client, name: &str) -> String {
+    match timeout(ANSWER_TIMEOUT, client.get::<Holder>(&path(name))).await {
+        Ok(Ok(holder)) => format!("{} holds it", holder.name),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "the agent does not answer".into(),
+    }
+}
+
 impl Claim {
     /// Waits for a lease that has enough time left to start a command.
     pub(super) async fn acquire(
@@ -44,7 +53,10 @@ impl Claim {
             match timeout(left().saturating_add(ANSWER_TIMEOUT), attempt).await {
                 Ok(Ok(Some(acquired))) => return Ok(acquired),
                 Ok(Err(error)) => return Err(error),
-                _ if left().is_zero() => return Err(CliError::LeaseTimeout { name: name.into() }),
+                _ if left().is_zero() => {
+                    let reason = reason_to_wait(&client, name).await;
+                    return Err(CliError::LeaseTimeout { name: name.into(), reason });
+                }
                 _ => {}
             }
         }

@@ -38,6 +38,8 @@ pub(super) fn run(mut arguments: impl Iterator<Item = OsString>) -> Option<ExitC
         return Some(ExitCode::FAILURE);
     }
     let error = Command::new(&program).args(arguments).exec();
-    print_error(format_args!("cannot run {}: {error}", quoted(&program.to_string_lossy())));
+    let program = program.to_string_lossy();
+    let hint = if program.contains(' ') { "; it runs without a shell, so use `sh -c`" } else { "" };
+    print_error(format_args!("cannot run {}: {error}{hint}", quoted(&program)));
     Some(ExitCode::from(if error.kind() == ErrorKind::NotFound { 127 } else { 126 }))
 }

@@ -12,17 +12,23 @@ mod supervise;
 mod terminal;
 mod watchdog;
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus};
+use std::time::Duration;
 
 use rustix::process::{Signal, getpid};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
 
 use self::claim::Claim;
-use super::text::{print_json, print_line, sanitize, short};
+use super::text::{print_json, print_line, print_stderr, sanitize, short};
 use super::{CliError, Client};
 use crate::api::types::lease::Holder;
 use crate::cli::Lease;
+
+const QUIET_WAIT: Duration = Duration::from_secs(5);
 
 /// Runs the launcher or the watchdog, if this process was started as one.
 pub(crate) fn run_subprocess() -> Option<ExitCode> {
@@ -37,15 +43,28 @@ pub(crate) fn run_subprocess() -> Option<ExitCode> {
 pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
     let client = Client::new(&options.ask)?;
     if options.command.is_empty() {
+        // Otherwise a script with an empty variable would succeed whenever another member holds the lease.
+        if std::env::args_os().next_back().is_some_and(|last| last == "--") {
+            return Err(CliError::Usage("`--` must be followed by a command".into()));
+        }
         return print_holder(&client, options).await.map(|()| ExitCode::SUCCESS);
     }
     // The first process of a container gets only the signals that it handles.
     let mut terminate = signal(SignalKind::terminate()).map_err(CliError::Supervisor)?;
     let (claim, deadline) = tokio::select! {
-        acquired = Claim::acquire(client, &options.name, options.timeout) => acquired?,
+        acquired = Claim::acquire(client.clone(), &options.name, options.timeout) => acquired?,
+        never = explain_wait(&client, &options.name) => match never {},
         _ = terminate.recv() => return Ok(signal_code(Signal::TERM.as_raw())),
     };
     supervise::run(&claim, deadline, &options.command, terminate).await.map(exit_like)
+}
+
+/// Says once why the lease takes longer than seats need after their start.
+async fn explain_wait(client: &Client, name: &str) -> Infallible {
+    sleep(QUIET_WAIT).await;
+    let reason = claim::reason_to_wait(client, name).await;
+    print_stderr(format_args!("waiting for the lease {name:?}: {}", sanitize(&reason)));
+    pending().await
 }
 
 async fn print_holder(client: &Client, options: &Lease) -> Result<(), CliError> {
