@@ -14,18 +14,31 @@ pub type Builder = gossip_driver::Builder<Result<Gossip, Error>>;
 
 /// The adapter under test.
 #[derive(Clone, Copy, Debug)]
-pub struct Adapter(fn(Options) -> Result<Gossip, Error>);
+pub struct Adapter {
+    start: fn(Options) -> Result<Gossip, Error>,
+    cluster: &'static str,
+}
 
 impl Adapter {
     /// Describes an adapter by the function that starts a node and drives it until its end.
     #[must_use]
     pub const fn new(start: fn(Options) -> Result<Gossip, Error>) -> Self {
-        Self(start)
+        Self { start, cluster: "" }
+    }
+
+    /// Gives the nodes of a scenario a cluster of their own. They keep contacting the port of a node that has stopped,
+    /// which the system may give to another scenario.
+    pub(crate) const fn in_cluster(self, cluster: &'static str) -> Self {
+        Self { cluster, ..self }
+    }
+
+    pub(crate) const fn cluster_name(self) -> &'static str {
+        self.cluster
     }
 
     /// Returns the builder of a node at this address.
     pub(crate) fn bind(self, address: impl ToString) -> Builder {
-        Builder::new(address, self.0).config(tolerant_config())
+        Builder::new(address, self.start).cluster(self.cluster).config(tolerant_config())
     }
 
     /// Returns the builder of a numbered node in its first life, on a free port.

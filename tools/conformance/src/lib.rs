@@ -43,8 +43,9 @@ pub fn run(adapter: Adapter) -> ExitCode {
     }
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(CONCURRENCY);
-    let all = [scenarios::ALL, signals::ALL].concat();
-    libtest_mimic::run(&arguments, trials(&all, adapter)).exit_code()
+    let mut all = trials(scenarios::ALL, |name| adapter.in_cluster(name));
+    all.extend(trials(signals::ALL, |_| adapter));
+    libtest_mimic::run(&arguments, all).exit_code()
 }
 
 /// Runs the scenarios in which the system refuses its services, one after the other, since some
@@ -53,11 +54,15 @@ pub fn run(adapter: Adapter) -> ExitCode {
 pub fn run_faults(adapter: Adapter) -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
-    libtest_mimic::run(&arguments, trials(faults::ALL, adapter)).exit_code()
+    libtest_mimic::run(&arguments, trials(faults::ALL, |_| adapter)).exit_code()
 }
 
-fn trials(scenarios: &[(&str, Scenario)], adapter: Adapter) -> Vec<Trial> {
-    let trial = |&(name, scenario): &(&str, Scenario)| {
+fn trials(
+    scenarios: &[(&'static str, Scenario)],
+    adapter: impl Fn(&'static str) -> Adapter,
+) -> Vec<Trial> {
+    let trial = |&(name, scenario): &(&'static str, Scenario)| {
+        let adapter = adapter(name);
         Trial::test(name, move || {
             scenario(adapter);
             Ok(())

@@ -56,9 +56,20 @@ pub(crate) fn event<T>(events: &mut Events, pick: impl Fn(Event) -> Option<T>) -
     }
 }
 
-/// Waits for the next warning.
+/// Waits for the next warning that no stray datagram of another scenario can have caused.
 #[track_caller]
 pub(crate) fn warning(events: &mut Events) -> Warning {
+    loop {
+        match any_warning(events) {
+            Warning::OtherCluster { .. } => {}
+            warning => return warning,
+        }
+    }
+}
+
+/// Waits for the next warning.
+#[track_caller]
+pub(crate) fn any_warning(events: &mut Events) -> Warning {
     loop {
         match update(events) {
             Update::Warning(warning) => return warning,

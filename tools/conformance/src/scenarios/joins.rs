@@ -7,7 +7,7 @@ use tracing::Level;
 use crate::Adapter;
 use crate::adapter::{id, name_of, own_address, own_id, silent, probeless_config};
 use crate::logs::Log;
-use crate::wait::{TIMEOUT, done, joins, sees, until, warning};
+use crate::wait::{TIMEOUT, done, joins, sees, until, any_warning};
 
 pub(super) fn cancelled_join_leaves_no_trace(adapter: Adapter) {
     let (_socket, nobody) = silent();
@@ -149,10 +149,10 @@ pub(super) fn other_cluster_is_told_apart(adapter: Adapter) {
 
     // Each of both sides tells its application and its log.
     let expected = Warning::OtherCluster { from: there.local_addr() };
-    assert_eq!(warning(&mut events_here), expected);
+    assert_eq!(any_warning(&mut events_here), expected);
     log_here.1.has_once(Level::WARN, "datagrams of another cluster arrive");
     let seeds = vec![(here.local_addr(), JoinError::OtherCluster)];
-    let told = [warning(&mut events_there), warning(&mut events_there)];
+    let told = [any_warning(&mut events_there), any_warning(&mut events_there)];
     assert!(told.contains(&Warning::NoSeed { seeds }), "{told:?}");
     log_there.1.has_once(Level::WARN, "another cluster, other keys or another protocol version");
     log_there.1.has_once(Level::WARN, "no answer in time");

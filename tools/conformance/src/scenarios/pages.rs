@@ -18,15 +18,15 @@ const KNOWN: u32 = 80;
 const CONCURRENCY: usize = 32;
 
 /// Returns a member that does not run, at an address of this host where no socket listens.
-fn forged(number: u32, config: &Config) -> Node {
+fn forged(number: u32, cluster: &str, config: &Config) -> Node {
     let address: SocketAddr = (Ipv4Addr::from_bits(0x7f40_0000 + number), 9).into();
     let local = Local::new(id(1_000 + u128::from(number)), epoch(1), address);
     let meta = vec![number as u8; MAX_META];
-    Node::new(Instant::ORIGIN, local.meta(meta), config.clone(), [7; 32]).unwrap()
+    Node::new(Instant::ORIGIN, local.cluster(cluster).meta(meta), config.clone(), [7; 32]).unwrap()
 }
 
 /// Lets `count` members join, so that `node` knows all of them.
-fn join_forged_members(node: &Gossip, count: u32, config: &Config) {
+fn join_forged_members(node: &Gossip, count: u32, cluster: &str, config: &Config) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = node.local_addr();
     let mut buf = vec![0; config.datagram_budget];
@@ -36,7 +36,7 @@ fn join_forged_members(node: &Gossip, count: u32, config: &Config) {
         let mut tries = 0..10;
         while tries.next().is_some() && node.live_peer_count() < known {
             for &number in numbers {
-                let mut joiner = forged(number, config);
+                let mut joiner = forged(number, cluster, config);
                 joiner.join(Instant::ORIGIN, [address]);
                 while let Some(transmit) = joiner.poll_transmit(Instant::ORIGIN, &mut buf) {
                     socket.send_to(transmit.bytes, address).unwrap();
@@ -57,12 +57,12 @@ pub(super) fn large_state_comes_in_pages(adapter: Adapter) {
     // The learner asks by request. On its own, the teacher would repair by datagrams.
     config.repair.interval = Duration::from_secs(3_600);
     let teacher = adapter.node(1).config(config.clone()).start().unwrap();
-    join_forged_members(&teacher, MEMBERS, &config);
+    join_forged_members(&teacher, MEMBERS, adapter.cluster_name(), &config);
 
     // Waits until the learner meets the only member that runs.
     config.repair.interval = Duration::from_millis(10);
     let learner = adapter.node(2).config(config.clone()).start().unwrap();
-    join_forged_members(&learner, KNOWN, &config);
+    join_forged_members(&learner, KNOWN, adapter.cluster_name(), &config);
     joins(&learner, &teacher);
     until(&learner, |node| node.live_peer_count() == MEMBERS as usize + 1);
     let bytes: usize = learner.read(|node| node.members().map(|member| member.meta().len()).sum());

@@ -140,7 +140,7 @@ pub(super) fn damaged_file_is_warned_of_once(adapter: Adapter) {
     let node = adapter.node(1).id(id).snapshot(&path).start().unwrap();
     assert_eq!(warning(&mut node.events()), Warning::FileDamaged { path });
     done(node.shutdown());
-    log.has_once(Level::WARN, "damaged");
+    log.has_once(Level::WARN, "is damaged");
 }
 
 pub(super) fn key_limit_is_named_and_logged_once(adapter: Adapter) {
