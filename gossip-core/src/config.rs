@@ -261,7 +261,8 @@ pub struct RequestsConfig {
 }
 
 impl RequestsConfig {
-    /// Returns the length of the longest frame: [`max_frame`](Self::max_frame), and 128 bytes for the headers of a call.
+    /// Returns the length of the longest frame: [`max_frame`](Self::max_frame), and 128 bytes for the headers of a
+    /// call.
     #[must_use]
     pub const fn frame_limit(&self) -> usize {
         self.max_frame.saturating_add(128)

@@ -29,8 +29,8 @@ impl NodeId {
         Self(value.to_be_bytes())
     }
 
-    /// Returns the id of a name, such as a host name: the first half of the SHA-256 of `gossip name` and the name. It is
-    /// the same on every machine and in every release, so the name must be unique in the cluster.
+    /// Returns the id of a name, such as a host name: the first half of the SHA-256 of `gossip name` and the name. It
+    /// is the same on every machine and in every release, so the name must be unique in the cluster.
     ///
     /// ```
     /// assert_eq!(gossip_core::NodeId::from_name("web-1").to_string(), "8ea21e9d56a2b25f067750481ff2faec");

@@ -1,8 +1,9 @@
 //! Leases: at most one member of a cluster holds a name at any time.
 //!
-//! A few members have a fixed [`Seat`]. A *candidate*, which may be any member, asks all seats by a query. If a majority
-//! grants the name, it holds the lease for nine tenths of the lease's duration, and renews it in the same way. This is
-//! PaxosLease (arXiv 1209.4187): nothing is stored, because a seat grants nothing for one duration after its start.
+//! A few members have a fixed [`Seat`]. A *candidate*, which may be any member, asks all seats by a query. If a
+//! majority grants the name, it holds the lease for nine tenths of the lease's duration, and renews it in the same way.
+//! This is PaxosLease (arXiv 1209.4187): nothing is stored, because a seat grants nothing for one duration after its
+//! start.
 //!
 //! [`Leases`] is a state machine beside a [`Node`] that has keys and topics. The adapters run one, so their users call
 //! `Gossip::lease` instead.
@@ -112,8 +113,8 @@ impl Leases {
     /// Number of leases that a seat grants at a time.
     pub const MAX_GRANTS: usize = 1_024;
 
-    /// Creates the machine for a node, without a seat. `duration` must be equal on all members, and at least eight RTTs.
-    /// `entropy` is as for [`Node::new`].
+    /// Creates the machine for a node, without a seat. `duration` must be equal on all members, and at least eight
+    /// RTTs. `entropy` is as for [`Node::new`].
     ///
     /// # Errors
     ///

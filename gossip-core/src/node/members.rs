@@ -36,8 +36,8 @@ impl<A: Address> Node<A> {
     ///
     /// Ends with [`LocalEvent::Left`](crate::LocalEvent::Left) when enough members have
     /// acknowledged, after [`Config::leave_timeout`](crate::Config::leave_timeout) at the latest.
-    /// First it waits for its reliable payloads and calls, until members have its messages, and until one that stays has
-    /// its shared keys, or it reports
+    /// First it waits for its reliable payloads and calls, until members have its messages, and until one that stays
+    /// has its shared keys, or it reports
     /// [`KeyEvent::NotHandedOver`](crate::KeyEvent::NotHandedOver).
     /// The other members see this node leave, not fail. A join in progress ends, and its seeds hear
     /// that this node left. A second call changes nothing.
@@ -256,8 +256,8 @@ impl<A: Address> Node<A> {
         self.membership.state.transport.requests.bottleneck(self.config(), to)
     }
 
-    /// Sets whether this node refuses payloads that come by request, because the application has no room for them. Their
-    /// senders hear [`MessageEvent::Refused`](crate::MessageEvent::Refused).
+    /// Sets whether this node refuses payloads that come by request, because the application has no room for them.
+    /// Their senders hear [`MessageEvent::Refused`](crate::MessageEvent::Refused).
     ///
     /// A node acknowledges a payload once its own queue of events has it. So a driver that moves events to bounded
     /// queues calls this before each [`handle_request`](Self::handle_request).

@@ -65,8 +65,8 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
 
     /// Offers the first operation of each lane in turn to `start`, until that returns an outcome. Takes that operation.
     ///
-    /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the number
-    /// of lanes that wait.
+    /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the
+    /// number of lanes that wait.
     pub(super) fn start_next<R>(
         &mut self,
         mut start: impl FnMut(L, Instant, &T) -> Result<R, Blocked<L>>,

@@ -177,8 +177,8 @@ impl Subscribers {
     }
 
     /// Reserves room for a reliable payload of up to `bytes`. Returns whether the node may acknowledge it: some
-    /// subscriber has room, and so has each one that was read since `read_since`. Otherwise a forgotten subscription would
-    /// block all payloads.
+    /// subscriber has room, and so has each one that was read since `read_since`. Otherwise a forgotten subscription
+    /// would block all payloads.
     pub(crate) fn reserve(&mut self, bytes: usize, read_since: Instant) -> bool {
         let is_blocking =
             |queue: &Queue<Update>| !queue.has_room(bytes) && queue.read_at >= read_since;

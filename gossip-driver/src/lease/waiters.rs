@@ -74,7 +74,8 @@ impl LeaseWaiters {
         }
     }
 
-    /// Withdraws the callers that wait, because the node leaves. Holders get a quarter of the duration to stop their work.
+    /// Withdraws the callers that wait, because the node leaves. Holders get a quarter of the duration to stop their
+    /// work.
     pub(crate) fn leave(&mut self, node: &mut Node, now: Clocks) {
         self.queues.retain(|name, queue| {
             queue.tickets.truncate(1);

@@ -321,8 +321,8 @@ impl Gossip {
     }
 
     /// Calls one member, which may be this node, and waits for its answer. The member's program reads
-    /// [`questions`](Self::questions) of the topic, and gets each call at most once. The payload and the answer may each
-    /// have [`max_frame`](gossip_core::RequestsConfig::max_frame) bytes, 1 MiB by default.
+    /// [`questions`](Self::questions) of the topic, and gets each call at most once. The payload and the answer may
+    /// each have [`max_frame`](gossip_core::RequestsConfig::max_frame) bytes, 1 MiB by default.
     ///
     /// ```no_run
     /// # use std::time::Duration;

@@ -12,8 +12,8 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 
 /// The questions on a topic: the result of [`Gossip::questions`](crate::Gossip::questions).
 ///
-/// It yields the questions of queries and [calls](crate::Gossip::call) that members ask from then on, this node included.
-/// Several readers of one topic share its questions: each goes to one of them. A topic holds up to
+/// It yields the questions of queries and [calls](crate::Gossip::call) that members ask from then on, this node
+/// included. Several readers of one topic share its questions: each goes to one of them. A topic holds up to
 /// [`CAPACITY`](Self::CAPACITY) questions. One whose asker waits no longer is not yielded.
 ///
 /// Dropping the last reader of a topic declines all its questions from then on. It does not keep the
@@ -116,8 +116,8 @@ impl Question {
         Self { from, payload, engine, asker: from, id, answered: false }
     }
 
-    /// Answers the question. A large answer may wait in the node for room. While 16 MiB of them do, [`Questions`] yields
-    /// no further question of their askers.
+    /// Answers the question. A large answer may wait in the node for room. While 16 MiB of them do, [`Questions`]
+    /// yields no further question of their askers.
     ///
     /// # Errors
     ///

@@ -163,8 +163,8 @@ impl QueryQueues {
         waiting.pop_front().map(|oldest| oldest.id)
     }
 
-    /// Drops the questions that are not open any more, if the queue is full or many bytes have come. The node bounds only
-    /// the open ones.
+    /// Drops the questions that are not open any more, if the queue is full or many bytes have come. The node bounds
+    /// only the open ones.
     pub(crate) fn drop_ended(&mut self, topic: Topic, is_open: impl Fn(&QuestionId) -> bool) {
         if let Some(questions) = self
             .questions
@@ -176,8 +176,8 @@ impl QueryQueues {
         }
     }
 
-    /// Takes the next question on a topic whose asker is not held back, and forgets those before it that are not open any
-    /// more.
+    /// Takes the next question on a topic whose asker is not held back, and forgets those before it that are not open
+    /// any more.
     pub(crate) fn pop_question(
         &mut self,
         topic: Topic,

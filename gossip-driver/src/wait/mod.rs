@@ -89,8 +89,8 @@ where
 /// An operation in progress: async code awaits it, and a plain thread calls [`wait`](Self::wait).
 ///
 /// It works on any runtime. Dropping it only ends the waiting, except that it withdraws a
-/// [message](crate::TopicHandle::publish), [call](crate::Gossip::call), [reliable send](crate::Gossip::send_reliable) or
-/// [acquisition of a lease](crate::LeaseHandle::acquire) that still waits for its turn.
+/// [message](crate::TopicHandle::publish), [call](crate::Gossip::call), [reliable send](crate::Gossip::send_reliable)
+/// or [acquisition of a lease](crate::LeaseHandle::acquire) that still waits for its turn.
 #[must_use = "the operation has begun, but nothing waits for it: drop it if that is intended"]
 pub struct Pending<T>(Until<Box<dyn FnMut() -> Option<T> + Send>>);
 

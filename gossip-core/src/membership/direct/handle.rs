@@ -9,8 +9,8 @@ use crate::{Address, Event, MessageEvent, NodeId};
 
 impl<A: Address> Membership<A> {
     /// Reports a payload to the application. Refuses it if it is reliable and the application has no room, if it is not
-    /// for this generation of this node, if the source is not the member that it names, or if an unverified source sends
-    /// too many. The second copy of a datagram changes nothing.
+    /// for this generation of this node, if the source is not the member that it names, or if an unverified source
+    /// sends too many. The second copy of a datagram changes nothing.
     pub(crate) fn on_payload(
         &mut self,
         payload: Payload<'_>,

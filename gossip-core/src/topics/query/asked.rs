@@ -24,8 +24,8 @@ const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
 /// Number of questions that a node remembers after their askers have said that they are over.
 const MAX_FINISHED: usize = 4_096;
 
-/// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that fit
-/// into a datagram always have room, and the last one may exceed it.
+/// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that
+/// fit into a datagram always have room, and the last one may exceed it.
 const MAX_BYTES: [usize; 2] = [4 << 20, 16 << 20];
 
 /// Bytes of open questions from which on a node refuses further ones, unless they are small.
