@@ -83,6 +83,31 @@ pub enum Error {
     /// The socket for a [`sibling`](crate::swarm::Swarm::sibling) is closed.
     #[error("the socket is closed: all its swarms have stopped")]
     SocketClosed,
+    /// The options do not fit the [transport](crate::Builder::over).
+    #[error(transparent)]
+    Transport(#[from] TransportError),
+}
+
+/// Reason why a node cannot start with its [transport](crate::Builder::over), or without one.
+#[derive(Clone, PartialEq, Eq, Hash, thiserror::Error)]
+#[non_exhaustive]
+pub enum TransportError {
+    /// The node has no transport, but it is unbound or must not send UDP.
+    #[error("a node that is `unbound` or sends no UDP needs a transport: set one with `over`")]
+    Missing,
+    /// The node is unbound, but its transport or its [`UdpMode`](crate::config::UdpMode) needs a socket.
+    #[error("`Tcp`, `Tls` and UDP need a socket: use `bind` instead of `unbound`")]
+    NeedsSocket,
+    /// The node is bound, but its transport accepts connections by itself.
+    #[error(
+        "the application's transport accepts its own connections: use `unbound` instead of `bind`"
+    )]
+    NeedsNoSocket,
+    /// The name in the cluster's certificates is malformed.
+    #[error(
+        "`{0}` cannot be the name in a certificate: give a DNS name, such as `orders.internal`"
+    )]
+    ServerName(String),
 }
 
 /// Reason why other nodes cannot reach a node at an address.
@@ -246,7 +271,15 @@ macro_rules! debug_as_report {
     )*};
 }
 
-debug_as_report!(Error, AddressError, SetAddressError, SnapshotError, SeedError, NotReady);
+debug_as_report!(
+    Error,
+    AddressError,
+    SetAddressError,
+    SnapshotError,
+    SeedError,
+    NotReady,
+    TransportError
+);
 
 #[cfg(test)]
 mod tests {

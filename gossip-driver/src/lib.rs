@@ -58,6 +58,7 @@ pub mod seal;
 pub mod seeds;
 mod shared;
 mod sockets;
+pub mod streams;
 pub mod swarm;
 #[cfg(test)]
 mod testing;
@@ -92,6 +93,8 @@ pub mod config {
         BroadcastConfig, Config, DetectorConfig, DetectorKind, JoinConfig, KeysConfig,
         MembersConfig, OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
     };
+
+    pub use crate::node::builder::UdpMode;
 }
 
 /// All names that applications use, without their modules: an adapter has them in its root.

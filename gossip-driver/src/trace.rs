@@ -86,6 +86,7 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
         | Warning::Unreadable { from, .. } => {
             warn!(%node, %from, "{warning}");
         }
+        Warning::ConnectionRefused { peer, .. } => warn!(%node, %peer, "{warning}"),
         Warning::FileNotWritten { path, .. } => warn!(%node, file = %path.display(), "{warning}"),
         // The start has logged it.
         Warning::FileDamaged { .. } => {}

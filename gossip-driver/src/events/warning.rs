@@ -70,6 +70,14 @@ pub enum Warning {
     },
     /// Leases are not granted: seats are missing, or in conflict.
     Lease(LeaseWarning),
+    /// This node or its peer refuses a connection over a [transport](crate::Builder::over): a certificate is wrong or has
+    /// expired, for instance.
+    ConnectionRefused {
+        /// The address that this node has dialed, or the source of a connection that it has accepted.
+        peer: SocketAddr,
+        /// The error of the transport.
+        reason: String,
+    },
 }
 
 impl Display for Warning {
@@ -105,6 +113,9 @@ impl Display for Warning {
                  add a public member, or raise `max_leaves` on them"
             ),
             Self::Lease(warning) => Display::fmt(warning, f),
+            Self::ConnectionRefused { peer, reason } => {
+                write!(f, "a connection with {peer} is refused: {reason}")
+            }
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(
                 f,

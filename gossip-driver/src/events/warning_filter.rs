@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::mem::{Discriminant, discriminant};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::Warning;
 /// Number of seeds, of names and of sources about which a node warns at a time.
 const MAX_TRACKED: usize = 64;
 
-/// Time for which a node gives no second warning about a source of foreign datagrams.
+/// Time for which a node gives no second warning about a source of foreign datagrams or refused connections.
 const FOREIGN_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Time without an accusation after which the next one is logged as a warning again.
@@ -35,6 +35,8 @@ pub(crate) struct WarningFilter {
     has_warned_of_full_hubs: bool,
     /// The sources of foreign datagrams with the kind of the reason, and the time of the warning.
     foreign: BoundedMap<(SocketAddr, Discriminant<Reject>), Instant>,
+    /// The hosts of refused connections with the reason, and the time of the warning.
+    refused: BoundedMap<(IpAddr, String), Instant>,
     /// The time of the last accusation, and whether others held this node dead.
     accused: Option<(Instant, bool)>,
     /// When each key limit last refused a write.
@@ -122,6 +124,22 @@ impl WarningFilter {
         let source = (from, discriminant(&reject));
         let is_known = foreign.iter().any(|(known, _)| *known == source);
         (!is_known && self.foreign.insert(source, now)).then_some(warning)
+    }
+
+    /// Returns the warning about a refused connection, if its host is new with this reason. Each connection has another
+    /// port, and the numbers in a reason may be times or lengths, so neither counts.
+    pub(crate) fn on_connection_refused(
+        &mut self,
+        now: Instant,
+        peer: SocketAddr,
+        reason: String,
+    ) -> Option<Warning> {
+        let refused = &mut self.refused.0;
+        refused.retain(|(_, at)| now.saturating_duration_since(*at) < FOREIGN_WARNING_INTERVAL);
+        let source = (peer.ip(), reason.replace(char::is_numeric, ""));
+        let is_known = refused.iter().any(|(known, _)| *known == source);
+        (!is_known && self.refused.insert(source, now))
+            .then_some(Warning::ConnectionRefused { peer, reason })
     }
 
     /// Notes that a limit has refused a write. Returns whether that is new.

@@ -10,9 +10,15 @@ impl Engine {
     }
 
     fn metrics_snapshot(&self) -> MetricsSnapshot {
-        let connections = self.connection_stats();
+        let (connections, streams) = (self.connection_stats(), self.streams.stats());
         self.shared.view(|state| {
-            MetricsSnapshot::new(&state.node, state.is_settled(), &connections, &self.link.sockets)
+            MetricsSnapshot::new(
+                &state.node,
+                state.is_settled(),
+                &connections,
+                &self.link.sockets,
+                &streams,
+            )
         })
     }
 

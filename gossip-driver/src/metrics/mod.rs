@@ -14,6 +14,11 @@
 //! |---|---|
 //! | `gossip_sockets_full_total` | datagrams that waited, because the buffer of the socket was full |
 //! | `gossip_sockets_errors_total` | errors of the sockets |
+//! | `gossip_streams_dialed_total` | dials of datagram streams, which a node has only [`over`](crate::Builder::over) a transport |
+//! | `gossip_streams_failed_total` | dials that failed, and outgoing streams that stalled or were closed by the peer |
+//! | `gossip_streams_accepted_total` | incoming streams on which the node has accepted a datagram |
+//! | `gossip_streams_evicted_total` | streams closed because their direction had 512 |
+//! | `gossip_streams_datagrams_dropped_total` | datagrams that left a queue because it was full, or after 1 s |
 //!
 //! | gauge | meaning |
 //! |---|---|
@@ -25,6 +30,8 @@
 //! | `gossip_keys` | replicated keys, tombstones included |
 //! | `gossip_keys_settled` | 1 if peers also have the last write of this node |
 //! | `gossip_clocks_differing` | members whose clocks differ from that of this machine |
+//! | `gossip_streams_outgoing`, `gossip_streams_incoming` | open datagram streams |
+//! | `gossip_streams_queued_bytes` | bytes in the queues of all outgoing streams |
 //!
 //! With the `metrics` crate `gossip_members` counts all members, and `gossip_members_by_status` has those of each status.
 //! It also receives counters of bytes under old names, such as `gossip_traffic_datagram_bytes_sent_total`.
@@ -41,6 +48,7 @@ pub use self::metric::{Kind, Metric, Sample};
 use crate::Node;
 pub use crate::requests::admission::ConnectionStats;
 use crate::sockets::SocketStats;
+use crate::streams::StreamStats;
 
 /// The values of all metrics at one time. It is taken while the node is locked, and listed after it.
 #[derive(Debug)]
@@ -60,6 +68,7 @@ impl MetricsSnapshot {
         is_settled: bool,
         connections: &ConnectionStats,
         sockets: &SocketStats,
+        streams: &StreamStats,
     ) -> Self {
         let gauges = vec![
             ("gossip_live_peers", "Other members that are live.", node.live_peer_count()),
@@ -77,12 +86,28 @@ impl MetricsSnapshot {
                 "Members whose clocks differ from that of this machine.",
                 node.clock_differences().count(),
             ),
+            (
+                "gossip_streams_outgoing",
+                "Open datagram streams that this node has dialed.",
+                streams.outgoing,
+            ),
+            (
+                "gossip_streams_incoming",
+                "Open datagram streams that this node has accepted.",
+                streams.incoming,
+            ),
+            (
+                "gossip_streams_queued_bytes",
+                "Bytes in the queues of all outgoing streams.",
+                streams.queued_bytes,
+            ),
         ];
         let stats = node.stats();
         let mut counters = Vec::new();
         stats.each(|group, name, value| counters.push((group, name, value)));
         connections.each(|name, value| counters.push(("connections", name, value)));
         sockets.each(|name, value| counters.push(("sockets", name, value)));
+        streams.each(|name, value| counters.push(("streams", name, value)));
         let (sent, received) = (stats.sent, stats.received);
         Self { gauges, members: members(node), counters, sent, received }
     }
@@ -181,7 +206,13 @@ mod tests {
         let address = "10.0.0.1:1".parse().unwrap();
         let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
         let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
-        let snapshot = MetricsSnapshot::new(&node, true, &Default::default(), &Default::default());
+        let snapshot = MetricsSnapshot::new(
+            &node,
+            true,
+            &Default::default(),
+            &Default::default(),
+            &Default::default(),
+        );
         let text: String = snapshot.list().iter().map(ToString::to_string).collect();
         let traffic = "# TYPE gossip_traffic_datagram_sent_bytes counter\n\
             # UNIT gossip_traffic_datagram_sent_bytes bytes\n\

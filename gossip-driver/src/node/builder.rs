@@ -1,5 +1,6 @@
 //! The options of a node.
 
+use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -8,10 +9,15 @@ use gossip_core::Identity;
 use gossip_core::lease::Leases;
 use gossip_core::{Config, Epoch, KeyRing, NodeId, Tags};
 
+use super::start::{Start, StartOver};
+
 /// The options of a node, collected by a [`Builder`].
 #[derive(Debug)]
 pub struct Options {
     pub(crate) bind: String,
+    /// Whether the node opens sockets at that address.
+    pub(crate) is_bound: bool,
+    pub(crate) udp: Option<UdpMode>,
     pub(crate) id: Option<NodeId>,
     pub(crate) epoch: Option<Epoch>,
     pub(crate) advertise: Option<String>,
@@ -39,6 +45,19 @@ impl Options {
     }
 }
 
+/// The use of UDP by a node with a [transport](Builder::over). A running cluster moves from UDP to a transport in
+/// three rolling restarts: one for each mode, in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum UdpMode {
+    /// The node sends UDP and plain TCP requests, as a node without a transport does. It accepts the transport too.
+    Send,
+    /// The node sends only over the transport. It still accepts UDP and plain TCP requests.
+    Receive,
+    /// The node has no UDP socket, and uses only the transport.
+    #[default]
+    Off,
+}
+
 /// Builder of a node: it collects the options and starts the node.
 ///
 /// `S` is the result of starting in the adapter.
@@ -46,7 +65,7 @@ impl Options {
 #[must_use = "nothing happens before `start`"]
 pub struct Builder<S> {
     options: Options,
-    start: fn(Options) -> S,
+    start: Start<S>,
 }
 
 impl<S> Builder<S> {
@@ -54,6 +73,8 @@ impl<S> Builder<S> {
     pub fn new(address: impl ToString, start: fn(Options) -> S) -> Self {
         let options = Options {
             bind: address.to_string(),
+            is_bound: true,
+            udp: None,
             id: None,
             epoch: None,
             advertise: None,
@@ -71,7 +92,34 @@ impl<S> Builder<S> {
             lease_duration: Leases::DURATION,
             time: Instant::now,
         };
-        Self { options, start }
+        Self { options, start: Start::Plain(start) }
+    }
+
+    /// Creates a builder of a node that opens no socket, and which others dial at `address`. For adapters.
+    pub fn unbound(address: impl ToString, start: fn(Options) -> S) -> Self {
+        let mut builder = Self::new(address, start);
+        builder.options.is_bound = false;
+        builder
+    }
+
+    /// Carries all traffic over connections instead of UDP. Only `gossip-tokio` can: its `Tcp`, its `Tls`, or a
+    /// `Transport` of the application. All members need the same transport, and there should be at most about 500.
+    ///
+    /// To move a running cluster there, see [`udp`](Self::udp).
+    pub fn over<Adapter, T: Send + Sync + 'static>(mut self, transport: T) -> Self
+    where
+        S: StartOver<Adapter, T>,
+    {
+        let start = move |options| S::start_over(options, transport);
+        self.start = Start::Over(AssertUnwindSafe(Box::new(start)));
+        self
+    }
+
+    /// Sets how a node with a [transport](Self::over) still uses UDP: by default, not at all. Until the mode is
+    /// [`Off`](UdpMode::Off), the node accepts traffic that TLS does not protect.
+    pub fn udp(mut self, mode: UdpMode) -> Self {
+        self.options.udp = Some(mode);
+        self
     }
 
     /// Sets the node's id, which must be unique in the cluster and the same after each restart.
@@ -273,8 +321,8 @@ impl<S> Builder<S> {
     ///
     /// See [`Error`](crate::Error): an address or seed without a port, an address that does not
     /// resolve, a port that is taken, no runtime for the adapter, an advertised address that others
-    /// cannot reach, an option out of its bounds, or a snapshot or keys file that can be neither read nor written.
+    /// cannot reach, an option out of its bounds or unfit for the transport, or a snapshot or keys file that can be neither read nor written.
     pub fn start(self) -> S {
-        (self.start)(self.options)
+        self.start.call(self.options)
     }
 }

@@ -1,6 +1,6 @@
 //! A node: its builder, handle and engine, and the core's types on an IP network.
 
-mod address;
+pub(crate) mod address;
 pub(crate) mod builder;
 pub(crate) mod engine;
 pub(crate) mod handle;
@@ -8,6 +8,7 @@ pub(crate) mod owners;
 pub(crate) mod prepare;
 mod readiness;
 mod ready;
+pub(crate) mod start;
 pub(crate) mod watch;
 
 use std::net::SocketAddr;

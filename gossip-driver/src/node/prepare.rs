@@ -16,6 +16,7 @@ use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::node::address::LocalAddress;
 use crate::node::address::advertisable;
+use crate::node::builder::UdpMode;
 use crate::node::engine::State;
 use crate::seeds::resolve::{
     DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seed, resolve, spawn_thread,
@@ -24,7 +25,7 @@ use crate::seeds::resolve::{
 use crate::wait::notifier::Notifier;
 use crate::{
     AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot, SnapshotError,
-    clock, sockets, trace,
+    TransportError, clock, sockets, trace,
 };
 
 /// An engine and its sockets, ready for an adapter to drive.
@@ -39,6 +40,23 @@ pub struct Prepared<H = Gossip, E: Driven = Engine> {
     pub udp: UdpSocket,
     /// The TCP listener on the same port, in blocking mode. `None` for a swarm, and if
     /// [`RequestsConfig::enabled`](gossip_core::RequestsConfig::enabled) is off.
+    pub tcp: Option<TcpListener>,
+}
+
+/// As [`Prepared`], for a node with a [transport](crate::Builder::over).
+#[derive(Debug)]
+#[must_use = "dropping it stops the node"]
+#[non_exhaustive]
+pub struct PreparedStreams {
+    /// The handle for the application.
+    pub handle: Gossip,
+    /// The guard for the driver.
+    pub guard: DriverGuard,
+    /// The use of UDP.
+    pub mode: UdpMode,
+    /// The UDP socket, in blocking mode, unless the mode is [`Off`](UdpMode::Off).
+    pub udp: Option<UdpSocket>,
+    /// The TCP listener, in blocking mode, unless the node is unbound.
     pub tcp: Option<TcpListener>,
 }
 
@@ -58,17 +76,39 @@ impl Options {
     ///
     /// Completes with an [`Error`].
     pub fn prepare(self) -> Pending<Result<Prepared, Error>> {
+        if !self.is_bound || self.udp.is_some_and(|mode| mode != UdpMode::Send) {
+            return Pending::ready(Err(TransportError::Missing.into()));
+        }
+        self.prepare_by(Self::prepare_at)
+    }
+
+    /// Does as [`prepare`](Self::prepare), for a node with a [transport](crate::Builder::over).
+    ///
+    /// # Errors
+    ///
+    /// Completes with an [`Error`].
+    pub fn prepare_streams(self) -> Pending<Result<PreparedStreams, Error>> {
+        self.prepare_by(Self::prepare_streams_at)
+    }
+
+    /// Returns whether the node opens its own sockets, as it does unless it is [unbound](crate::Builder::unbound).
+    #[must_use]
+    pub fn is_bound(&self) -> bool {
+        self.is_bound
+    }
+
+    fn prepare_by<P: Send + 'static>(
+        self,
+        prepare_at: fn(Self, Addresses) -> Result<P, Error>,
+    ) -> Pending<Result<P, Error>> {
         let is_literal = |address: &String| parse_literal(address).is_some();
         let literal = is_literal(&self.bind) && self.advertise.as_ref().is_none_or(is_literal);
         if literal && self.snapshot.is_none() && self.keys_file.is_none() {
-            return Pending::ready(self.prepare_blocking());
+            return Pending::ready(
+                self.resolve().and_then(|addresses| prepare_at(self, addresses)),
+            );
         }
-        prepare_on_thread(self, Self::resolve, Self::prepare_at)
-    }
-
-    fn prepare_blocking(self) -> Result<Prepared, Error> {
-        let addresses = self.resolve()?;
-        self.prepare_at(addresses)
+        prepare_on_thread(self, Self::resolve, prepare_at)
     }
 
     /// Resolves the names of the options, and completes the seeds.
@@ -128,10 +168,32 @@ impl Options {
     }
 
     fn prepare_at(self, addresses: Addresses) -> Result<Prepared, Error> {
-        let Addresses { bind, advertise, seeds } = addresses;
+        let (udp, tcp) = sockets::bind_any(&addresses.bind, self.config.requests.enabled)?;
+        let (handle, guard) = self.create(udp.local_addr().map_err(Error::System)?, addresses)?;
+        Ok(Prepared { handle, guard, udp, tcp })
+    }
+
+    fn prepare_streams_at(self, addresses: Addresses) -> Result<PreparedStreams, Error> {
+        let (mode, bind) = (self.udp.unwrap_or_default(), &addresses.bind);
+        let (udp, tcp) = match (self.is_bound, mode) {
+            (false, UdpMode::Off) => (None, None),
+            (false, _) => return Err(TransportError::NeedsSocket.into()),
+            (true, UdpMode::Off) => (None, Some(sockets::listen_any(bind)?)),
+            (true, _) => sockets::bind_any(bind, true).map(|(udp, tcp)| (Some(udp), tcp))?,
+        };
+        let local_addr = tcp.as_ref().map_or(Ok(bind[0]), TcpListener::local_addr);
+        let (handle, guard) = self.create(local_addr.map_err(Error::System)?, addresses)?;
+        Ok(PreparedStreams { handle, guard, mode, udp, tcp })
+    }
+
+    /// Reads the files, and creates the node at this local address.
+    fn create(
+        self,
+        local_addr: SocketAddr,
+        addresses: Addresses,
+    ) -> Result<(Gossip, DriverGuard), Error> {
+        let Addresses { advertise, seeds, .. } = addresses;
         let meta = self.meta_with_name()?;
-        let (udp, tcp) = sockets::bind_any(&bind, self.config.requests.enabled)?;
-        let local_addr = udp.local_addr().map_err(Error::System)?;
         let (local_address, address) = self.local_address(local_addr, advertise.as_deref(), &seeds);
         let address = advertisable(address).map_err(Error::Address)?;
         let (before, error) = match &self.snapshot {
@@ -176,12 +238,7 @@ impl Options {
         let mut state = State::new(&clock, node, leases, local_address, seeds, restored.members);
         (state.snapshot_writer, state.keys_writer) = (snapshot_writer, keys_writer);
         let engine = Arc::new(Engine::new(clock, state));
-        Ok(Prepared {
-            handle: Gossip::new(Arc::clone(&engine)),
-            guard: DriverGuard(engine),
-            udp,
-            tcp,
-        })
+        Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
 }
 
@@ -274,7 +331,7 @@ mod tests {
     /// the start warned of.
     fn start(set: impl FnOnce(Builder<Options>) -> Builder<Options>) -> (Epoch, Vec<String>) {
         let options = set(Builder::new("127.0.0.1:0", |options| options)).start();
-        let (prepared, warnings) = capture_warnings(|| options.prepare_blocking().unwrap());
+        let (prepared, warnings) = capture_warnings(|| options.prepare().wait().unwrap());
         let handle = prepared.handle.clone();
         drop(prepared);
         handle.shutdown().wait();
@@ -309,7 +366,7 @@ mod tests {
     #[test]
     fn host_name_of_loopback_is_not_advertised() {
         let builder = Builder::new("0.0.0.0:0", |options| options).advertise("localhost");
-        let prepared = builder.start().prepare_blocking().unwrap();
+        let prepared = builder.start().prepare().wait().unwrap();
         let default_route =
             LocalAddress::new(prepared.udp.local_addr().unwrap(), false).initial_address(&[]);
         assert_eq!(*prepared.handle.local().address(), default_route);
@@ -350,7 +407,7 @@ mod tests {
         let identity = gossip_core::Identity::new([7; 32]);
         let builder = Builder::new("127.0.0.1:0", |options: Options| options);
         let options = builder.identity(identity.clone()).id(NodeId([1; 16])).start();
-        let prepared = options.prepare_blocking().unwrap();
+        let prepared = options.prepare().wait().unwrap();
         assert_eq!(prepared.handle.local().id(), identity.id());
     }
 

@@ -5,11 +5,9 @@ pub(crate) mod connections;
 pub mod frame;
 pub(crate) mod member_addresses;
 
-use std::future::{Future, poll_fn};
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::{Arc, MutexGuard, PoisonError};
-use std::task::Poll;
 use std::time::Instant;
 
 use gossip_core::Address;
@@ -19,7 +17,7 @@ use self::connections::{CloseSignal, Connections};
 use crate::node::engine::{Engine, State};
 use crate::trace;
 use crate::wait::notifier::Notifier;
-use crate::wait::until;
+use crate::wait::until_with_timer;
 
 /// Number of bytes that a connection may send before its frame must look readable. A shorter frame is
 /// complete, and gets an answer.
@@ -50,8 +48,8 @@ const HEADER_CHECK_BYTES: usize = 64;
 #[derive(Debug)]
 #[must_use = "dropping it frees the slot"]
 pub struct Served {
-    engine: Arc<Engine>,
-    from: SocketAddr,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) from: SocketAddr,
     id: ConnectionId,
     close_signal: Arc<CloseSignal>,
 }
@@ -120,22 +118,8 @@ impl Served {
 
     /// Completes when the adapter must close the connection. `sleep` waits until an instant.
     pub async fn closed<S: Future>(&self, sleep: impl Fn(Instant) -> S) -> Closed {
-        loop {
-            let deadline = match self.deadline() {
-                Ok(deadline) => deadline,
-                Err(closed) => return closed,
-            };
-            let mut slept = pin!(sleep(deadline));
-            let mut closed = until(&self.close_signal.changed, || self.check_open().err());
-            poll_fn(|cx| {
-                let closed = pin!(&mut closed).poll(cx).is_ready();
-                if closed || slept.as_mut().poll(cx).is_ready() {
-                    return Poll::Ready(());
-                }
-                Poll::Pending
-            })
-            .await;
-        }
+        let poll = || self.deadline().map_or_else(Break, Continue);
+        until_with_timer(&self.close_signal.changed, sleep, poll).await
     }
 
     fn check_open(&self) -> Result<(), Closed> {
@@ -173,6 +157,18 @@ impl Engine {
             let State { node, addresses, .. } = &mut *self.shared.lock();
             addresses.members_at(now, from.ip(), node)
         };
+        self.admit_for(from, members)
+    }
+
+    /// Does as [`admit`](Self::admit), for a node behind a proxy that hides the sources. Any connection may be a member's,
+    /// so no source has a limit of its own.
+    pub fn admit_proxied(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
+        self.admit_for(from.canonical(), self.read(|node| node.live_peer_count()).max(1))
+    }
+
+    /// Gives a slot to a connection from an address with this number of members.
+    fn admit_for(self: &Arc<Self>, from: SocketAddr, members: usize) -> Option<Served> {
+        let now = self.instant();
         let mut connections = self.connections();
         let Some(admitted) = connections.admission.admit(now, from.ip(), members) else {
             drop(connections);

@@ -3,12 +3,13 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, JoinId};
 
 use super::joins::SeedSlot;
 use super::live_peers;
-use super::probes::is_other_cluster;
+use super::probes::{SeedProbe, is_other_cluster};
 use super::resolve::{self, parse_literal, resolve_seed};
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
@@ -161,26 +162,26 @@ impl State {
         id
     }
 
-    /// Takes the seeds to probe now, and the frame to send to each.
-    pub(crate) fn take_seed_probes(&mut self, now: Instant) -> (Vec<SocketAddr>, Vec<u8>) {
+    /// Takes the seeds that threads must probe now, each with the frame to send.
+    pub(crate) fn take_seed_probes(&mut self, now: Instant) -> Vec<(SocketAddr, Vec<u8>)> {
         let Self { node, seed_probes, seeds, .. } = self;
         if seed_probes.deadline().is_none_or(|deadline| deadline > now) {
-            return Default::default();
+            return Vec::new();
         }
         let (own, live) = (*node.local().address(), live_peers(node));
         let configured = seeds.addresses().filter(|_| live.is_empty());
         let due =
             seed_probes.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
-        (due, node.empty_frame())
+        let frame = node.empty_frame();
+        seed_probes.keep_delegated(due.into_iter().map(|seed| (seed, frame.clone())).collect())
     }
 }
 
 impl Engine {
     /// Probes these seeds on other threads.
-    pub(crate) fn probe_seeds(self: &Arc<Self>, seeds: Vec<SocketAddr>, frame: &[u8]) {
-        let limit = self.config.join.timeout / 4;
-        for seed in seeds {
-            let (engine, frame) = (Arc::clone(self), frame.to_vec());
+    pub(crate) fn probe_seeds(self: &Arc<Self>, probes: Vec<(SocketAddr, Vec<u8>)>) {
+        for (seed, frame) in probes {
+            let (engine, limit) = (Arc::clone(self), self.seed_probe_timeout());
             let asking = self.shared.resolver.run(move || {
                 let refused = is_other_cluster(engine.link.reachable(seed), frame, limit);
                 engine.finish_seed_probe(refused.is_ok_and(|refused| refused).then_some(seed));
@@ -191,8 +192,18 @@ impl Engine {
         }
     }
 
+    /// Returns the next probe that the adapter must make.
+    pub(crate) fn poll_seed_probe(self: &Arc<Self>) -> Option<SeedProbe> {
+        let (to, frame) = self.shared.lock().seed_probes.take_delegated()?;
+        Some(SeedProbe { to, frame, timeout: self.seed_probe_timeout(), engine: Arc::clone(self) })
+    }
+
+    fn seed_probe_timeout(&self) -> Duration {
+        self.config.join.timeout / 4
+    }
+
     /// Notes the end of a probe of a seed, which is of another cluster if it is given.
-    fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
+    pub(super) fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
         self.shared.update(|state, _| {
             state.seed_probes.probe_finished();
             if let Some(seed) = foreign {

@@ -3,13 +3,14 @@
 //! A node never answers foreign datagrams, since a forged source would make it an amplifier. It does
 //! refuse a foreign frame with an empty one, which costs the peer a handshake and four bytes.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::{Instant, JoinId};
 
-use crate::frame;
+use crate::{Engine, frame};
 
 /// Number of probes in progress at a time. Further seeds are not probed.
 const MAX_IN_FLIGHT: usize = 4;
@@ -26,12 +27,35 @@ pub(crate) struct SeedProbes {
     round: Option<Instant>,
     /// Time for which a seed may be silent before it is probed; `None` without requests.
     delay: Option<Duration>,
+    /// The seeds and frames of the probes that wait for the adapter, if that makes them over a transport.
+    delegated: Option<Vec<(SocketAddr, Vec<u8>)>>,
 }
 
 impl SeedProbes {
     pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
         let round = delay.map(|_| now + ROUND_INTERVAL);
-        Self { waiting: Vec::new(), in_flight: 0, round, delay }
+        Self { waiting: Vec::new(), in_flight: 0, round, delay, delegated: None }
+    }
+
+    /// Leaves all further probes to the adapter.
+    pub(crate) fn delegate(&mut self) {
+        self.delegated = Some(Vec::new());
+    }
+
+    /// Keeps probes for the adapter if it makes them. Returns the others.
+    pub(crate) fn keep_delegated(
+        &mut self,
+        mut probes: Vec<(SocketAddr, Vec<u8>)>,
+    ) -> Vec<(SocketAddr, Vec<u8>)> {
+        if let Some(delegated) = &mut self.delegated {
+            delegated.append(&mut probes);
+        }
+        probes
+    }
+
+    /// Takes a probe that waits for the adapter.
+    pub(crate) fn take_delegated(&mut self) -> Option<(SocketAddr, Vec<u8>)> {
+        self.delegated.as_mut()?.pop()
     }
 
     /// Notes the beginning of a join.
@@ -78,6 +102,32 @@ impl SeedProbes {
     /// Notes the end of a probe.
     pub(crate) fn probe_finished(&mut self) {
         self.in_flight -= 1;
+    }
+}
+
+/// A request to a silent seed, whose reply shows whether a node of another cluster is there.
+#[derive(Debug)]
+#[must_use = "only a few probes run at a time, so each must be finished"]
+pub struct SeedProbe {
+    /// The seed.
+    pub to: SocketAddr,
+    /// The frame to send.
+    pub frame: Vec<u8>,
+    /// Time limit for the request and its reply.
+    pub timeout: Duration,
+    pub(super) engine: Arc<Engine>,
+}
+
+impl SeedProbe {
+    /// Handles the frame of the reply, or the failure. A transport reports a seed that breaks off its handshake as
+    /// [`ConnectionAborted`](ErrorKind::ConnectionAborted), which gives a warning: it may lack the transport.
+    pub fn finish(self, reply: io::Result<Vec<u8>>) {
+        if let Err(error) = &reply
+            && error.kind() == ErrorKind::ConnectionAborted
+        {
+            self.engine.warn_of_connection(self.to, error);
+        }
+        self.engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(self.to));
     }
 }
 

@@ -43,6 +43,7 @@ pub struct Datagrams<E = Engine> {
     blocked: Option<Blocked>,
     /// Pauses after errors of reading.
     reading: Backoff,
+    is_sending: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -64,7 +65,14 @@ impl<E: Driven> Datagrams<E> {
             limit: Engine::BATCH,
             blocked: None,
             reading: Backoff::new(),
+            is_sending: true,
         }
+    }
+
+    /// Leaves the node's own datagrams to its [streams](crate::streams): the socket is only read.
+    #[must_use]
+    pub fn receive_only(self) -> Self {
+        Self { is_sending: false, ..self }
     }
 
     /// Sends up to a [batch](Engine::BATCH) of datagrams. Returns whether there may be more, so that the driver
@@ -101,7 +109,7 @@ impl<E: Driven> Datagrams<E> {
         if self.blocked.is_some_and(|blocked| blocked.next > self.engine.link().instant()) {
             return false;
         }
-        let has_more = self.blocked.is_some() || self.fill();
+        let has_more = self.blocked.is_some() || (self.is_sending && self.fill());
         let link = self.engine.link();
         while self.batch.len() > 0 {
             let blocked = self.blocked.take();

@@ -6,6 +6,7 @@ pub(crate) mod datagrams;
 mod offload;
 pub(crate) mod route;
 mod sources;
+pub(crate) mod stream;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -50,9 +51,21 @@ pub(crate) fn bind_any(
     addresses: &[SocketAddr],
     requests: bool,
 ) -> Result<(UdpSocket, Option<TcpListener>), Error> {
+    first_available(addresses, |address| bind(address, requests))
+}
+
+/// Does as [`bind_any`], for TCP alone.
+pub(crate) fn listen_any(addresses: &[SocketAddr]) -> Result<TcpListener, Error> {
+    first_available(addresses, |address| listen(address).map_err(|error| ("TCP", error)))
+}
+
+fn first_available<T>(
+    addresses: &[SocketAddr],
+    bind: impl Fn(SocketAddr) -> Result<T, (&'static str, io::Error)>,
+) -> Result<T, Error> {
     let (&last, others) = addresses.split_last().expect("a name resolves to at least one address");
-    let bound = others.iter().find_map(|&address| bind(address, requests).ok());
-    bound.map_or_else(|| bind(last, requests), Ok).map_err(|(transport, source)| Error::Bind {
+    let bound = others.iter().find_map(|&address| bind(address).ok());
+    bound.map_or_else(|| bind(last), Ok).map_err(|(transport, source)| Error::Bind {
         address: last,
         transport,
         source,

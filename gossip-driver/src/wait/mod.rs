@@ -4,8 +4,9 @@ pub(crate) mod notifier;
 pub(crate) mod reader;
 
 use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
+use std::future::{Future, poll_fn};
+use std::ops::ControlFlow;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
@@ -34,6 +35,35 @@ where
         let Self { changed, ready, listener } = &mut *self;
         poll_until(changed, listener, ready, cx)
     }
+}
+
+/// Waits until `ready` breaks with a value. It calls `ready` after each notification of `changed`, and at the instant with
+/// which `ready` continues. `sleep` waits until an instant.
+pub(crate) async fn until_with_timer<T, S: Future>(
+    changed: &Notifier,
+    sleep: impl Fn(Instant) -> S,
+    mut ready: impl FnMut() -> ControlFlow<T, Instant>,
+) -> T {
+    let (mut listener, mut timer, mut armed) = (None, pin!(None), None);
+    poll_fn(|cx| {
+        loop {
+            let mut due = None;
+            let ask = || ready().map_continue(|at| due = Some(at)).break_value();
+            if let Poll::Ready(value) = poll_until(changed, &mut listener, ask, cx) {
+                return Poll::Ready(value);
+            }
+            // A timer that fires early only costs a call.
+            if armed.is_none() || due < armed {
+                timer.set(due.map(&sleep));
+                armed = due;
+            }
+            if timer.as_mut().as_pin_mut().is_none_or(|timer| timer.poll(cx).is_pending()) {
+                return Poll::Pending;
+            }
+            armed = None;
+        }
+    })
+    .await
 }
 
 /// Polls `ready`, and listens to `changed` while it returns nothing.

@@ -29,6 +29,11 @@ impl Engine {
 
     /// Handles a datagram that arrived.
     pub fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
+        self.accept_datagram(from, datagram);
+    }
+
+    /// Handles a datagram that arrived. Returns whether the node accepts it.
+    pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
         let from = from.canonical();
         let result = self.shared.update(|state, now| {
             let result = state.node.handle_datagram(now, &from, datagram);
@@ -38,6 +43,7 @@ impl Engine {
             result
         });
         trace::received(self.link.id, from, datagram.len(), result);
+        result.is_ok()
     }
 
     /// Returns the next datagram to send, encoded into `buf`, which must hold at least
@@ -143,7 +149,7 @@ impl Engine {
 
     /// Handles all deadlines that have passed.
     pub fn handle_timeout(self: &Arc<Self>) {
-        let (names, (snapshot, keys), (silent, frame)) = self.shared.update(|state, now| {
+        let (names, (snapshot, keys), seed_probes) = self.shared.update(|state, now| {
             state.refresh_address(now);
             state.node.handle_timeout(now);
             state.handle_lease_timeout(now);
@@ -165,7 +171,7 @@ impl Engine {
         if self.exporter.due() <= self.now() {
             self.export_metrics();
         }
-        self.probe_seeds(silent, &frame);
+        self.probe_seeds(seed_probes);
         if !names.is_empty() {
             self.resolve_seeds(names);
         }

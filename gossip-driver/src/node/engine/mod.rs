@@ -25,6 +25,7 @@ use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;
 use crate::requests::connections::Connections;
 use crate::shared::{DriverState, Shared};
+use crate::streams::Pools;
 use crate::wait::notifier::Notifier;
 use crate::{Node, Pending};
 
@@ -45,6 +46,7 @@ pub struct Engine {
     pub(crate) delivered: Notifier,
     /// Locked after the state, if both are.
     pub(crate) connections: Mutex<Connections>,
+    pub(crate) streams: Pools,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
     /// Held while a file is being written.
@@ -79,6 +81,7 @@ impl Engine {
             shared: Shared::new(&link, state, move |entry| entry.log(id)),
             link,
             connections: Mutex::new(connections),
+            streams: Pools::default(),
             #[cfg(feature = "metrics")]
             exporter,
             file_lock: Mutex::default(),

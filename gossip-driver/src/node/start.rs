@@ -1,0 +1,40 @@
+//! The function that starts a node: the adapter's own, or one with a transport.
+
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+
+use crate::Options;
+
+/// An adapter's way to start a node over a transport `T`, which [`Builder::over`](crate::Builder::over) needs.
+///
+/// The adapter implements it for the result of starting. `Adapter` is any type of the adapter's crate, without which the
+/// orphan rule would forbid that.
+#[diagnostic::on_unimplemented(
+    message = "this adapter cannot run a node over `{T}`",
+    note = "gossip-tokio takes `Tcp`, `Tls` or a `Transport`; the other adapters use only UDP"
+)]
+pub trait StartOver<Adapter, T> {
+    /// Starts a node over the transport.
+    fn start_over(options: Options, transport: T) -> Self;
+}
+
+pub(crate) enum Start<S> {
+    Plain(fn(Options) -> S),
+    /// Only the start touches the transport, and it consumes the builder. So no panic can expose a broken one.
+    Over(AssertUnwindSafe<Box<dyn FnOnce(Options) -> S + Send + Sync>>),
+}
+
+impl<S> Start<S> {
+    pub(crate) fn call(self, options: Options) -> S {
+        match self {
+            Self::Plain(start) => start(options),
+            Self::Over(AssertUnwindSafe(start)) => start(options),
+        }
+    }
+}
+
+impl<S> fmt::Debug for Start<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if matches!(self, Self::Plain(_)) { "Plain" } else { "Over" })
+    }
+}

@@ -1,0 +1,98 @@
+//! The part of the engine for streams.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::Instant;
+
+use gossip_core::Address;
+
+use super::outbound::Outbound;
+use super::writer::Writer;
+use crate::seeds::probes::SeedProbe;
+use crate::wait::notifier::Notifier;
+use crate::{Engine, sockets};
+
+/// The way of a node's datagrams into the queues of its streams, for the loop of an adapter. It never waits for a stream.
+#[derive(Debug)]
+pub struct Streams {
+    engine: Arc<Engine>,
+    datagram: Vec<u8>,
+}
+
+impl Streams {
+    /// Creates the buffer. From now on the node leaves its [seed probes](Self::poll_seed_probe) to the adapter.
+    #[must_use]
+    pub fn new(engine: &Arc<Engine>) -> Self {
+        engine.shared.lock().seed_probes.delegate();
+        Self { engine: Arc::clone(engine), datagram: vec![0; engine.config.datagram_budget] }
+    }
+
+    /// Queues up to a [batch](Engine::BATCH) of datagrams, and calls `spawn` for each address without a writer. Returns
+    /// whether there may be more, so that the driver must call it again without waiting for anything.
+    pub fn send(&mut self, mut spawn: impl FnMut(Writer)) -> bool {
+        let engine = &self.engine;
+        for _ in 0..Engine::BATCH {
+            let Some(transmit) = engine.poll_transmit(&mut self.datagram) else { return false };
+            let path = (engine.advertised(), transmit.to.canonical());
+            let new = engine.with_outbound(|pool, now| pool.push(now, path, transmit.bytes));
+            if let Some((id, changed)) = new {
+                spawn(Writer { engine: Arc::clone(engine), id, changed });
+            }
+        }
+        true
+    }
+
+    /// Returns the next probe of a silent seed, which the adapter makes like a request.
+    #[must_use]
+    pub fn poll_seed_probe(&self) -> Option<SeedProbe> {
+        self.engine.poll_seed_probe()
+    }
+
+    /// Lets each writer end once its queue is empty. The node has stopped.
+    pub fn close(self) {
+        self.engine.with_outbound(|pool, _| pool.close());
+    }
+}
+
+impl Engine {
+    /// Returns a non-blocking TCP socket that is tuned for a datagram stream to this address, and not yet connected.
+    ///
+    /// # Errors
+    ///
+    /// The system has no socket.
+    pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
+        sockets::stream::open([self.advertised().ip(), self.local_addr().ip()], to)
+    }
+
+    /// Logs the error of a connection over a transport. [`InvalidData`](ErrorKind::InvalidData) also gives a
+    /// [`Warning`](crate::Warning): it stands for a wrong certificate or hello, which no retry mends.
+    pub fn connection_failed(&self, peer: SocketAddr, error: &io::Error) {
+        self.socket_error("stream", &format_args!("{peer}: {error}"));
+        if error.kind() == ErrorKind::InvalidData {
+            self.warn_of_connection(peer, error);
+        }
+    }
+
+    pub(crate) fn warn_of_connection(&self, peer: SocketAddr, error: &io::Error) {
+        let reason = error.to_string();
+        self.shared.update(|state, now| {
+            let warning = state.warning_filter.on_connection_refused(now, peer.canonical(), reason);
+            state.warnings.extend(warning);
+        });
+    }
+
+    fn advertised(&self) -> SocketAddr {
+        self.read(|node| *node.local().address())
+    }
+
+    /// Changes the pool of outgoing streams. Once that is unlocked, wakes their writers.
+    pub(super) fn with_outbound<R>(&self, f: impl FnOnce(&mut Outbound, Instant) -> R) -> R {
+        let now = self.instant();
+        let mut pool = self.streams.outbound();
+        let (result, due) = (f(&mut pool, now), pool.take_due());
+        drop(pool);
+        due.iter().for_each(Notifier::notify);
+        result
+    }
+}

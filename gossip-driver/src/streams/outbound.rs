@@ -1,0 +1,208 @@
+//! The pool of the streams that a node dials: when to dial, what to write, and when to close. It knows no sockets.
+
+use std::collections::HashMap;
+use std::hash::BuildHasher;
+use std::net::SocketAddr;
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::time::{Duration, Instant};
+
+use super::queue::Queue;
+use super::wire::write_hello;
+use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, StreamStats};
+use crate::wait::notifier::{Notifier, Notifiers};
+
+/// Least time between two dials to one address.
+const DIAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time by which a stream may end before [`MAX_AGE`], so that the streams of a cluster do not end together.
+const AGE_JITTER: Duration = Duration::from_secs(600);
+
+/// An entry of the pool. A later entry for the same address has another number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StreamId {
+    pub(super) to: SocketAddr,
+    number: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Outbound {
+    streams: HashMap<SocketAddr, Stream>,
+    next_number: u64,
+    /// The address of this node in each hello.
+    sender: Option<SocketAddr>,
+    /// Whether the node has stopped, so that no datagram will follow.
+    is_closing: bool,
+    counters: StreamStats,
+    /// The writers to wake once the pool is unlocked.
+    due: Notifiers,
+}
+
+/// The way to one address. It outlives its connections, and has at most one at a time.
+#[derive(Debug)]
+struct Stream {
+    number: u64,
+    queue: Queue,
+    last_used: Instant,
+    next_dial: Instant,
+    connection: Option<Connection>,
+    /// Notified when its writer may have something to do.
+    changed: Notifier,
+}
+
+#[derive(Debug)]
+struct Connection {
+    /// The address in its hello, once that is written.
+    sender: Option<SocketAddr>,
+    ends: Instant,
+}
+
+impl Outbound {
+    /// Queues a datagram from this node's present address. Returns the stream if it is new, and needs a writer.
+    pub(super) fn push(
+        &mut self,
+        now: Instant,
+        (from, to): (SocketAddr, SocketAddr),
+        datagram: &[u8],
+    ) -> Option<(StreamId, Notifier)> {
+        self.sender = Some(from);
+        let new = (!self.streams.contains_key(&to)).then(|| self.insert(now, to));
+        let stream = self.streams.get_mut(&to).expect("it was there, or is inserted");
+        if stream.queue.is_empty() {
+            self.due.push(stream.changed.clone());
+        }
+        stream.last_used = now;
+        self.counters.datagrams_dropped +=
+            stream.queue.expire(now) + stream.queue.push(now, datagram);
+        new
+    }
+
+    fn insert(&mut self, now: Instant, to: SocketAddr) -> (StreamId, Notifier) {
+        if self.streams.len() >= MAX_STREAMS
+            && let Some((&oldest, _)) = self.streams.iter().min_by_key(|(_, it)| it.last_used)
+        {
+            self.counters.evicted += 1;
+            self.remove(oldest);
+        }
+        let (number, changed) = (self.next_number, Notifier::default());
+        self.next_number += 1;
+        let stream = Stream {
+            number,
+            queue: Queue::default(),
+            last_used: now,
+            next_dial: now,
+            connection: None,
+            changed: changed.clone(),
+        };
+        self.streams.insert(to, stream);
+        (StreamId { to, number }, changed)
+    }
+
+    fn remove(&mut self, to: SocketAddr) {
+        if let Some(stream) = self.streams.remove(&to) {
+            self.counters.datagrams_dropped += stream.queue.count();
+            self.due.push(stream.changed);
+        }
+    }
+
+    pub(super) fn contains(&self, id: StreamId) -> bool {
+        self.streams.get(&id.to).is_some_and(|stream| stream.number == id.number)
+    }
+
+    /// Returns a stream that is still in the pool, without its expired datagrams.
+    fn stream(&mut self, now: Instant, id: StreamId) -> Option<&mut Stream> {
+        let stream = self.streams.get_mut(&id.to).filter(|stream| stream.number == id.number)?;
+        self.counters.datagrams_dropped += stream.queue.expire(now);
+        Some(stream)
+    }
+
+    /// Returns whether the writer of a stream without a connection dials now or ends, or else when to ask again.
+    pub(super) fn poll_dial(&mut self, now: Instant, id: StreamId) -> ControlFlow<bool, Instant> {
+        // The hasher of the map has a random key.
+        let jitter = self.streams.hasher().hash_one((id.number, now)) % AGE_JITTER.as_secs();
+        let is_closing = self.is_closing;
+        let Some(stream) = self.stream(now, id) else { return Break(false) };
+        let is_early = now < stream.next_dial;
+        if is_early && !is_closing {
+            return Continue(stream.next_dial);
+        }
+        if is_early || stream.queue.is_empty() {
+            self.remove(id.to);
+            return Break(false);
+        }
+        stream.next_dial = now + DIAL_INTERVAL;
+        let ends = now + MAX_AGE - Duration::from_secs(jitter);
+        stream.connection = Some(Connection { sender: None, ends });
+        self.counters.dialed += 1;
+        Break(true)
+    }
+
+    /// Returns whether the writer writes `chunk` now or closes its connection, or else when to ask again.
+    pub(super) fn poll_write(
+        &mut self,
+        now: Instant,
+        id: StreamId,
+        chunk: &mut Vec<u8>,
+    ) -> ControlFlow<bool, Instant> {
+        let (Some(sender), is_closing) = (self.sender, self.is_closing) else {
+            return Break(false);
+        };
+        let Some(Stream { queue, last_used, connection: Some(connection), .. }) =
+            self.stream(now, id)
+        else {
+            return Break(false);
+        };
+        let ends = connection.ends.min(*last_used + IDLE_TIMEOUT);
+        let has_moved = connection.sender.is_some_and(|before| before != sender);
+        if now >= ends || has_moved {
+            return Break(false);
+        }
+        if queue.is_empty() {
+            return if is_closing { Break(false) } else { Continue(ends) };
+        }
+        chunk.clear();
+        if connection.sender.replace(sender).is_none() {
+            write_hello(chunk, sender);
+        }
+        queue.take(chunk);
+        Break(true)
+    }
+
+    /// Notes the end of a connection, or of its dial.
+    pub(super) fn disconnected(&mut self, now: Instant, id: StreamId, has_failed: bool) {
+        self.counters.failed += u64::from(has_failed);
+        if let Some(stream) = self.stream(now, id) {
+            stream.connection = None;
+        }
+    }
+
+    /// Notes that a node at this address has dialed this one. It may just have restarted, and waits for answers.
+    pub(super) fn allow_dial(&mut self, now: Instant, to: SocketAddr) {
+        if let Some(stream) = self.streams.get_mut(&to) {
+            stream.next_dial = now;
+            self.due.push(stream.changed.clone());
+        }
+    }
+
+    /// Ends each stream once its queue is empty.
+    pub(super) fn close(&mut self) {
+        self.is_closing = true;
+        self.due.extend(self.streams.values().map(|stream| stream.changed.clone()));
+    }
+
+    /// Takes the writers to wake.
+    pub(super) fn take_due(&mut self) -> Notifiers {
+        std::mem::take(&mut self.due)
+    }
+
+    pub(super) fn stats(&self) -> StreamStats {
+        let connections = self.streams.values().filter_map(|stream| stream.connection.as_ref());
+        StreamStats {
+            outgoing: connections.filter(|connection| connection.sender.is_some()).count(),
+            queued_bytes: self.streams.values().map(|stream| stream.queue.len()).sum(),
+            ..self.counters
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

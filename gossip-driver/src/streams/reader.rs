@@ -1,0 +1,102 @@
+//! The handles of a task that reads an accepted stream.
+
+use std::io;
+use std::net::SocketAddr;
+use std::ops::ControlFlow::{Break, Continue};
+use std::sync::Arc;
+use std::time::Instant;
+
+use gossip_core::SealMode;
+
+use super::wire::Decoder;
+use crate::wait::notifier::Notifier;
+use crate::wait::until_with_timer;
+use crate::{Engine, Served};
+
+impl Served {
+    /// Handles the datagrams that have arrived on a new stream. Once the node accepts one, it returns the stream's place
+    /// in the pool, and the adapter frees this slot.
+    ///
+    /// The node will dial the address in the hello. So that must have the IP address of the connection, unless the
+    /// transport `trusts_hello` or the node requires encryption.
+    ///
+    /// # Errors
+    ///
+    /// The adapter must close the connection.
+    pub fn handle_datagrams(
+        &self,
+        decoder: &mut Decoder,
+        trusts_hello: bool,
+    ) -> io::Result<Option<Reader>> {
+        let (engine, peer) = (&self.engine, self.from);
+        while let Some((sender, datagram)) = decoder.next_datagram()? {
+            let is_sealed = || engine.read(|node| node.seal_mode() == SealMode::Require);
+            if sender.ip() != peer.ip() && !trusts_hello && !is_sealed() {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, OtherSource(sender)));
+            }
+            if engine.accept_datagram(sender, datagram) {
+                engine.with_outbound(|pool, now| pool.allow_dial(now, sender));
+                return Ok(Some(Reader::new(engine)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the peer advertises {0}, which is not the source of its connection; \
+     if a proxy or a NAT is between the nodes, set `behind_proxy`"
+)]
+struct OtherSource(SocketAddr);
+
+/// An accepted stream in the pool. Dropping it frees its place.
+#[derive(Debug)]
+#[must_use = "dropping it frees the place"]
+pub struct Reader {
+    engine: Arc<Engine>,
+    number: u64,
+    evicted: Notifier,
+}
+
+impl Reader {
+    fn new(engine: &Arc<Engine>) -> Self {
+        let (now, evicted) = (engine.instant(), Notifier::default());
+        let (number, victim) = engine.streams.inbound().insert(now, evicted.clone());
+        victim.iter().for_each(Notifier::notify);
+        Self { engine: Arc::clone(engine), number, evicted }
+    }
+
+    /// Handles the datagrams that have arrived. Wakes the driver.
+    ///
+    /// # Errors
+    ///
+    /// The adapter must close the connection.
+    pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<()> {
+        let mut is_used = false;
+        while let Some((sender, datagram)) = decoder.next_datagram()? {
+            is_used |= self.engine.accept_datagram(sender, datagram);
+        }
+        if is_used {
+            let now = self.engine.instant();
+            self.engine.streams.inbound().used(now, self.number);
+        }
+        self.engine.link.wake_driver();
+        Ok(())
+    }
+
+    /// Completes when the adapter must close the stream: it is idle, old or evicted. `sleep` waits until an instant.
+    pub async fn closed<S: Future>(&self, sleep: impl Fn(Instant) -> S) {
+        let poll = || {
+            let now = self.engine.instant();
+            self.engine.streams.inbound().deadline(now, self.number).map_or(Break(()), Continue)
+        };
+        until_with_timer(&self.evicted, sleep, poll).await;
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        self.engine.streams.inbound().remove(self.number);
+    }
+}
