@@ -1,5 +1,6 @@
-//! The task that drives a node: its datagrams, its timer, and the tasks of its requests.
+//! The task that drives a node: its timer and its UDP socket.
 
+use std::future::pending;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,121 +12,134 @@ use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::sleep_until;
 
-use crate::stream;
+use crate::requests::{self, Guarded};
 
 /// Number of hops that a datagram and the answer to it may take while simulated time stands still.
 const MAX_SIMULATED_HOPS: usize = 8;
 
-/// Converts a socket for tokio.
-pub(crate) fn udp(socket: std::net::UdpSocket) -> io::Result<UdpSocket> {
-    socket.set_nonblocking(true)?;
-    UdpSocket::from_std(socket)
-}
-
-/// Drives a node until it stops. Errors of sockets do not end it.
+/// Drives a node without a transport, or a swarm, until it stops. Errors of sockets do not end it.
 ///
 /// The guard is the last argument, so that a runtime that ends before the first poll closes the sockets first.
-pub(crate) async fn drive<E: Driven>(
-    udp: UdpSocket,
-    tcp: Option<TcpListener>,
-    guard: DriverGuard<E>,
-) {
+pub(crate) async fn drive<E: Driven>(udp: Udp<E>, tcp: Option<TcpListener>, guard: DriverGuard<E>) {
     // The last of its owners to end drops the guard: the node has not stopped while a socket is open.
     let guard = Arc::new(guard);
     let engine = guard.engine();
-    let mut driver = Driver {
-        engine: Arc::clone(engine),
-        datagrams: Datagrams::new(engine, &udp),
-        udp,
-        tasks: JoinSet::new(),
-    };
+    // Requests of this node, and the listener for those of other nodes.
+    let mut tasks = JoinSet::new();
     if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
-        driver.tasks.spawn(stream::accept(Arc::clone(node), tcp, Arc::clone(&guard)));
+        tasks.spawn(requests::listen(Arc::clone(node), Guarded::new(tcp, &guard)));
     }
-    driver.run().await;
-    driver.tasks.shutdown().await;
-}
-
-struct Driver<E: Driven> {
-    engine: Arc<E>,
-    udp: UdpSocket,
-    datagrams: Datagrams<E>,
-    /// Requests of this node, and the listener for those of other nodes. They end with the driver.
-    tasks: JoinSet<()>,
-}
-
-impl<E: Driven> Driver<E> {
-    async fn run(&mut self) {
-        let engine = Arc::clone(&self.engine);
-        let mut woken = engine.link().woken();
-        let mut timer = pin!(sleep_until(engine.poll_timeout().into()));
-        loop {
-            let mut has_more = self.flush();
-            if engine.is_ending() {
-                has_more = self.flush();
-                if !has_more && !self.datagrams.is_waiting() {
-                    return;
-                }
-            }
-            let deadline = engine.poll_timeout();
-            let next = self.datagrams.deadline().map_or(deadline, |next| next.min(deadline));
-            if timer.deadline().into_std() != next {
-                timer.as_mut().reset(next.into());
-            }
-            // The order matters: an ack that has arrived comes before its deadline.
-            let mut has_backlog = false;
-            tokio::select! {
-                biased;
-                _ = self.udp.readable(), if self.datagrams.is_reading() => has_backlog = self.receive(),
-                () = &mut woken => woken = engine.link().woken(),
-                () = &mut timer => {}
-                // Other tasks have their turn.
-                () = yield_now(), if has_more => {}
-            }
-            // A flood of datagrams must not delay deadlines.
-            if engine.link().instant() >= deadline {
-                if engine.link().is_simulated() {
-                    self.await_in_flight().await;
-                }
-                // A busy runtime has not looked at the socket for a while. On Linux this reads past it.
-                read(&self.udp, &mut self.datagrams);
-                engine.handle_timeout();
-            }
-            while self.tasks.try_join_next().is_some() {}
-            // Neither a readable socket nor a wake-up yields to other tasks by itself.
-            if has_backlog { yield_now().await } else { consume_budget().await }
+    let spawn_tasks = || {
+        if let Some(node) = engine.as_node() {
+            requests::spawn_all(node, &mut tasks, requests::connect);
         }
+        false
+    };
+    run(engine, Some(udp), spawn_tasks).await;
+    tasks.shutdown().await;
+}
+
+/// Runs the loop of a node until it stops. `flush` passes on the output that does not leave by UDP, and returns whether
+/// there is more.
+pub(crate) async fn run<E: Driven>(
+    engine: &Arc<E>,
+    mut udp: Option<Udp<E>>,
+    mut flush: impl FnMut() -> bool,
+) {
+    let mut flush = |udp: &mut Option<Udp<E>>| udp.as_mut().is_some_and(Udp::send) | flush();
+    let mut woken = engine.link().woken();
+    let mut timer = pin!(sleep_until(engine.poll_timeout().into()));
+    loop {
+        let mut has_more = flush(&mut udp);
+        if engine.is_ending() {
+            has_more = flush(&mut udp);
+            if !has_more && !udp.as_ref().is_some_and(|udp| udp.datagrams.is_waiting()) {
+                return;
+            }
+        }
+        let deadline = engine.poll_timeout();
+        let retry = udp.as_ref().and_then(|udp| udp.datagrams.deadline());
+        let next = retry.map_or(deadline, |retry| retry.min(deadline));
+        if timer.deadline().into_std() != next {
+            timer.as_mut().reset(next.into());
+        }
+        // The order matters: an ack that has arrived comes before its deadline.
+        let mut has_backlog = false;
+        tokio::select! {
+            biased;
+            () = readable(udp.as_ref()) => has_backlog = udp.as_mut().is_some_and(Udp::receive),
+            () = &mut woken => woken = engine.link().woken(),
+            () = &mut timer => {}
+            // Other tasks have their turn.
+            () = yield_now(), if has_more => {}
+        }
+        // A flood of datagrams must not delay deadlines.
+        if engine.link().instant() >= deadline {
+            if engine.link().is_simulated() {
+                await_in_flight(&mut udp).await;
+            }
+            // A busy runtime has not looked at the sockets for a while.
+            match &mut udp {
+                // On Linux this reads past it.
+                Some(Udp { socket, datagrams }) => _ = read(socket, datagrams),
+                // The readers of streams have their turn.
+                None => yield_now().await,
+            }
+            engine.handle_timeout();
+        }
+        // Neither a readable socket nor a wake-up yields to other tasks by itself.
+        if has_backlog { yield_now().await } else { consume_budget().await }
+    }
+}
+
+/// Completes when there is a socket to read, and tokio knows of a datagram.
+async fn readable<E: Driven>(udp: Option<&Udp<E>>) {
+    match udp.filter(|udp| udp.datagrams.is_reading()) {
+        Some(udp) => _ = udp.socket.readable().await,
+        None => pending().await,
+    }
+}
+
+/// Lets datagrams arrive that are in flight. A paused clock goes on as soon as all tasks wait, whatever has been sent.
+async fn await_in_flight<E: Driven>(udp: &mut Option<Udp<E>>) {
+    for _ in 0..MAX_SIMULATED_HOPS {
+        yield_now().await;
+        udp.as_mut().map(Udp::receive);
+    }
+}
+
+/// The UDP socket of a node, with its buffers.
+pub(crate) struct Udp<E = Engine> {
+    socket: UdpSocket,
+    datagrams: Datagrams<E>,
+}
+
+impl<E: Driven> Udp<E> {
+    /// Converts a socket for tokio.
+    pub(crate) fn new(engine: &Arc<E>, socket: std::net::UdpSocket) -> io::Result<Self> {
+        socket.set_nonblocking(true)?;
+        let socket = UdpSocket::from_std(socket)?;
+        Ok(Self { datagrams: Datagrams::new(engine, &socket), socket })
+    }
+
+    /// Sends nothing from now on.
+    pub(crate) fn receive_only(self) -> Self {
+        Self { datagrams: self.datagrams.receive_only(), ..self }
+    }
+
+    /// Sends datagrams. Returns whether there are more.
+    fn send(&mut self) -> bool {
+        self.datagrams.send(&self.socket)
     }
 
     /// Reads if tokio knows of a datagram, and tells it if the socket is empty then. Returns whether there may be
     /// more.
     fn receive(&mut self) -> bool {
-        let Self { udp, datagrams, .. } = self;
-        let received = udp.try_io(Interest::READABLE, || {
-            if read(udp, datagrams) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
+        let Self { socket, datagrams } = self;
+        let received = socket.try_io(Interest::READABLE, || {
+            if read(socket, datagrams) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
         });
         received.is_ok()
-    }
-
-    /// Lets datagrams arrive that are on their way. A paused clock goes on as soon as all tasks wait, whatever has
-    /// been sent.
-    async fn await_in_flight(&mut self) {
-        for _ in 0..MAX_SIMULATED_HOPS {
-            yield_now().await;
-            self.receive();
-        }
-    }
-
-    /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
-    fn flush(&mut self) -> bool {
-        let has_more = self.datagrams.send(&self.udp);
-        let Some(node) = self.engine.as_node() else { return has_more };
-        let mut frame = Vec::new();
-        while let Some(request) = node.poll_request(&mut frame) {
-            let frame = std::mem::take(&mut frame);
-            self.tasks.spawn(stream::exchange(Arc::clone(node), request, frame));
-        }
-        has_more
     }
 }
 

@@ -4,12 +4,15 @@
 //!
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Gossip`] is the handle of a running node, with all methods.
+//! - [`Tcp`], `Tls` and a [`Transport`] of your own carry the traffic [`over`](gossip_driver::Builder::over) connections
+//!   instead of UDP. `Tls` needs the feature `tls`.
 //! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 //! - The page of [`gossip_driver`] lists the log levels and the features, which this crate has under the same names.
 
 mod driver;
-mod stream;
+mod requests;
+mod transport;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -20,13 +23,24 @@ use gossip_driver::adapter::{Driven, Prepared};
 #[doc(hidden)]
 pub use gossip_driver::api::*;
 // By name, because rustdoc shows even the hidden names of a glob from another crate.
+pub use gossip_driver::config::UdpMode;
 pub use gossip_driver::prelude::{
     CommandError, Config, Delivery, Error, Event, Events, Gossip, Keys, Member, Node, NodeId,
     Pending, Query, Report, Scope, Seal, Status, Swarm, Tags, TopicHandle, Update, Watch, config,
     direct, error, events, fence, files, keys, lease, members, metrics, queries, seal, seeds,
     swarm, topics,
 };
+/// The version of rustls that [`Tls`] takes.
+#[cfg(feature = "tls")]
+#[doc(no_inline)]
+pub use rustls;
 use tokio::runtime::Handle;
+
+#[cfg(feature = "tls")]
+pub use crate::transport::Tls;
+#[doc(hidden)]
+pub use crate::transport::Tokio;
+pub use crate::transport::{Tcp, Transport};
 
 /// Builder of a node on tokio. The page of [`gossip_driver::Builder`] has all options;
 /// [`start`](gossip_driver::Builder::start) returns [`Starting`].
@@ -47,6 +61,12 @@ pub type Starting = Pin<Box<dyn Future<Output = Result<Gossip, Error>> + Send>>;
 /// IPv6 addresses need [`advertise`](gossip_driver::Builder::advertise).
 pub fn bind(address: impl ToString) -> Builder {
     Builder::new(address, start)
+}
+
+/// Prepares a node that opens no socket, and runs [`over`](gossip_driver::Builder::over) a [`Transport`] of the
+/// application. Other nodes pass `address`, given as `host:port`, to their transports to reach it.
+pub fn unbound(address: impl ToString) -> Builder {
+    Builder::unbound(address, start)
 }
 
 /// Starts a node with options that another adapter's builder collected: for a choice of adapters
@@ -73,15 +93,20 @@ pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
 async fn spawn<H, E: Driven>(
     prepare: impl FnOnce() -> Pending<Result<Prepared<H, E>, Error>>,
 ) -> Result<H, Error> {
-    let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
-    // Panics in a runtime without time, before there is a node.
-    drop(tokio::time::sleep(Duration::ZERO));
+    let runtime = runtime()?;
     let Prepared { handle, guard, udp, tcp } = prepare().await?;
-    let udp = driver::udp(udp).map_err(Error::System)?;
-    let tcp = tcp.map(stream::tcp).transpose().map_err(Error::System)?;
+    let udp = driver::Udp::new(guard.engine(), udp).map_err(Error::System)?;
+    let tcp = tcp.map(requests::listener).transpose().map_err(Error::System)?;
     let link = Arc::clone(guard.engine().link());
     runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
     Ok(handle)
+}
+
+fn runtime() -> Result<Handle, Error> {
+    let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
+    // Panics in a runtime without time, before there is a node.
+    drop(tokio::time::sleep(Duration::ZERO));
+    Ok(runtime)
 }
 
 fn now() -> std::time::Instant {

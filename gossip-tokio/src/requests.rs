@@ -1,32 +1,73 @@
-//! Requests over TCP: one connection per request, one frame there and one back.
+//! Requests: one connection each, with one frame there and one back.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use gossip_core::Request;
 use gossip_driver::adapter::frame::{Incoming, Outgoing};
 use gossip_driver::adapter::{Backoff, Closed, Driven, DriverGuard, Engine, Served};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 
+/// A listener or a transport, which is dropped before its node counts as stopped.
+pub(crate) struct Guarded<T, E: Driven = Engine> {
+    pub(crate) inner: T,
+    _guard: Arc<DriverGuard<E>>,
+}
+
+impl<T, E: Driven> Guarded<T, E> {
+    pub(crate) fn new(inner: T, guard: &Arc<DriverGuard<E>>) -> Self {
+        Self { inner, _guard: Arc::clone(guard) }
+    }
+}
+
 /// Converts a listener for tokio.
-pub(crate) fn tcp(listener: std::net::TcpListener) -> io::Result<TcpListener> {
+pub(crate) fn listener(listener: std::net::TcpListener) -> io::Result<TcpListener> {
     listener.set_nonblocking(true)?;
     TcpListener::from_std(listener)
 }
 
-/// Accepts connections of other nodes, and serves those that the engine admits.
-pub(crate) async fn accept(
-    engine: Arc<Engine>,
-    listener: TcpListener,
-    guard: Arc<DriverGuard<impl Driven>>,
-) {
-    // Dropped in the opposite order: the listener is closed before the node has stopped.
-    let _guard = guard;
-    let listener = listener;
+/// Opens a plain TCP connection for a request.
+pub(crate) async fn connect(to: SocketAddr) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(to).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+/// Accepts a plain TCP connection.
+pub(crate) async fn accept(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+    let (stream, from) = listener.accept().await?;
+    // It fails only for a connection that has ended, as the first read will.
+    let _ = stream.set_nodelay(true);
+    Ok((stream, from))
+}
+
+/// Serves the requests of other nodes on plain TCP.
+pub(crate) async fn listen<E: Driven>(engine: Arc<Engine>, listener: Guarded<TcpListener, E>) {
+    let admit = |mut stream, from| {
+        let (served, engine) = (engine.admit(from)?, Arc::clone(&engine));
+        Some(async move {
+            let serving = serve(&engine, &[], &mut stream, &served);
+            if let Err(error) = while_admitted(&served, serving).await {
+                engine.socket_error("serve", &error);
+            }
+        })
+    };
+    accept_all(&engine, || accept(&listener.inner), admit).await;
+}
+
+/// Accepts connections indefinitely, and runs a task for each that `admit` takes.
+pub(crate) async fn accept_all<S, A, F>(
+    engine: &Engine,
+    accept: impl Fn() -> A,
+    admit: impl Fn(S, SocketAddr) -> Option<F>,
+) where
+    A: Future<Output = io::Result<(S, SocketAddr)>>,
+    F: Future<Output = ()> + Send + 'static,
+{
     let mut serving = JoinSet::new();
     let mut backoff = Backoff::new();
     loop {
@@ -36,12 +77,10 @@ pub(crate) async fn accept(
             let _ = timeout_at(until.into(), serving.join_next()).await;
             continue;
         }
-        match listener.accept().await {
+        match accept().await {
             Ok((stream, from)) => {
                 backoff.worked();
-                if let Some(served) = engine.admit(from) {
-                    serving.spawn(serve(Arc::clone(&engine), stream, served));
-                }
+                admit(stream, from).map(|task| serving.spawn(task));
             }
             Err(error) => {
                 engine.socket_error("accept", &error);
@@ -51,68 +90,92 @@ pub(crate) async fn accept(
     }
 }
 
-/// Serves a request of another node.
-async fn serve(engine: Arc<Engine>, mut stream: TcpStream, served: Served) {
-    let exchanged = async {
-        let max = engine.config().requests.frame_limit();
-        let frame = read(&mut stream, max, |bytes, frame| served.received(bytes, frame)).await?;
-        if let Some(reply) = served.handle_request(frame) {
-            write(&mut stream, reply, |bytes| served.sent(bytes)).await?;
-        }
-        Ok(())
-    };
-    let result: io::Result<()> = tokio::select! {
+/// Runs `serving` until the engine closes its connection, and logs why. The result is the default then.
+pub(crate) async fn while_admitted<T: Default>(
+    served: &Served,
+    serving: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    tokio::select! {
         // Bytes that have arrived come before the deadline.
         biased;
-        result = exchanged => result,
-        // The engine logs the reason.
-        _ = served.closed(|deadline| sleep_until(deadline.into())) => Ok(()),
-    };
-    if let Err(error) = result {
-        engine.socket_error("serve", &error);
+        result = serving => result,
+        _ = served.closed(|deadline| sleep_until(deadline.into())) => Ok(T::default()),
     }
 }
 
-/// Makes a request of this node.
-pub(crate) async fn exchange(engine: Arc<Engine>, request: Request<SocketAddr>, frame: Vec<u8>) {
+/// Serves a request of another node. The bytes of its `start` have been read already.
+pub(crate) async fn serve(
+    engine: &Engine,
+    start: &[u8],
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    served: &Served,
+) -> io::Result<()> {
+    let max = engine.config().requests.frame_limit();
+    let request = start.chain(&mut *stream);
+    let frame = read(request, max, |bytes, frame| served.received(bytes, frame)).await?;
+    if let Some(reply) = served.handle_request(frame) {
+        write(stream, reply, |bytes| served.sent(bytes)).await?;
+    }
+    Ok(())
+}
+
+/// Spawns a task for each request that the node has queued, and forgets the tasks that have ended.
+pub(crate) fn spawn_all<S, C>(
+    engine: &Arc<Engine>,
+    tasks: &mut JoinSet<()>,
+    connect: impl Fn(SocketAddr) -> C,
+) where
+    S: AsyncRead + AsyncWrite + Send + Unpin,
+    C: Future<Output = io::Result<S>> + Send + 'static,
+{
+    while tasks.try_join_next().is_some() {}
+    let mut frame = Vec::new();
+    while let Some(request) = engine.poll_request(&mut frame) {
+        let (engine, frame) = (Arc::clone(engine), std::mem::take(&mut frame));
+        let connecting = connect(request.to);
+        tasks.spawn(async move {
+            match exchange(&engine, connecting, frame, engine.time_left(request.deadline)).await {
+                Ok(mut reply) => engine.handle_reply(&request, &mut reply),
+                Err(error) => engine.handle_request_failed(&request, &error),
+            }
+        });
+    }
+}
+
+/// Sends a frame on a new connection, and returns the reply.
+pub(crate) async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
+    engine: &Engine,
+    connecting: impl Future<Output = io::Result<S>>,
+    frame: Vec<u8>,
+    limit: Duration,
+) -> io::Result<Vec<u8>> {
     let exchanged = async {
-        let mut stream = TcpStream::connect(request.to).await?;
+        let mut stream = connecting.await?;
         write(&mut stream, frame, |_| Ok(())).await?;
-        read(&mut stream, engine.config().requests.frame_limit(), |_, _| Ok(())).await
+        read(stream, engine.config().requests.frame_limit(), |_, _| Ok(())).await
     };
-    match with_timeout(engine.time_left(request.deadline), exchanged).await {
-        Ok(mut reply) => engine.handle_reply(&request, &mut reply),
-        Err(error) => engine.handle_request_failed(&request, &error),
-    }
-}
-
-async fn with_timeout<T>(
-    limit: std::time::Duration,
-    exchange: impl Future<Output = io::Result<T>>,
-) -> io::Result<T> {
-    timeout(limit, exchange).await.unwrap_or_else(|elapsed| Err(elapsed.into()))
+    timeout(limit, exchanged).await?
 }
 
 /// Writes a frame. Calls `on_progress` with the number of bytes of each step.
 async fn write(
-    stream: &mut TcpStream,
+    stream: &mut (impl AsyncWrite + Unpin),
     frame: Vec<u8>,
     on_progress: impl Fn(usize) -> Result<(), Closed>,
 ) -> io::Result<()> {
-    stream.set_nodelay(true)?;
     let mut outgoing = Outgoing::new(frame);
     while !outgoing.rest().is_empty() {
         let written = stream.write(outgoing.rest()).await?;
         outgoing.advance(written)?;
         on_progress(written)?;
     }
-    Ok(())
+    stream.flush().await
 }
 
 /// Reads a frame of at most `max` bytes. Calls `on_progress` with the number of bytes of each step, and the
 /// frame so far.
 async fn read(
-    stream: &mut TcpStream,
+    mut stream: impl AsyncRead + Unpin,
     max: usize,
     on_progress: impl Fn(usize, &[u8]) -> Result<(), Closed>,
 ) -> io::Result<Vec<u8>> {

@@ -1,0 +1,100 @@
+//! The start and the tasks of a node with a transport.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use gossip_driver::adapter::{Driven, DriverGuard, Engine, Options, PreparedStreams};
+use gossip_driver::config::UdpMode;
+use gossip_driver::streams::{QUEUE_TIMEOUT, Streams};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::{Transport, streams};
+use crate::driver::{self, Udp};
+use crate::requests::{self, Guarded};
+use crate::{Error, Gossip};
+
+/// Prepares a node, lets `open` make its transport, and spawns its driver.
+pub(super) async fn spawn<T: Transport>(
+    options: Options,
+    open: impl FnOnce(&mut PreparedStreams) -> Result<T, Error>,
+) -> Result<Gossip, Error> {
+    let runtime = crate::runtime()?;
+    let mut prepared = options.time(crate::now).prepare_streams().await?;
+    let transport = open(&mut prepared)?;
+    let PreparedStreams { handle, guard, mode, udp, .. } = prepared;
+    let udp = udp.map(|udp| Udp::new(guard.engine(), udp)).transpose().map_err(Error::System)?;
+    let link = Arc::clone(guard.engine().link());
+    runtime.spawn(link.watch_driver(drive(mode, udp, transport, guard)));
+    Ok(handle)
+}
+
+/// Drives a node until it stops. As in [`driver::drive`], the guard outlives the sockets.
+async fn drive<T: Transport>(mode: UdpMode, udp: Option<Udp>, transport: T, guard: DriverGuard) {
+    let guard = Arc::new(guard);
+    let engine = guard.engine();
+    let transport = Arc::new(Guarded::new(transport, &guard));
+    let mut tasks = JoinSet::new();
+    tasks.spawn(listen(Arc::clone(engine), Arc::clone(&transport)));
+    if mode == UdpMode::Send {
+        let spawn_tasks = || {
+            requests::spawn_all(engine, &mut tasks, requests::connect);
+            false
+        };
+        driver::run(engine, udp, spawn_tasks).await;
+    } else {
+        send_over(engine, udp.map(Udp::receive_only), &transport, &mut tasks).await;
+    }
+    tasks.shutdown().await;
+}
+
+/// Runs the loop of a node that sends everything over its transport. Its requests join the `tasks`.
+async fn send_over<T: Transport>(
+    engine: &Arc<Engine>,
+    udp: Option<Udp>,
+    transport: &Arc<Guarded<T>>,
+    tasks: &mut JoinSet<()>,
+) {
+    let (mut streams, mut writers) = (Streams::new(engine), JoinSet::new());
+    let connect = |to: SocketAddr| {
+        let transport = Arc::clone(transport);
+        async move { transport.inner.connect(to).await }
+    };
+    let flush = || {
+        requests::spawn_all(engine, tasks, connect);
+        while let Some(mut probe) = streams.poll_seed_probe() {
+            let (engine, connecting) = (Arc::clone(engine), connect(probe.to));
+            tasks.spawn(async move {
+                let frame = std::mem::take(&mut probe.frame);
+                let reply = requests::exchange(&engine, connecting, frame, probe.timeout).await;
+                probe.finish(reply);
+            });
+        }
+        while writers.try_join_next().is_some() {}
+        streams.send(|writer| {
+            let transport = Arc::clone(transport);
+            writers.spawn(async move { streams::write(&transport.inner, writer).await });
+        })
+    };
+    driver::run(engine, udp, flush).await;
+    streams.close();
+    let _ = timeout(QUEUE_TIMEOUT, async { while writers.join_next().await.is_some() {} }).await;
+    writers.shutdown().await;
+}
+
+/// Serves the connections of other nodes.
+async fn listen<T: Transport>(engine: Arc<Engine>, transport: Arc<Guarded<T>>) {
+    let transport = &transport.inner;
+    let is_proxied = transport.is_behind_proxy();
+    let trusts_hello = is_proxied || transport.is_authenticated();
+    let admit = |stream, from| {
+        let served = if is_proxied { engine.admit_proxied(from) } else { engine.admit(from) }?;
+        let engine = Arc::clone(&engine);
+        Some(async move {
+            if let Err(error) = streams::serve(&engine, stream, served, trusts_hello).await {
+                engine.connection_failed(from, &error);
+            }
+        })
+    };
+    requests::accept_all(&engine, || transport.accept(), admit).await;
+}

@@ -1,0 +1,142 @@
+//! The tasks of datagram streams: a writer for each address, and a reader for each accepted stream.
+
+use std::io::{self, ErrorKind};
+use std::time::Instant;
+
+use gossip_driver::adapter::{Engine, Served};
+use gossip_driver::streams::{Decoder, HELLO, Reader, STALL_TIMEOUT, Writer};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::task::yield_now;
+use tokio::time::{Sleep, timeout};
+
+use super::Transport;
+use crate::requests::{self, while_admitted};
+
+/// The first byte of a TLS handshake.
+pub(super) const TLS_HANDSHAKE: u8 = 0x16;
+
+fn sleep_until(deadline: Instant) -> Sleep {
+    tokio::time::sleep_until(deadline.into())
+}
+
+/// Writes the datagrams for one address, on one connection after the other.
+pub(super) async fn write(transport: &impl Transport, writer: Writer) {
+    let writing = async {
+        while writer.dial(sleep_until).await {
+            writer.disconnected(&write_connection(transport, &writer).await);
+        }
+    };
+    tokio::select! {
+        biased;
+        () = writing => {}
+        () = writer.removed() => {}
+    }
+}
+
+async fn write_connection(transport: &impl Transport, writer: &Writer) -> io::Result<()> {
+    let mut stream = unless_stalled(transport.connect_datagrams(writer.to())).await?;
+    let mut chunk = Vec::new();
+    loop {
+        tokio::select! {
+            // A closed connection must not take datagrams from the queue.
+            biased;
+            closed = closed_by_peer(&mut stream) => return closed.and(Err(ErrorKind::BrokenPipe.into())),
+            is_open = writer.next_chunk(&mut chunk, sleep_until) => if !is_open { break },
+        }
+        let mut rest = chunk.as_slice();
+        while !rest.is_empty() {
+            if unless_stalled(stream.write_buf(&mut rest)).await? == 0 {
+                return Err(ErrorKind::WriteZero.into());
+            }
+        }
+        unless_stalled(stream.flush()).await?;
+    }
+    // The peer reads all of this connection before the next one begins. How it then closes does not matter.
+    unless_stalled(stream.shutdown()).await?;
+    let _ = unless_stalled(closed_by_peer(&mut stream)).await;
+    Ok(())
+}
+
+/// Completes when the peer closes a stream on which it has nothing to say. With TLS the error has its reason.
+async fn closed_by_peer(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
+    match stream.read(&mut [0]).await? {
+        0 => Ok(()),
+        _ => Err(io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol")),
+    }
+}
+
+async fn unless_stalled<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(STALL_TIMEOUT, step).await?
+}
+
+/// Serves an accepted connection, which is a request or a datagram stream.
+pub(super) async fn serve(
+    engine: &Engine,
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    served: Served,
+    trusts_hello: bool,
+) -> io::Result<()> {
+    let mut decoder = Decoder::default();
+    let opening = async {
+        match stream.read_u8().await? {
+            HELLO => {
+                let stream = [HELLO].chain(&mut stream);
+                read_first(stream, &mut decoder, &served, trusts_hello).await.map(Some)
+            }
+            TLS_HANDSHAKE => Err(io::Error::new(
+                ErrorKind::InvalidData,
+                "the peer uses TLS, and this node does not",
+            )),
+            first if engine.config().requests.enabled => {
+                requests::serve(engine, &[first], &mut stream, &served).await.map(|()| None)
+            }
+            _ => Ok(None),
+        }
+    };
+    let Some(reader) = while_admitted(&served, opening).await? else { return Ok(()) };
+    drop(served);
+    tokio::select! {
+        biased;
+        () = reader.closed(sleep_until) => Ok(()),
+        result = read_rest(stream, decoder, &reader) => result,
+    }
+}
+
+/// Reads a new stream until the node accepts one of its datagrams.
+async fn read_first(
+    mut stream: impl AsyncRead + Unpin,
+    decoder: &mut Decoder,
+    served: &Served,
+    trusts_hello: bool,
+) -> io::Result<Reader> {
+    loop {
+        let read = stream.read(decoder.space()).await?;
+        if read == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        decoder.advance(read);
+        served.received(read, &[])?;
+        if let Some(reader) = served.handle_datagrams(decoder, trusts_hello)? {
+            return Ok(reader);
+        }
+    }
+}
+
+/// Reads a stream until its peer closes it.
+async fn read_rest(
+    mut stream: impl AsyncRead + Unpin,
+    mut decoder: Decoder,
+    reader: &Reader,
+) -> io::Result<()> {
+    loop {
+        reader.handle_datagrams(&mut decoder)?;
+        if decoder.is_full() {
+            // A flood must not delay the acks, or the other streams.
+            yield_now().await;
+        }
+        match stream.read(decoder.space()).await? {
+            0 => return Ok(()),
+            read => decoder.advance(read),
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Gossip over TLS with mutual authentication.
+
+mod stream;
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use gossip_driver::adapter::{Options, StartOver};
+use gossip_driver::config::UdpMode;
+use gossip_driver::error::TransportError;
+use rustls::client::{Resumption, verify_server_name};
+use rustls::pki_types::ServerName;
+use rustls::server::{NoServerSessionStorage, ParsedCertificate};
+use rustls::{ClientConfig, ServerConfig, ServerConnection};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use self::stream::{Connection, Stream, explain};
+use super::streams::TLS_HANDSHAKE;
+use super::tcp::BoundTcp;
+use super::{Tcp, Tokio, Transport, node};
+use crate::Starting;
+
+/// TLS with mutual authentication on the node's one port, for [`over`](gossip_driver::Builder::over). It needs the
+/// feature `tls`, and the application chooses the cryptographic provider of [`rustls`].
+///
+/// Members are dialed by address, so certificates name the cluster: each must be valid for its name, as a server and as a
+/// client. A peer with another certificate, or without one, is refused with a
+/// [warning](gossip_driver::events::Warning::ConnectionRefused).
+///
+/// ```no_run
+/// use std::sync::Arc;
+///
+/// use gossip_tokio::Tls;
+/// use gossip_tokio::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+/// use gossip_tokio::rustls::server::WebPkiClientVerifier;
+/// use gossip_tokio::rustls::{ClientConfig, RootCertStore, ServerConfig};
+///
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// let mut roots = RootCertStore::empty();
+/// roots.add(CertificateDer::from_pem_file("ca.pem")?)?;
+/// let roots = Arc::new(roots);
+/// let chain: Vec<_> = CertificateDer::pem_file_iter("node.pem")?.collect::<Result<_, _>>()?;
+/// let key = PrivateKeyDer::from_pem_file("node.key")?;
+///
+/// let client = ClientConfig::builder()
+///     .with_root_certificates(Arc::clone(&roots))
+///     .with_client_auth_cert(chain.clone(), key.clone_key())?;
+/// let server = ServerConfig::builder()
+///     .with_client_cert_verifier(WebPkiClientVerifier::builder(roots).build()?)
+///     .with_single_cert(chain, key)?;
+/// let tls = Tls::new(client, server, "orders.internal");
+/// let gossip = gossip_tokio::bind("0.0.0.0").cluster("orders").over(tls).start().await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Tls {
+    tcp: Tcp,
+    name: String,
+    configs: Arc<Mutex<Configs>>,
+}
+
+impl Tls {
+    /// Creates the transport of a cluster whose certificates have the DNS name `name`. The `server` must verify client
+    /// certificates, and the `client` must present one.
+    ///
+    /// Session resumption is turned off in both, since it would skip the check of a certificate that has expired.
+    pub fn new(
+        client: impl Into<Arc<ClientConfig>>,
+        server: impl Into<Arc<ServerConfig>>,
+        name: impl Into<String>,
+    ) -> Self {
+        let configs = Arc::new(Mutex::new(Configs::new(client.into(), server.into())));
+        Self { tcp: Tcp::new(), name: name.into(), configs }
+    }
+
+    /// Declares that a proxy hides the sources of connections, so that the node sets no limit per source. The proxy must
+    /// pass TLS through.
+    #[must_use]
+    pub fn behind_proxy(self) -> Self {
+        Self { tcp: self.tcp.behind_proxy(), ..self }
+    }
+
+    /// Replaces the configurations, for all clones: keep one to rotate the certificates of a running node. New connections
+    /// use them at once, and open ones end within about an hour.
+    pub fn reload(
+        &self,
+        client: impl Into<Arc<ClientConfig>>,
+        server: impl Into<Arc<ServerConfig>>,
+    ) {
+        let configs = Configs::new(client.into(), server.into());
+        *self.configs.lock().unwrap_or_else(PoisonError::into_inner) = configs;
+    }
+
+    fn configs(&self) -> Configs {
+        self.configs.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Configs {
+    client: Arc<ClientConfig>,
+    server: Arc<ServerConfig>,
+}
+
+impl Configs {
+    fn new(mut client: Arc<ClientConfig>, mut server: Arc<ServerConfig>) -> Self {
+        Arc::make_mut(&mut client).resumption = Resumption::disabled();
+        let config = Arc::make_mut(&mut server);
+        (config.session_storage, config.send_tls13_tickets) =
+            (Arc::new(NoServerSessionStorage {}), 0);
+        Self { client, server }
+    }
+}
+
+impl StartOver<Tokio, Tls> for Starting {
+    fn start_over(options: Options, tls: Tls) -> Self {
+        Box::pin(async {
+            let name = ServerName::try_from(tls.name.clone());
+            let name = name.map_err(|_| TransportError::ServerName(tls.name.clone()))?;
+            node::spawn(options, |prepared| {
+                let accepts_plain = prepared.mode != UdpMode::Off;
+                Ok(BoundTls { tcp: tls.tcp.open(prepared)?, tls, name, accepts_plain })
+            })
+            .await
+        })
+    }
+}
+
+/// The TLS sockets of a running node.
+struct BoundTls {
+    tcp: BoundTcp,
+    tls: Tls,
+    name: ServerName<'static>,
+    /// Whether the cluster is still moving from UDP, with its plain requests.
+    accepts_plain: bool,
+}
+
+impl BoundTls {
+    async fn connect_on(&self, tcp: TcpStream) -> io::Result<Stream> {
+        let connector = TlsConnector::from(self.tls.configs().client);
+        match connector.connect(self.name.clone(), tcp).await {
+            Ok(stream) => Ok(Stream::Open(Box::new(stream))),
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
+                ) =>
+            {
+                let reason = "the peer has closed it during the TLS handshake, and may not use TLS";
+                Err(io::Error::new(ErrorKind::ConnectionAborted, reason))
+            }
+            Err(error) => Err(explain(error)),
+        }
+    }
+}
+
+impl Transport for BoundTls {
+    type Stream = Stream;
+
+    async fn connect(&self, to: SocketAddr) -> io::Result<Stream> {
+        self.connect_on(self.tcp.connect(to).await?).await
+    }
+
+    async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
+        let (tcp, from) = self.tcp.accept().await?;
+        let acceptor = TlsAcceptor::from(self.tls.configs().server);
+        let handshake = accept_on(tcp, acceptor, self.name.clone(), self.accepts_plain);
+        Ok((Stream::Handshake(Box::pin(handshake)), from))
+    }
+
+    async fn connect_datagrams(&self, to: SocketAddr) -> io::Result<Stream> {
+        self.connect_on(self.tcp.connect_datagrams(to).await?).await
+    }
+
+    /// No datagram stream is ever accepted in plain.
+    fn is_authenticated(&self) -> bool {
+        true
+    }
+
+    fn is_behind_proxy(&self) -> bool {
+        self.tcp.is_behind_proxy()
+    }
+}
+
+/// Makes the handshake of an accepted connection, unless it is a plain request that the node accepts.
+async fn accept_on(
+    tcp: TcpStream,
+    acceptor: TlsAcceptor,
+    name: ServerName<'static>,
+    accepts_plain: bool,
+) -> io::Result<Box<dyn Connection>> {
+    let mut first = [0];
+    match (tcp.peek(&mut first).await?, first) {
+        (0, _) => Err(ErrorKind::UnexpectedEof.into()),
+        (_, [TLS_HANDSHAKE]) => {
+            let stream = acceptor.accept(tcp).await?;
+            verify_client(stream.get_ref().1, &name)
+                .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+            Ok(Box::new(stream))
+        }
+        (_, [0 | 1]) if accepts_plain => Ok(Box::new(tcp)),
+        _ => Err(io::Error::new(ErrorKind::InvalidData, "the peer does not use TLS")),
+    }
+}
+
+/// Checks that a client's certificate names the cluster. Its CA may also sign those of other services.
+fn verify_client(
+    connection: &ServerConnection,
+    name: &ServerName<'_>,
+) -> Result<(), rustls::Error> {
+    let certificate = connection.peer_certificates().and_then(<[_]>::first);
+    let certificate = certificate.ok_or(rustls::Error::NoCertificatesPresented)?;
+    verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
+}
