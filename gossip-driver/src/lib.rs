@@ -94,7 +94,7 @@ pub mod config {
         MembersConfig, OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
     };
 
-    pub use crate::node::builder::UdpMode;
+    pub use crate::node::options::UdpMode;
 }
 
 /// All names that applications use, without their modules: an adapter has them in its root.
@@ -112,8 +112,8 @@ pub mod api {
     pub use crate::lease::*;
     pub use crate::members::*;
     pub use crate::metrics::{ConnectionStats, Stats};
-    pub use crate::node::builder::Options;
     pub use crate::node::handle::Gossip;
+    pub use crate::node::options::Options;
     pub use crate::node::watch::Watch;
     pub use crate::queries::*;
     pub use crate::seal::*;

@@ -8,8 +8,8 @@ pub(crate) mod link;
 
 pub use crate::adapter::driven::{Driven, DriverGuard};
 pub use crate::adapter::link::Link;
-pub use crate::node::builder::Options;
 pub use crate::node::engine::Engine;
+pub use crate::node::options::Options;
 pub use crate::node::prepare::{Prepared, PreparedStreams};
 pub use crate::node::start::StartOver;
 pub use crate::requests::admission::Closed;

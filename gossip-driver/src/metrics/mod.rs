@@ -48,7 +48,7 @@ pub use self::metric::{Kind, Metric, Sample};
 use crate::Node;
 pub use crate::requests::admission::ConnectionStats;
 use crate::sockets::SocketStats;
-use crate::streams::StreamStats;
+use crate::streams::stats::StreamStats;
 
 /// The values of all metrics at one time. It is taken while the node is locked, and listed after it.
 #[derive(Debug)]

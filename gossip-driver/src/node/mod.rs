@@ -4,6 +4,7 @@ pub(crate) mod address;
 pub(crate) mod builder;
 pub(crate) mod engine;
 pub(crate) mod handle;
+pub(crate) mod options;
 pub(crate) mod owners;
 pub(crate) mod prepare;
 mod readiness;

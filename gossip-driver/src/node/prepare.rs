@@ -16,8 +16,8 @@ use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::node::address::LocalAddress;
 use crate::node::address::advertisable;
-use crate::node::builder::UdpMode;
 use crate::node::engine::State;
+use crate::node::options::UdpMode;
 use crate::seeds::resolve::{
     DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seed, resolve, spawn_thread,
     with_default_port,

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 
-use crate::Options;
+use super::options::Options;
 
 /// An adapter's way to start a node over a transport `T`, which [`Builder::over`](crate::Builder::over) needs.
 ///

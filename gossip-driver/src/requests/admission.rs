@@ -20,6 +20,8 @@
 //! - **Speed.** A connection has [`FIRST_BYTE_TIMEOUT`] for its first bytes. Then its bytes must arrive at
 //!   [`MIN_RATE`] on average, and its reply must leave at that rate. The request and its reply together
 //!   last at most `requests.timeout`.
+//! - **Transports.** A handshake looks like silence, so an authenticated transport adds [`HANDSHAKE_TIME`] to the waiting
+//!   and to the time for the first bytes. Behind a proxy, every source counts as that of all members.
 //! - **Memory.** All frames that are arriving hold at most [`MEMORY_BUDGET`] bytes, or one frame of
 //!   `requests.max_frame` if that is more. Above that, connections close: non-members before members,
 //!   and the longest silent first. The bytes of a non-member close no member's connection.
@@ -45,11 +47,23 @@ const BACKLOG_WAIT: Duration = Duration::from_millis(100);
 /// Time for the first bytes of a request, and for those of its reply.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Time for the handshake of an authenticated transport: an RTT, and the work of a burst of them.
+const HANDSHAKE_TIME: Duration = Duration::from_millis(500);
+
 /// Minimum speed, in bytes per second.
 const MIN_RATE: usize = 16 << 10;
 
 /// Default budget for the bytes of all requests that are arriving.
 const MEMORY_BUDGET: usize = 16 << 20;
+
+/// What the [transport](crate::Builder::over) of a node knows about the peers that connect to it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Peers {
+    /// Whether a handshake lets only members of the cluster through.
+    pub are_authenticated: bool,
+    /// Whether a proxy hides their addresses.
+    pub are_proxied: bool,
+}
 
 /// Counters of connections on which other nodes make requests, since the node's start. They only
 /// grow.
@@ -125,6 +139,7 @@ pub(crate) struct Admission {
     /// Time limit for a request and its reply.
     timeout: Duration,
     budget: usize,
+    pub(crate) peers: Peers,
     stats: ConnectionStats,
 }
 
@@ -136,6 +151,7 @@ impl Admission {
             last_admitted: None,
             timeout,
             budget: MEMORY_BUDGET.max(max_frame),
+            peers: Peers::default(),
             stats: ConnectionStats::default(),
         }
     }
@@ -150,7 +166,14 @@ impl Admission {
             return None;
         }
         let silences = self.connections.values().map(|connection| connection.progress);
-        silences.chain(self.last_admitted).min().map(|since| since + BACKLOG_WAIT)
+        silences
+            .chain(self.last_admitted)
+            .min()
+            .map(|since| since + BACKLOG_WAIT + self.handshake_time())
+    }
+
+    fn handshake_time(&self) -> Duration {
+        if self.peers.are_authenticated { HANDSHAKE_TIME } else { Duration::ZERO }
     }
 
     /// Gives a slot to a connection from an address with this number of members. Returns `None` if
@@ -219,7 +242,7 @@ impl Admission {
     /// Returns the time at which the connection will be too slow without further bytes. Returns `None`
     /// if that time has come; the connection must be closed.
     pub(crate) fn deadline(&mut self, now: Instant, id: ConnectionId) -> Option<Instant> {
-        let deadline = self.connections.get(&id)?.deadline(self.timeout);
+        let deadline = self.connections.get(&id)?.deadline(self.handshake_time(), self.timeout);
         if deadline <= now {
             self.connections.remove(&id);
             self.stats.too_slow += 1;
@@ -341,9 +364,9 @@ impl Connection {
         self.progress = now;
     }
 
-    fn deadline(&self, timeout: Duration) -> Instant {
+    fn deadline(&self, handshake: Duration, timeout: Duration) -> Instant {
         let at_rate = Duration::from_secs_f64(self.transferred as f64 / MIN_RATE as f64);
-        (self.began + FIRST_BYTE_TIMEOUT + at_rate).min(self.admitted + timeout)
+        (self.began + handshake + FIRST_BYTE_TIMEOUT + at_rate).min(self.admitted + timeout)
     }
 
     fn class(&self, connections: usize) -> Class {

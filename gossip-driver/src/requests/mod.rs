@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use gossip_core::Address;
 
-use self::admission::{Closed, ConnectionId, ConnectionStats};
+use self::admission::{Closed, ConnectionId, ConnectionStats, Peers};
 use self::connections::{CloseSignal, Connections};
 use crate::node::engine::{Engine, State};
 use crate::trace;
@@ -38,7 +38,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// | non-members among them | 32 |
 /// | connections of one non-member | 4 |
 /// | share of a member's address | 4 per live member there, and more while slots are free |
-/// | first bytes of a request | 1 s |
+/// | first bytes of a request | 1 s, or 1.5 s with a handshake |
 /// | speed of a request, and of its reply | 16 KiB/s on average, after the first second |
 /// | request and reply together | `requests.timeout` |
 /// | bytes of all frames that are arriving | 16 MiB, at least `requests.max_frame` |
@@ -153,22 +153,12 @@ impl Engine {
     pub fn admit(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
         let from = from.canonical();
         let now = self.instant();
-        let members = {
+        let members = if self.peers().are_proxied {
+            self.read(|node| node.live_peer_count()).max(1)
+        } else {
             let State { node, addresses, .. } = &mut *self.shared.lock();
             addresses.members_at(now, from.ip(), node)
         };
-        self.admit_for(from, members)
-    }
-
-    /// Does as [`admit`](Self::admit), for a node behind a proxy that hides the sources. Any connection may be a member's,
-    /// so no source has a limit of its own.
-    pub fn admit_proxied(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
-        self.admit_for(from.canonical(), self.read(|node| node.live_peer_count()).max(1))
-    }
-
-    /// Gives a slot to a connection from an address with this number of members.
-    fn admit_for(self: &Arc<Self>, from: SocketAddr, members: usize) -> Option<Served> {
-        let now = self.instant();
         let mut connections = self.connections();
         let Some(admitted) = connections.admission.admit(now, from.ip(), members) else {
             drop(connections);
@@ -181,6 +171,15 @@ impl Engine {
         drop(connections);
         displaced.iter().for_each(Notifier::notify);
         Some(Served { engine: Arc::clone(self), from, id: admitted.id, close_signal })
+    }
+
+    /// Describes the peers of the node's transport, before the adapter accepts any.
+    pub fn set_peers(&self, peers: Peers) {
+        self.connections().admission.peers = peers;
+    }
+
+    pub(crate) fn peers(&self) -> Peers {
+        self.connections().admission.peers
     }
 
     pub(crate) fn connection_stats(&self) -> ConnectionStats {

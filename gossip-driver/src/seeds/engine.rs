@@ -1,6 +1,6 @@
 //! The part of the engine for seeds: joins, the resolution of names, and probes of silent seeds.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use gossip_core::{Instant, JoinError, JoinId};
 
 use super::joins::SeedSlot;
 use super::live_peers;
-use super::probes::{SeedProbe, is_other_cluster};
+use super::probes::is_other_cluster;
 use super::resolve::{self, parse_literal, resolve_seed};
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
@@ -203,7 +203,7 @@ impl Engine {
     }
 
     /// Notes the end of a probe of a seed, which is of another cluster if it is given.
-    pub(super) fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
+    fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
         self.shared.update(|state, _| {
             state.seed_probes.probe_finished();
             if let Some(seed) = foreign {
@@ -211,5 +211,31 @@ impl Engine {
                 state.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
             }
         });
+    }
+}
+
+/// A request to a silent seed, whose reply shows whether a node of another cluster is there.
+#[derive(Debug)]
+#[must_use = "only a few probes run at a time, so each must be finished"]
+pub struct SeedProbe {
+    /// The seed.
+    pub to: SocketAddr,
+    /// The frame to send.
+    pub frame: Vec<u8>,
+    /// Time limit for the request and its reply.
+    pub timeout: Duration,
+    engine: Arc<Engine>,
+}
+
+impl SeedProbe {
+    /// Handles the frame of the reply, or the failure. A transport reports a seed that breaks off its handshake as
+    /// [`ConnectionAborted`](ErrorKind::ConnectionAborted), which gives a warning: it may lack the transport.
+    pub fn finish(self, reply: io::Result<Vec<u8>>) {
+        if let Err(error) = &reply
+            && error.kind() == ErrorKind::ConnectionAborted
+        {
+            self.engine.warn_of_connection(self.to, error);
+        }
+        self.engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(self.to));
     }
 }

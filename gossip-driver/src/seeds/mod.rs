@@ -1,6 +1,6 @@
 //! Seeds, through which a node finds its cluster: those that are configured, and members of a former life.
 
-mod engine;
+pub(crate) mod engine;
 pub(crate) mod joins;
 mod own;
 pub(crate) mod probes;

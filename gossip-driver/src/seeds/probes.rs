@@ -3,14 +3,13 @@
 //! A node never answers foreign datagrams, since a forged source would make it an amplifier. It does
 //! refuse a foreign frame with an empty one, which costs the peer a handshake and four bytes.
 
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::{Instant, JoinId};
 
-use crate::{Engine, frame};
+use crate::frame;
 
 /// Number of probes in progress at a time. Further seeds are not probed.
 const MAX_IN_FLIGHT: usize = 4;
@@ -102,32 +101,6 @@ impl SeedProbes {
     /// Notes the end of a probe.
     pub(crate) fn probe_finished(&mut self) {
         self.in_flight -= 1;
-    }
-}
-
-/// A request to a silent seed, whose reply shows whether a node of another cluster is there.
-#[derive(Debug)]
-#[must_use = "only a few probes run at a time, so each must be finished"]
-pub struct SeedProbe {
-    /// The seed.
-    pub to: SocketAddr,
-    /// The frame to send.
-    pub frame: Vec<u8>,
-    /// Time limit for the request and its reply.
-    pub timeout: Duration,
-    pub(super) engine: Arc<Engine>,
-}
-
-impl SeedProbe {
-    /// Handles the frame of the reply, or the failure. A transport reports a seed that breaks off its handshake as
-    /// [`ConnectionAborted`](ErrorKind::ConnectionAborted), which gives a warning: it may lack the transport.
-    pub fn finish(self, reply: io::Result<Vec<u8>>) {
-        if let Err(error) = &reply
-            && error.kind() == ErrorKind::ConnectionAborted
-        {
-            self.engine.warn_of_connection(self.to, error);
-        }
-        self.engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(self.to));
     }
 }
 

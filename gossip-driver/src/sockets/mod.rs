@@ -6,7 +6,6 @@ pub(crate) mod datagrams;
 mod offload;
 pub(crate) mod route;
 mod sources;
-pub(crate) mod stream;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};

@@ -8,10 +8,11 @@ use std::time::Instant;
 use gossip_core::Address;
 
 use super::outbound::Outbound;
+use super::socket;
 use super::writer::Writer;
-use crate::seeds::probes::SeedProbe;
+use crate::Engine;
+use crate::seeds::engine::SeedProbe;
 use crate::wait::notifier::Notifier;
-use crate::{Engine, sockets};
 
 /// The way of a node's datagrams into the queues of its streams, for the loop of an adapter. It never waits for a stream.
 #[derive(Debug)]
@@ -34,8 +35,15 @@ impl Streams {
         let engine = &self.engine;
         for _ in 0..Engine::BATCH {
             let Some(transmit) = engine.poll_transmit(&mut self.datagram) else { return false };
-            let path = (engine.advertised(), transmit.to.canonical());
-            let new = engine.with_outbound(|pool, now| pool.push(now, path, transmit.bytes));
+            let (from, to, len) =
+                (engine.advertised(), transmit.to.canonical(), transmit.bytes.len());
+            let datagram = &mut self.datagram[..len];
+            if to == from {
+                // A node may be its own seed, and a NAT or a proxy need not lead back to it.
+                engine.handle_datagram(from, datagram);
+                continue;
+            }
+            let new = engine.with_outbound(|pool, now| pool.push(now, (from, to), datagram));
             if let Some((id, changed)) = new {
                 spawn(Writer { engine: Arc::clone(engine), id, changed });
             }
@@ -62,7 +70,7 @@ impl Engine {
     ///
     /// The system has no socket.
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        sockets::stream::open([self.advertised().ip(), self.local_addr().ip()], to)
+        socket::open([self.advertised().ip(), self.local_addr().ip()], to)
     }
 
     /// Logs the error of a connection over a transport. [`InvalidData`](ErrorKind::InvalidData) also gives a

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, StreamStats};
+use super::stats::StreamStats;
+use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
 use crate::wait::notifier::Notifier;
 
 /// Time by which a node waits longer than the dialer of a stream, who can close it without losing a datagram.

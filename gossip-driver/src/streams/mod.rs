@@ -24,21 +24,22 @@
 mod engine;
 mod inbound;
 mod outbound;
+pub(crate) mod pools;
 mod queue;
 mod reader;
+mod socket;
+pub(crate) mod stats;
 mod wire;
 mod writer;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 pub use self::engine::Streams;
-use self::inbound::Inbound;
-use self::outbound::Outbound;
 pub use self::reader::Reader;
 pub use self::wire::{Decoder, HELLO, WireError, write_datagram, write_hello};
 pub use self::writer::Writer;
-pub use crate::seeds::probes::SeedProbe;
+pub use crate::requests::admission::Peers;
+pub use crate::seeds::engine::SeedProbe;
 
 /// Time after which an adapter gives up a dial or a write that does not advance. After a partition, TCP's own
 /// retransmissions would back off for minutes.
@@ -57,50 +58,3 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Age at which a node closes a stream that it has dialed, at the latest. The next handshake checks the certificates
 /// again.
 const MAX_AGE: Duration = Duration::from_secs(3_600);
-
-/// The streams of a node. No other lock is taken while a pool is locked.
-#[derive(Debug, Default)]
-pub(crate) struct Pools {
-    outbound: Mutex<Outbound>,
-    inbound: Mutex<Inbound>,
-}
-
-impl Pools {
-    fn outbound(&self) -> MutexGuard<'_, Outbound> {
-        self.outbound.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn inbound(&self) -> MutexGuard<'_, Inbound> {
-        self.inbound.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn stats(&self) -> StreamStats {
-        let mut stats = self.outbound().stats();
-        self.inbound().add_to(&mut stats);
-        stats
-    }
-}
-
-/// The [metrics](crate::metrics) of the pools.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StreamStats {
-    pub(crate) outgoing: usize,
-    pub(crate) incoming: usize,
-    pub(crate) queued_bytes: usize,
-    dialed: u64,
-    accepted: u64,
-    failed: u64,
-    evicted: u64,
-    datagrams_dropped: u64,
-}
-
-impl StreamStats {
-    /// Calls `visit` with the name and value of each counter.
-    pub(crate) fn each(&self, mut visit: impl FnMut(&'static str, u64)) {
-        visit("dialed", self.dialed);
-        visit("accepted", self.accepted);
-        visit("failed", self.failed);
-        visit("evicted", self.evicted);
-        visit("datagrams_dropped", self.datagrams_dropped);
-    }
-}

@@ -7,8 +7,9 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::{Duration, Instant};
 
 use super::queue::Queue;
+use super::stats::StreamStats;
 use super::wire::write_hello;
-use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, StreamStats};
+use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
 use crate::wait::notifier::{Notifier, Notifiers};
 
 /// Least time between two dials to one address.

@@ -18,20 +18,15 @@ impl Served {
     /// in the pool, and the adapter frees this slot.
     ///
     /// The node will dial the address in the hello. So that must have the IP address of the connection, unless the
-    /// transport `trusts_hello` or the node requires encryption.
+    /// [peers](super::Peers) are authenticated or proxied, or the node requires encryption.
     ///
     /// # Errors
     ///
     /// The adapter must close the connection.
-    pub fn handle_datagrams(
-        &self,
-        decoder: &mut Decoder,
-        trusts_hello: bool,
-    ) -> io::Result<Option<Reader>> {
+    pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<Option<Reader>> {
         let (engine, peer) = (&self.engine, self.from);
         while let Some((sender, datagram)) = decoder.next_datagram()? {
-            let is_sealed = || engine.read(|node| node.seal_mode() == SealMode::Require);
-            if sender.ip() != peer.ip() && !trusts_hello && !is_sealed() {
+            if sender.ip() != peer.ip() && !trusts_hellos(engine) {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, OtherSource(sender)));
             }
             if engine.accept_datagram(sender, datagram) {
@@ -41,6 +36,13 @@ impl Served {
         }
         Ok(None)
     }
+}
+
+fn trusts_hellos(engine: &Engine) -> bool {
+    let peers = engine.peers();
+    peers.are_authenticated
+        || peers.are_proxied
+        || engine.read(|node| node.seal_mode() == SealMode::Require)
 }
 
 #[derive(Debug, thiserror::Error)]

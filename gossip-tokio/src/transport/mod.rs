@@ -50,8 +50,8 @@ pub trait Transport: Send + Sync + 'static {
         self.connect(to)
     }
 
-    /// Returns whether only members of the cluster can open streams; `false` by default. A peer may then advertise
-    /// another IP address than the source of its stream.
+    /// Returns whether a handshake lets only members of the cluster open streams; `false` by default. A peer then has half
+    /// a second more for its first bytes, and may advertise another IP address than the source of its stream.
     fn is_authenticated(&self) -> bool {
         false
     }

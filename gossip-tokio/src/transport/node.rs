@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gossip_driver::adapter::{Driven, DriverGuard, Engine, Options, PreparedStreams};
 use gossip_driver::config::UdpMode;
-use gossip_driver::streams::{QUEUE_TIMEOUT, Streams};
+use gossip_driver::streams::{Peers, QUEUE_TIMEOUT, Streams};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -85,13 +85,15 @@ async fn send_over<T: Transport>(
 /// Serves the connections of other nodes.
 async fn listen<T: Transport>(engine: Arc<Engine>, transport: Arc<Guarded<T>>) {
     let transport = &transport.inner;
-    let is_proxied = transport.is_behind_proxy();
-    let trusts_hello = is_proxied || transport.is_authenticated();
+    engine.set_peers(Peers {
+        are_authenticated: transport.is_authenticated(),
+        are_proxied: transport.is_behind_proxy(),
+    });
     let admit = |stream, from| {
-        let served = if is_proxied { engine.admit_proxied(from) } else { engine.admit(from) }?;
+        let served = engine.admit(from)?;
         let engine = Arc::clone(&engine);
         Some(async move {
-            if let Err(error) = streams::serve(&engine, stream, served, trusts_hello).await {
+            if let Err(error) = streams::serve(&engine, stream, served).await {
                 engine.connection_failed(from, &error);
             }
         })

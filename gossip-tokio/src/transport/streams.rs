@@ -40,7 +40,7 @@ async fn write_connection(transport: &impl Transport, writer: &Writer) -> io::Re
         tokio::select! {
             // A closed connection must not take datagrams from the queue.
             biased;
-            closed = closed_by_peer(&mut stream) => return closed.and(Err(ErrorKind::BrokenPipe.into())),
+            error = closed_by_peer(&mut stream) => return Err(error),
             is_open = writer.next_chunk(&mut chunk, sleep_until) => if !is_open { break },
         }
         let mut rest = chunk.as_slice();
@@ -51,17 +51,15 @@ async fn write_connection(transport: &impl Transport, writer: &Writer) -> io::Re
         }
         unless_stalled(stream.flush()).await?;
     }
-    // The peer reads all of this connection before the next one begins. How it then closes does not matter.
-    unless_stalled(stream.shutdown()).await?;
-    let _ = unless_stalled(closed_by_peer(&mut stream)).await;
-    Ok(())
+    unless_stalled(stream.shutdown()).await
 }
 
 /// Completes when the peer closes a stream on which it has nothing to say. With TLS the error has its reason.
-async fn closed_by_peer(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
-    match stream.read(&mut [0]).await? {
-        0 => Ok(()),
-        _ => Err(io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol")),
+async fn closed_by_peer(stream: &mut (impl AsyncRead + Unpin)) -> io::Error {
+    match stream.read(&mut [0]).await {
+        Ok(0) => ErrorKind::BrokenPipe.into(),
+        Ok(_) => io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol"),
+        Err(error) => error,
     }
 }
 
@@ -74,14 +72,13 @@ pub(super) async fn serve(
     engine: &Engine,
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     served: Served,
-    trusts_hello: bool,
 ) -> io::Result<()> {
     let mut decoder = Decoder::default();
     let opening = async {
         match stream.read_u8().await? {
             HELLO => {
                 let stream = [HELLO].chain(&mut stream);
-                read_first(stream, &mut decoder, &served, trusts_hello).await.map(Some)
+                read_first(stream, &mut decoder, &served).await.map(Some)
             }
             TLS_HANDSHAKE => Err(io::Error::new(
                 ErrorKind::InvalidData,
@@ -107,7 +104,6 @@ async fn read_first(
     mut stream: impl AsyncRead + Unpin,
     decoder: &mut Decoder,
     served: &Served,
-    trusts_hello: bool,
 ) -> io::Result<Reader> {
     loop {
         let read = stream.read(decoder.space()).await?;
@@ -116,7 +112,7 @@ async fn read_first(
         }
         decoder.advance(read);
         served.received(read, &[])?;
-        if let Some(reader) = served.handle_datagrams(decoder, trusts_hello)? {
+        if let Some(reader) = served.handle_datagrams(decoder)? {
             return Ok(reader);
         }
     }

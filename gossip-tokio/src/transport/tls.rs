@@ -33,22 +33,27 @@ use crate::Starting;
 /// use std::sync::Arc;
 ///
 /// use gossip_tokio::Tls;
+/// use gossip_tokio::rustls::crypto::CryptoProvider;
 /// use gossip_tokio::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 /// use gossip_tokio::rustls::server::WebPkiClientVerifier;
 /// use gossip_tokio::rustls::{ClientConfig, RootCertStore, ServerConfig};
 ///
-/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// # async fn run(provider: Arc<CryptoProvider>) -> Result<(), Box<dyn std::error::Error>> {
 /// let mut roots = RootCertStore::empty();
 /// roots.add(CertificateDer::from_pem_file("ca.pem")?)?;
 /// let roots = Arc::new(roots);
 /// let chain: Vec<_> = CertificateDer::pem_file_iter("node.pem")?.collect::<Result<_, _>>()?;
 /// let key = PrivateKeyDer::from_pem_file("node.key")?;
 ///
-/// let client = ClientConfig::builder()
+/// // The `provider` is that of aws-lc-rs or of ring, for instance.
+/// let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
+///     .with_safe_default_protocol_versions()?
 ///     .with_root_certificates(Arc::clone(&roots))
 ///     .with_client_auth_cert(chain.clone(), key.clone_key())?;
-/// let server = ServerConfig::builder()
-///     .with_client_cert_verifier(WebPkiClientVerifier::builder(roots).build()?)
+/// let verifier = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider)).build()?;
+/// let server = ServerConfig::builder_with_provider(provider)
+///     .with_safe_default_protocol_versions()?
+///     .with_client_cert_verifier(verifier)
 ///     .with_single_cert(chain, key)?;
 /// let tls = Tls::new(client, server, "orders.internal");
 /// let gossip = gossip_tokio::bind("0.0.0.0").cluster("orders").over(tls).start().await?;

@@ -25,7 +25,7 @@ use crate::metrics::exporter::Exporter;
 use crate::requests::admission::Admission;
 use crate::requests::connections::Connections;
 use crate::shared::{DriverState, Shared};
-use crate::streams::Pools;
+use crate::streams::pools::Pools;
 use crate::wait::notifier::Notifier;
 use crate::{Node, Pending};
 

@@ -302,3 +302,16 @@ fn limits_hold_for_any_sequence() {
     let stats = test.admission.stats();
     assert!(stats.displaced > 0 && stats.too_slow > 0 && stats.over_budget > 0, "{stats:?}");
 }
+
+#[test]
+fn handshake_gets_more_time() {
+    let mut test = Test::new();
+    test.admission.peers.are_authenticated = true;
+    let (first, _) = test.admit(member(1), 1);
+    let began = test.now;
+    assert_eq!(test.left(first), Some(1_500));
+    for _ in 1..MAX_CONNECTIONS {
+        test.admit(member(1), 1);
+    }
+    assert_eq!(test.admission.waiting_until(), Some(began + Duration::from_millis(600)));
+}

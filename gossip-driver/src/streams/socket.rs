@@ -9,14 +9,12 @@ use socket2::{Domain, Socket, Type};
 ///
 /// The receiver compares the source with the hello, so the socket is bound to the first of the `sources` that this host
 /// has. Without one the system chooses.
-pub(crate) fn open(sources: [IpAddr; 2], to: SocketAddr) -> io::Result<TcpStream> {
+pub(super) fn open(sources: [IpAddr; 2], to: SocketAddr) -> io::Result<TcpStream> {
     let socket = Socket::new(Domain::for_address(to), Type::STREAM, None)?;
     socket.set_nonblocking(true)?;
     socket.set_tcp_nodelay(true)?;
     limit_delay(&socket);
-    let can_reach =
-        |ip: &IpAddr| ip.is_ipv4() == to.is_ipv4() && (!ip.is_loopback() || to.ip().is_loopback());
-    for source in sources.into_iter().filter(can_reach) {
+    for source in sources.into_iter().filter(|ip| ip.is_ipv4() == to.is_ipv4()) {
         if socket.bind(&SocketAddr::new(source, 0).into()).is_ok() {
             break;
         }
@@ -29,7 +27,7 @@ pub(crate) fn open(sources: [IpAddr; 2], to: SocketAddr) -> io::Result<TcpStream
 #[cfg(any(target_os = "linux", target_os = "android"))]
 fn limit_delay(socket: &Socket) {
     let _ = socket.set_tcp_notsent_lowat(16 << 10);
-    let _ = socket.set_tcp_user_timeout(Some(crate::streams::STALL_TIMEOUT));
+    let _ = socket.set_tcp_user_timeout(Some(super::STALL_TIMEOUT));
 }
 
 /// Keeps datagrams in the node's queue, where they can expire. The send buffer also bounds the bytes in flight.
