@@ -1,12 +1,13 @@
 //! The adapter under test, and small clusters of its nodes.
 
 use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use gossip_core::{Config, Epoch, NodeId};
 use gossip_driver::{Error, Gossip, Options};
 
+use crate::peer::{Network, silent};
 use crate::wait::{joins, until};
 
 /// Builder of a node on the adapter under test.
@@ -17,13 +18,20 @@ pub type Builder = gossip_driver::Builder<Result<Gossip, Error>>;
 pub struct Adapter {
     start: fn(Options) -> Result<Gossip, Error>,
     cluster: &'static str,
+    pub(crate) network: Network,
 }
 
 impl Adapter {
     /// Describes an adapter by the function that starts a node and drives it until its end.
     #[must_use]
     pub const fn new(start: fn(Options) -> Result<Gossip, Error>) -> Self {
-        Self { start, cluster: "" }
+        Self { start, cluster: "", network: Network::Udp }
+    }
+
+    /// Declares that the function starts its nodes over this network.
+    #[must_use]
+    pub const fn over(self, network: Network) -> Self {
+        Self { network, ..self }
     }
 
     /// Gives the nodes of a scenario a cluster of their own. They keep contacting the port of a node that has stopped,
@@ -121,13 +129,6 @@ pub(crate) fn epoch(number: u64) -> Epoch {
 /// Returns an id that no other scenario uses.
 pub(crate) fn own_id() -> NodeId {
     NodeId::from_u128(u128::from(RandomState::new().hash_one(0)) << 64 | 1)
-}
-
-/// Returns an address where a socket listens and never answers.
-pub(crate) fn silent() -> (UdpSocket, SocketAddr) {
-    let socket = UdpSocket::bind("127.0.0.1:0").expect("a port is free");
-    let address = socket.local_addr().expect("it is bound");
-    (socket, address)
 }
 
 /// Returns an address that no other test uses, to bind it more than once.

@@ -16,6 +16,7 @@ pub mod faults;
 mod logs;
 #[cfg(doctest)]
 mod pages;
+mod peer;
 pub mod scenarios;
 #[cfg_attr(not(unix), path = "no_signals.rs")]
 mod signals;
@@ -28,6 +29,7 @@ use std::process::ExitCode;
 pub use adapter::{Adapter, Builder};
 use libtest_mimic::{Arguments, Trial};
 pub use logs::Listener;
+pub use peer::Network;
 
 /// A scenario. It panics if the adapter fails it.
 pub type Scenario = fn(Adapter);
@@ -44,7 +46,11 @@ pub fn run(adapter: Adapter) -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(CONCURRENCY);
     let mut all = trials(scenarios::ALL, |name| adapter.in_cluster(name));
-    all.extend(trials(signals::ALL, |_| adapter));
+    all.retain(|trial| scenarios::applies(trial.name(), adapter.network));
+    // Another process would have other certificates.
+    if adapter.network != Network::Tls {
+        all.extend(trials(signals::ALL, |_| adapter));
+    }
     libtest_mimic::run(&arguments, all).exit_code()
 }
 

@@ -2,7 +2,7 @@
 
 use std::net::{SocketAddr, UdpSocket};
 
-use crate::adapter::silent;
+use crate::peer::{Silent, silent};
 use crate::wait::TIMEOUT;
 
 /// Returns the addresses to bind at which a socket hears every IPv4 address, where this scenario can run.
@@ -14,7 +14,7 @@ pub(crate) fn wildcards() -> impl Iterator<Item = &'static str> {
 
 /// Returns the first datagram that a joiner sends to its seed. `join` starts the joiner.
 pub(crate) fn first_datagram<J>(join: impl FnOnce(SocketAddr) -> J) -> Vec<u8> {
-    let (seed, address) = silent();
+    let (Silent { udp: seed, .. }, address) = silent();
     let _joiner = join(address);
     receive(&seed).0
 }
@@ -22,7 +22,7 @@ pub(crate) fn first_datagram<J>(join: impl FnOnce(SocketAddr) -> J) -> Vec<u8> {
 /// Checks that the seed on this port replies to a datagram from each address at which it gets it.
 pub(crate) fn replies_from_called_address(port: u16, datagram: &[u8]) {
     for host in [1, 2, 3] {
-        let (caller, called) = (silent().0, SocketAddr::from(([127, 0, 0, host], port)));
+        let (caller, called) = (silent().0.udp, SocketAddr::from(([127, 0, 0, host], port)));
         caller.send_to(datagram, called).unwrap();
         assert_eq!(receive(&caller).1, called);
     }

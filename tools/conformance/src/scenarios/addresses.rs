@@ -5,6 +5,7 @@ use gossip_driver::{AddressError, Error, SeedError, SetAddressError};
 
 use crate::{Adapter, Builder};
 use crate::sources::{first_datagram, replies_from_called_address, wildcards};
+use crate::peer::Network;
 use crate::wait::{done, joins, message, until};
 
 pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
@@ -95,7 +96,8 @@ pub(super) fn taken_port_is_named_in_error(adapter: Adapter) {
     let first = adapter.node(1).start().unwrap();
     let error = adapter.bind(first.local_addr()).start().unwrap_err();
     assert!(matches!(error, Error::Bind { address, .. } if address == first.local_addr()));
-    assert_eq!(error.to_string(), format!("cannot bind {} in UDP", first.local_addr()));
+    let socket = if adapter.network == Network::Udp { "UDP" } else { "TCP" };
+    assert_eq!(error.to_string(), format!("cannot bind {} in {socket}", first.local_addr()));
 }
 
 const UNREACHABLE: [&str; 4] =

@@ -5,8 +5,9 @@ use gossip_driver::{Error, SeedError, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{id, name_of, own_address, own_id, silent, probeless_config};
+use crate::adapter::{id, name_of, own_address, own_id, probeless_config};
 use crate::logs::Log;
+use crate::peer::silent;
 use crate::wait::{TIMEOUT, done, joins, sees, until, any_warning};
 
 pub(super) fn cancelled_join_leaves_no_trace(adapter: Adapter) {
@@ -120,11 +121,12 @@ pub(super) fn seed_hears_leave_during_join(adapter: Adapter) {
     config.join.timeout = 10 * TIMEOUT;
     for _ in 0..200 {
         let (seed, address) = silent();
-        seed.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let mut receive = seed.receiver(adapter.network);
         let node = adapter.node(1).config(config.clone()).seeds([address]).start().unwrap();
-        seed.recv(&mut [0; 1_500]).expect("the join");
+        // The join, and then the record of the node that has left.
+        receive();
         done(node.leave());
-        seed.recv(&mut [0; 1_500]).expect("the record of the node that has left");
+        receive();
     }
 }
 

@@ -4,7 +4,29 @@ mod one_cluster_of_all_adapters;
 
 pub use one_cluster_of_all_adapters::one_cluster_of_all_adapters;
 
-use crate::Scenario;
+use crate::{Network, Scenario};
+
+/// The scenarios in which a node replies to the source of a datagram. Over streams it dials the advertised address.
+const NEED_UDP: &[&str] = &["accused_node_is_warned_once", "node_replies_from_called_address"];
+
+/// The scenarios that write or read plain bytes on a connection.
+const NEED_PLAIN_TCP: &[&str] = &[
+    "frames_above_budget_are_cut_off",
+    "large_state_comes_in_pages",
+    "other_version_is_warned_of_once",
+    "sealed_nodes_tell_wrong_keys",
+    "seed_hears_leave_during_join",
+    "trickling_stream_is_cut_off",
+];
+
+/// Returns whether a scenario can run over a network.
+pub(crate) fn applies(name: &str, network: Network) -> bool {
+    match network {
+        Network::Udp => true,
+        Network::Tcp => !NEED_UDP.contains(&name),
+        Network::Tls => !NEED_UDP.contains(&name) && !NEED_PLAIN_TCP.contains(&name),
+    }
+}
 
 /// Declares the module of each subject, and lists all scenarios by name.
 macro_rules! scenarios {

@@ -1,4 +1,4 @@
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use gossip_core::{Config, Instant, Local, MAX_META, Node};
@@ -6,6 +6,7 @@ use gossip_driver::Gossip;
 
 use crate::Adapter;
 use crate::adapter::{epoch, id, probeless_config};
+use crate::peer::Sender;
 use crate::wait::{TIMEOUT, joins, until};
 
 /// Number of members with full metadata that together take 16 MiB, without ids and addresses.
@@ -26,9 +27,9 @@ fn forged(number: u32, cluster: &str, config: &Config) -> Node {
 }
 
 /// Lets `count` members join, so that `node` knows all of them.
-fn join_forged_members(node: &Gossip, count: u32, cluster: &str, config: &Config) {
-    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let address = node.local_addr();
+fn join_forged_members(node: &Gossip, count: u32, adapter: Adapter, config: &Config) {
+    let (address, cluster) = (node.local_addr(), adapter.cluster_name());
+    let sender = Sender::new(adapter.network, address);
     let mut buf = vec![0; config.datagram_budget];
     let numbers: Vec<_> = (0..count).collect();
     for numbers in numbers.chunks(CONCURRENCY) {
@@ -39,7 +40,7 @@ fn join_forged_members(node: &Gossip, count: u32, cluster: &str, config: &Config
                 let mut joiner = forged(number, cluster, config);
                 joiner.join(Instant::ORIGIN, [address]);
                 while let Some(transmit) = joiner.poll_transmit(Instant::ORIGIN, &mut buf) {
-                    socket.send_to(transmit.bytes, address).unwrap();
+                    sender.send(transmit.bytes);
                 }
             }
             let taught = node.until(move |node| node.live_peer_count() >= known);
@@ -57,12 +58,12 @@ pub(super) fn large_state_comes_in_pages(adapter: Adapter) {
     // The learner asks by request. On its own, the teacher would repair by datagrams.
     config.repair.interval = Duration::from_secs(3_600);
     let teacher = adapter.node(1).config(config.clone()).start().unwrap();
-    join_forged_members(&teacher, MEMBERS, adapter.cluster_name(), &config);
+    join_forged_members(&teacher, MEMBERS, adapter, &config);
 
     // Waits until the learner meets the only member that runs.
     config.repair.interval = Duration::from_millis(10);
     let learner = adapter.node(2).config(config.clone()).start().unwrap();
-    join_forged_members(&learner, KNOWN, adapter.cluster_name(), &config);
+    join_forged_members(&learner, KNOWN, adapter, &config);
     joins(&learner, &teacher);
     until(&learner, |node| node.live_peer_count() == MEMBERS as usize + 1);
     let bytes: usize = learner.read(|node| node.members().map(|member| member.meta().len()).sum());

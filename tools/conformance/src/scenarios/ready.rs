@@ -6,7 +6,8 @@ use gossip_core::Scope;
 use gossip_driver::NotReady;
 
 use crate::Adapter;
-use crate::adapter::{name_of, own_address, probeless_config, silent};
+use crate::adapter::{name_of, own_address, probeless_config};
+use crate::peer::silent;
 use crate::wait::{TIMEOUT, done, until};
 
 pub(super) fn node_that_is_its_only_seed_is_ready(adapter: Adapter) {

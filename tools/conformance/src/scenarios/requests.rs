@@ -27,7 +27,7 @@ pub(super) fn burst_of_requests_is_served(adapter: Adapter) {
                 Event::Message(MessageEvent::Failed { .. }) => Some(false),
                 _ => None,
             });
-            assert!(delivered);
+            assert!(delivered, "{:?}", nodes[0].connection_stats());
         }
     }
     assert_eq!(nodes[0].connection_stats(), Default::default());

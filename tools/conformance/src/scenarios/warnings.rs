@@ -1,5 +1,4 @@
 use std::fs;
-use std::net::UdpSocket;
 use std::time::Duration;
 
 use gossip_core::{CommandError, JoinError, Scope};
@@ -7,8 +6,9 @@ use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{tolerant_config, epoch, own_id, silent, fast_detection_config};
+use crate::adapter::{tolerant_config, epoch, own_id, fast_detection_config};
 use crate::logs::Log;
+use crate::peer::{Sender, silent};
 use crate::wait::{done, event, joins, warning};
 
 pub(super) fn absent_seed_is_warned_of_once(adapter: Adapter) {
@@ -67,17 +67,17 @@ pub(super) fn other_version_is_warned_of_once(adapter: Adapter) {
     let log = Log::of(id);
     let node = adapter.node(1).id(id).start().unwrap();
     let mut events = node.events();
-    let sources = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+    let sources = [(); 2].map(|()| Sender::new(adapter.network, node.local_addr()));
     for _ in 0..3 {
-        sources[0].send_to(&DATAGRAM, node.local_addr()).unwrap();
+        sources[0].send(&DATAGRAM);
     }
-    sources[1].send_to(&DATAGRAM, node.local_addr()).unwrap();
     for source in &sources {
-        let from = source.local_addr().unwrap();
+        source.send(&DATAGRAM);
+        let from = source.address;
         assert_eq!(warning(&mut events), Warning::OtherVersion { from, version: 7 });
         log.has_once(Level::WARN, &format!("protocol version 7 arrive from {from}"));
     }
-    assert!(done(node.until(|node| node.stats().rejected.version == 4)));
+    assert!(done(node.until(|node| node.stats().rejected.version == 5)));
     assert_eq!(events.try_next(), None);
 }
 
