@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand, value_parser};
 
-pub(crate) use self::agent::{AgentOptions, LogFormat, Profile};
+pub(crate) use self::agent::{AgentOptions, LogFormat, Profile, Udp};
 pub(crate) use self::kv::{KeyName, Kv, Prefix, RemoveKey, SetKey};
 pub(crate) use self::lease::Lease;
 pub(crate) use self::read::expand_tilde;

@@ -264,7 +264,7 @@ async fn start(
         builder = builder.id(id);
     }
     let agent =
-        Agent::new(builder.start().await?, CLUSTER.into(), PathBuf::new(), Leases::default());
+        Agent::new(builder.start().await?, CLUSTER.into(), PathBuf::new(), None, Leases::default());
     spawn_background_tasks(&agent);
     Ok(agent)
 }

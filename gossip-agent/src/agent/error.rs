@@ -8,12 +8,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use super::settings::error::SettingsError;
+use super::tls::TlsError;
 
 /// A reason why an agent cannot run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AgentError {
     #[error(transparent)]
     Settings(#[from] SettingsError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     #[error("wrong `{setting}`")]
     Refused { setting: &'static str, source: gossip_tokio::Error },
     #[error(transparent)]
@@ -40,7 +43,9 @@ impl AgentError {
         match self {
             // The name may resolve in a moment.
             Self::Refused { source: gossip_tokio::Error::Resolve { .. }, .. } => ExitCode::FAILURE,
-            Self::Settings(_) | Self::Refused { .. } | Self::NoToken { .. } => ExitCode::from(2),
+            Self::Settings(_) | Self::Tls(_) | Self::Refused { .. } | Self::NoToken { .. } => {
+                ExitCode::from(2)
+            }
             _ => ExitCode::FAILURE,
         }
     }

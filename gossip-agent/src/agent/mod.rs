@@ -1,6 +1,7 @@
 //! `gossip agent`: one node of a cluster, with its control API.
 
 mod error;
+mod file_limit;
 mod handlers;
 pub(crate) mod leases;
 mod logs;
@@ -9,6 +10,8 @@ mod node;
 mod reload;
 mod settings;
 pub(crate) mod state;
+#[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
+mod tls;
 
 use std::fs::File;
 use std::path::Path;
@@ -18,11 +21,11 @@ use std::time::{Duration, Instant};
 
 use axum::serve::ListenerExt;
 use gossip_tokio::Report;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval};
 
 use crate::api::write_timeout::WRITE_TIMEOUT;
 use crate::api::{Access, router, server, socket};
@@ -35,11 +38,16 @@ use leases::Leases;
 use logs::{Log, LogLevel};
 use members::{diagnostics, watcher};
 use reload::Reloader;
+use settings::transport::Transport;
 use settings::{Settings, check, http};
 use state::Agent;
+use tls::Certificates;
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
+
+/// Time between two looks at the TLS files.
+const TLS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs an agent until it has left its cluster or is stopped.
 pub(crate) fn run(options: &AgentOptions) -> ExitCode {
@@ -56,7 +64,7 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     if options.check {
         return api.block_on(check::check(&settings)).map(|()| ExitCode::SUCCESS);
     }
-    raise_file_limit();
+    file_limit::raise();
     let format = settings.log_format;
     let (_log, level) = Log::start(format, &settings.log_level)?;
     let mut node = runtime::Builder::new_multi_thread();
@@ -70,13 +78,6 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     }
 }
 
-/// Lets the process open as many files as the system allows: each stream of the API takes one.
-fn raise_file_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    // With a lower limit the API accepts fewer connections.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
-}
-
 /// Runs the node and its API until the node has stopped.
 async fn serve(
     options: &AgentOptions,
@@ -84,6 +85,7 @@ async fn serve(
     level: LogLevel,
     runtime: &runtime::Handle,
 ) -> Result<(), AgentError> {
+    let certificates = settings.tls().map(Certificates::load).transpose()?;
     let unix = socket::listen(&settings.socket)
         .map_err(|source| AgentError::Socket { path: settings.socket.clone(), source })?;
     let http = match &settings.http {
@@ -95,10 +97,13 @@ async fn serve(
         None => None,
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
-    let gossip = node::start(&settings, runtime).await?;
+    let gossip = node::start(&settings, certificates.as_ref(), runtime).await?;
+    log_transport(&settings, certificates.as_ref());
     settings.warnings().iter().for_each(|text| tracing::warn!("{text}"));
     let leases = Leases::new(settings.seat, settings.lease_duration);
-    let agent = Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), leases);
+    let transport = settings.transport.as_ref().map(Transport::describe);
+    let agent =
+        Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();
     let routes = router(Arc::clone(&agent), Access::Socket);
@@ -118,7 +123,8 @@ async fn serve(
     handlers.replace(&agent, &settings.handlers);
     spawn_background_tasks(&agent);
     let options = options.clone();
-    let result = until_stopped(Reloader { agent, options, settings, level, handlers }).await;
+    let reloader = Reloader { agent, options, settings, level, handlers, certificates };
+    let result = until_stopped(reloader).await;
     servers.join_all().await;
     result
 }
@@ -128,6 +134,16 @@ pub(crate) fn spawn_background_tasks(agent: &Arc<Agent>) {
     tokio::spawn(diagnostics::measure_rtts(Arc::clone(agent)));
     tokio::spawn(diagnostics::answer_queries(Arc::clone(agent)));
     tokio::spawn(watcher::watch(Arc::clone(agent)));
+}
+
+fn log_transport(settings: &Settings, certificates: Option<&Certificates>) {
+    if let Some(transport) = &settings.transport {
+        tracing::info!("the transport is {}", transport.describe());
+        file_limit::check_for_streams();
+    }
+    if let Some(certificates) = certificates {
+        tracing::info!("{}", certificates.summary());
+    }
 }
 
 fn lock_data_dir(path: &Path) -> Result<File, AgentError> {
@@ -147,6 +163,8 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hang_up = signal(SignalKind::hangup())?;
     let mut stopped = agent.gossip.stopped();
+    let mut tls_poll = interval(TLS_POLL_INTERVAL);
+    tls_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
     notify(&[NotifyState::Ready]);
     tracing::info!("the agent is ready");
     let mut first_signal: Option<Instant> = None;
@@ -158,6 +176,10 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
                 notify(&[NotifyState::Reloading, now]);
                 let outcome = reloader.reload().replace('\n', " ");
                 notify(&[NotifyState::Ready, NotifyState::Status(&outcome)]);
+                continue;
+            }
+            _ = tls_poll.tick(), if reloader.certificates.is_some() => {
+                reloader.certificates.iter_mut().for_each(Certificates::poll);
                 continue;
             }
             _ = terminate.recv() => {}

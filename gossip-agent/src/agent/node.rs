@@ -7,19 +7,33 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use gossip_tokio::lease::LeaseError;
-use gossip_tokio::{Builder, Error, Gossip, Options, Starting};
+use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tcp, UdpMode};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use tokio::runtime::Handle;
 
 use super::error::AgentError;
 use super::settings::Settings;
+use super::settings::transport::Transport;
+use super::tls::Certificates;
+use crate::cli::Udp;
 
 /// Starts the node on a runtime. One wrong seed does not keep it from the others.
-pub(super) async fn start(settings: &Settings, runtime: &Handle) -> Result<Gossip, AgentError> {
+pub(super) async fn start(
+    settings: &Settings,
+    certificates: Option<&Certificates>,
+    runtime: &Handle,
+) -> Result<Gossip, AgentError> {
     let mut seeds = settings.join.clone();
     loop {
         let mut builder = configure(gossip_tokio::bind(&settings.bind), settings).seeds(&seeds);
+        if let Some(Transport { behind_proxy, .. }) = settings.transport {
+            builder = match certificates {
+                Some(certificates) => certificates.install(builder, behind_proxy),
+                None if behind_proxy => builder.over(Tcp::new().behind_proxy()),
+                None => builder.over(Tcp::new()),
+            };
+        }
         if let Some(path) = &settings.data_dir {
             builder = builder.snapshot(path.join("snapshot")).keys_file(path.join("keys"));
         }
@@ -42,8 +56,10 @@ pub(super) fn remove_invalid_seed(seeds: &mut Vec<String>, name: &str) -> bool {
 
 /// Prepares the node as for a start, and drops it before it sends anything.
 pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
-    let prepare: fn(Options) -> Starting =
-        |options| Box::pin(async { Ok(options.prepare().await?.handle) });
+    let prepare: fn(Options) -> Starting = match settings.transport {
+        Some(_) => |options| Box::pin(async { Ok(options.prepare_streams().await?.handle) }),
+        None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
+    };
     let prepare_at = |address: &str| {
         configure(Builder::new(address, prepare), settings).seeds(&settings.join).start()
     };
@@ -57,7 +73,7 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
     result.map(drop).map_err(|error| attribute_to_setting(settings, error))
 }
 
-/// Sets all options but the seeds and the files of the node.
+/// Sets all options but the seeds, the streams and the files of the node.
 fn configure(builder: Builder, settings: &Settings) -> Builder {
     let mut builder =
         builder.cluster(&settings.cluster).tags(settings.tags.clone()).config(settings.config());
@@ -69,6 +85,13 @@ fn configure(builder: Builder, settings: &Settings) -> Builder {
     }
     if let Some(keys) = &settings.keys {
         builder = builder.key_ring(keys.clone());
+    }
+    if let Some(transport) = &settings.transport {
+        builder = builder.udp(match transport.udp {
+            Udp::Send => UdpMode::Send,
+            Udp::Receive => UdpMode::Receive,
+            Udp::Off => UdpMode::Off,
+        });
     }
     if let Some(seat) = settings.seat {
         builder = builder.seat(seat.ordinal(), seat.count());

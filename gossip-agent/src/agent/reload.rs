@@ -9,7 +9,9 @@ use super::handlers::Handlers;
 use super::logs::LogLevel;
 use super::node;
 use super::settings::Settings;
+use super::settings::transport::TlsSettings;
 use super::state::Agent;
+use super::tls::Certificates;
 use crate::cli::AgentOptions;
 
 /// The parts of an agent that follow its settings.
@@ -19,6 +21,7 @@ pub(super) struct Reloader {
     pub(super) settings: Settings,
     pub(super) level: LogLevel,
     pub(super) handlers: Handlers,
+    pub(super) certificates: Option<Certificates>,
 }
 
 /// A change that an agent made, or a reason why it did not.
@@ -57,6 +60,7 @@ impl Reloader {
     /// Follows the new settings, and keeps the old value of each one that is refused: the next reload tries it again.
     fn apply(&mut self, new: Settings) -> Vec<Outcome> {
         let mut outcomes = needing_restart(&self.settings, &new);
+        outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
         outcomes.extend(self.change_tags(new.tags));
         self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
@@ -78,6 +82,13 @@ impl Reloader {
             self.settings.log_level = new.log_level;
         }
         outcomes
+    }
+
+    /// Reads the TLS files again, if the agent started with TLS.
+    fn change_certificates(&mut self, new: &TlsSettings) -> Option<Outcome> {
+        let certificates = self.certificates.as_mut()?;
+        let has_changed = certificates.reload(new);
+        has_changed.map(|has_changed| has_changed.then(|| certificates.summary())).transpose()
     }
 
     /// Changes the tags that differ between the old and the new settings. Others come from the API.
@@ -149,6 +160,8 @@ impl Reloader {
 
 /// Names the changes that a running agent does not follow.
 fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
+    let is_tcp = |settings: &Settings| settings.transport.is_some() && settings.tls().is_none();
+    let transports = old.transport.as_ref().zip(new.transport.as_ref());
     let fields = [
         ("bind", old.bind != new.bind),
         ("advertise", old.advertise != new.advertise),
@@ -157,6 +170,10 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("datagram-budget", old.datagram_budget != new.datagram_budget),
         ("key-file", old.keys.is_some() && new.keys.is_none()),
         ("learn-keys", old.learn_keys != new.learn_keys),
+        ("tcp", is_tcp(old) != is_tcp(new)),
+        ("tls-name", old.tls().map(|tls| &tls.name) != new.tls().map(|tls| &tls.name)),
+        ("udp", transports.is_some_and(|(old, new)| old.udp != new.udp)),
+        ("behind-proxy", transports.is_some_and(|(old, new)| old.behind_proxy != new.behind_proxy)),
         ("data-dir", old.data_dir != new.data_dir),
         ("seat", old.seat != new.seat),
         ("lease-duration", old.lease_duration != new.lease_duration),

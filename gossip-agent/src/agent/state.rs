@@ -23,6 +23,8 @@ pub(crate) struct Agent {
     pub(crate) cluster: String,
     /// The path of the control socket.
     pub(crate) socket: PathBuf,
+    /// `None` if the node uses no streams.
+    pub(crate) transport: Option<types::Transport>,
     pub(crate) started: Instant,
     /// The events of the node. They end when it stops.
     pub(crate) events: Events,
@@ -46,6 +48,7 @@ impl Agent {
         gossip: Gossip,
         cluster: String,
         socket: PathBuf,
+        transport: Option<types::Transport>,
         leases: Leases,
     ) -> Arc<Self> {
         // Handlers may run in another directory.
@@ -54,6 +57,7 @@ impl Agent {
             gossip,
             cluster,
             socket,
+            transport,
             started: Instant::now(),
             events: Events::new(),
             leases,
@@ -227,6 +231,7 @@ mod tests {
             builder.start().await.unwrap(),
             "test".into(),
             PathBuf::new(),
+            None,
             Leases::default(),
         );
         let id = agent.gossip.id();

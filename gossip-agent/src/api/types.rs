@@ -4,12 +4,15 @@
 //! A stream is sent as server-sent events: each has one line `data:` with a JSON object.
 
 pub(crate) mod lease;
+mod transport;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::schema::{Object, ObjectBuilder, SchemaType};
 use utoipa::{ToResponse, ToSchema};
+
+pub(crate) use self::transport::Transport;
 
 /// The statuses of members, in the order in which they are counted.
 pub(crate) const STATUSES: [&str; 5] = ["up", "leaving", "suspect", "dead", "left"];
@@ -64,6 +67,10 @@ pub(crate) struct Info {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) key: Option<String>,
+    /// The streams that carry the gossip. Absent if the agent has only the default transport, UDP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) transport: Option<Transport>,
     /// The agent's seat among those that grant leases, as in `0/3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -63,6 +63,45 @@ pub(crate) struct AgentOptions {
     /// Whether to encrypt: never, where the other side can, or always [default: require]
     #[arg(long, env = "GOSSIP_SEAL", value_name = "plain|prefer|require")]
     pub(crate) seal: Option<String>,
+    /// Gossip over TCP streams instead of UDP, for up to about 500 members
+    #[arg(
+        long,
+        env = "GOSSIP_TCP",
+        value_name = "yes|no",
+        value_parser = BoolishValueParser::new(),
+        hide_possible_values = true,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "yes"
+    )]
+    pub(crate) tcp: Option<bool>,
+    /// PEM file with the CAs that sign the members' certificates. The four --tls-* options enable mutual TLS streams
+    #[arg(long, env = "GOSSIP_TLS_CA", value_name = "FILE")]
+    pub(crate) tls_ca: Option<PathBuf>,
+    /// PEM file with this agent's certificate, then any intermediates. The TLS files are reloaded when they change
+    #[arg(long, env = "GOSSIP_TLS_CERT", value_name = "FILE")]
+    pub(crate) tls_cert: Option<PathBuf>,
+    /// PEM file with the certificate's private key, not encrypted
+    #[arg(long, env = "GOSSIP_TLS_KEY", value_name = "FILE")]
+    pub(crate) tls_key: Option<PathBuf>,
+    /// DNS name that every member's certificate must be valid for, such as orders.internal. It is never resolved
+    #[arg(long, env = "GOSSIP_TLS_NAME", value_name = "NAME")]
+    pub(crate) tls_name: Option<String>,
+    /// Use of UDP with --tcp or TLS. To migrate, restart all agents with send, then receive, then off [default: off]
+    #[arg(long, env = "GOSSIP_UDP", value_name = "MODE")]
+    pub(crate) udp: Option<Udp>,
+    /// With --tcp or TLS: a sidecar or proxy hides the source addresses of incoming connections
+    #[arg(
+        long,
+        env = "GOSSIP_BEHIND_PROXY",
+        value_name = "yes|no",
+        value_parser = BoolishValueParser::new(),
+        hide_possible_values = true,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "yes"
+    )]
+    pub(crate) behind_proxy: Option<bool>,
     /// Directory for the node's id, its last members and the shared keys, so that they survive a restart
     #[arg(long, env = "GOSSIP_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
@@ -120,6 +159,18 @@ pub(crate) enum Profile {
     Wan,
     /// One machine
     Local,
+}
+
+/// The use of UDP by an agent that has streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Udp {
+    /// Send UDP, and accept both UDP and streams
+    Send,
+    /// Send on streams, and accept both
+    Receive,
+    /// Use only streams
+    Off,
 }
 
 /// The form of the log.

@@ -30,11 +30,13 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     };
     let clocks = info.clocks.iter().map(clock).collect::<Vec<_>>().join(", ");
     let state = state(&info);
+    let network = info.transport.map(|transport| transport.to_string()).unwrap_or_default();
     let lines = [
         ("name", sanitize(&info.name)),
         ("id", info.id),
         ("cluster", cluster_name(&info.cluster)),
         ("address", format!("{}, bound to {}", info.address, info.bind)),
+        ("network", sanitize(&network)),
         ("members", counts.join(", ")),
         ("state", state.to_owned()),
         ("health", health),

@@ -6,6 +6,13 @@ mod dns;
 mod handlers;
 mod leased_commands;
 mod leases;
+#[cfg(feature = "tls")]
+mod openssl;
 mod packaging;
 mod running;
 mod settings;
+#[cfg(feature = "tls")]
+mod tls;
+#[cfg(feature = "tls")]
+mod tls_files;
+mod transport;

@@ -35,6 +35,13 @@ pub(crate) fn gossip(arguments: &[&str]) -> Command {
     command
 }
 
+/// Runs a command, and returns its exit status and all that it printed.
+pub(crate) fn outcome(command: &mut Command) -> (i32, String) {
+    let output = command.output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
+}
+
 /// An agent. Dropping it kills it.
 pub(crate) struct Agent {
     child: Child,
@@ -153,6 +160,18 @@ impl Agent {
     pub(crate) fn until(&self, status: &str, count: u64) {
         let members = || self.get("/v1/info")["members"][status].as_u64();
         wait_for("the change of members", || (members() == Some(count)).then_some(()));
+    }
+
+    /// Waits for a line of the log that contains a text, and returns it.
+    pub(crate) fn until_logged(&self, text: &str) -> String {
+        wait_for(text, || self.log().lines().find(|line| line.contains(text)).map(Into::into))
+    }
+
+    /// Makes the agent reload its settings, and returns what it reports to the service manager.
+    pub(crate) fn reload(&self) -> String {
+        self.signal(Signal::HUP);
+        assert!(self.next_notification().starts_with("RELOADING=1"));
+        self.next_notification()
     }
 
     pub(crate) fn signal(&self, signal: Signal) {

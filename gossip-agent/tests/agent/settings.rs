@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::running::{Agent, gossip, wait_for, write_settings};
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
 
 const KEYS: [&str; 2] = [
     "q1k0cXQbQ8yXr0o4y4mZV1xqF0mJm0e9M6p0xX2m3bA=",
@@ -64,10 +64,7 @@ fn check_prints_settings_or_their_fault() {
     let check = |text: &str| {
         let file = write_settings(dir.path(), text);
         let bind = agent.address();
-        let output = gossip(&["agent", "--check", "--bind", &bind, "--config", &file]).output();
-        let output = output.unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        (output.status.code().unwrap(), text)
+        outcome(&mut gossip(&["agent", "--check", "--bind", &bind, "--config", &file]))
     };
     let (status, text) = check(&format!("key-file = {keys:?}\nhttp = \"127.0.0.1\"\n"));
     assert_eq!(status, 0, "{text}");
@@ -233,9 +230,7 @@ fn reload_tries_again_what_was_refused() {
     first.until("up", 2);
     let reload = |text: &str| {
         write_settings(dir.path(), text);
-        first.signal(Signal::HUP);
-        assert!(first.next_notification().starts_with("RELOADING=1"));
-        first.next_notification()
+        first.reload()
     };
     let with_key = format!("key-file = {keys:?}\n");
     let long = format!("{with_key}[tags]\nzone = \"b\"\nbig = \"{}\"\n", "x".repeat(600));

@@ -178,7 +178,7 @@ mod tests {
             builder.tags([("name", name)]).start().await.unwrap()
         };
         let (first, second) = (node("first").await, node("second").await);
-        let agent = Agent::new(first, "test".into(), PathBuf::new(), Leases::default());
+        let agent = Agent::new(first, "test".into(), PathBuf::new(), None, Leases::default());
         let (_, mut events) = agent.events.subscribe(0);
         let mut api_event = |members: &[Member]| {
             reconcile(&agent, members);

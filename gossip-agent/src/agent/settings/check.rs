@@ -6,10 +6,12 @@ use std::net::SocketAddr;
 use super::{Settings, http};
 use crate::agent::error::AgentError;
 use crate::agent::node;
+use crate::agent::tls::Certificates;
 use crate::dns;
 
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
+    settings.tls().map(Certificates::load).transpose()?;
     node::check(settings).await?;
     if let Some(address) = &settings.http {
         http::check(address, settings.token.as_deref()).await?;
@@ -32,6 +34,8 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
     let seal = settings.keys.as_ref().map(|_| settings.seal.to_string());
     let handlers = settings.handlers.iter().map(|handler| handler.triggers.clone());
     let path = |path: &std::path::PathBuf| path.display().to_string();
+    let transport = settings.transport.as_ref().map(|transport| transport.describe().to_string());
+    let tls = settings.tls();
     let lines = [
         ("cluster", settings.cluster.clone()),
         ("tags", list(tags)),
@@ -40,6 +44,11 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
         ("join", settings.join.join(", ")),
         ("key-file", settings.key_file.as_ref().map(path).unwrap_or_default()),
         ("seal", seal.unwrap_or_default()),
+        ("transport", transport.unwrap_or_else(|| "UDP".into())),
+        ("tls-ca", tls.map(|tls| path(&tls.ca)).unwrap_or_default()),
+        ("tls-cert", tls.map(|tls| path(&tls.cert)).unwrap_or_default()),
+        ("tls-key", tls.map(|tls| path(&tls.key)).unwrap_or_default()),
+        ("tls-name", tls.map(|tls| tls.name.clone()).unwrap_or_default()),
         ("data-dir", settings.data_dir.as_ref().map(path).unwrap_or_default()),
         ("seat", settings.seat.map(|seat| seat.to_string()).unwrap_or_default()),
         ("socket", path(&settings.socket)),

@@ -25,6 +25,10 @@ pub(crate) enum SettingsError {
     Seal(#[from] ParseSealModeError),
     #[error("`seal` has no effect without keys: set `key-file` as well")]
     NoKeys,
+    #[error("`{0}` has no effect without streams: set `tcp` or the TLS settings as well")]
+    NoStreams(&'static str),
+    #[error("the TLS settings are incomplete: set {} as well", .0.join(", "))]
+    IncompleteTls(Vec<&'static str>),
     #[error(
         "wrong `log-level`: `{0}` is not a log level; choose error, warn, info, debug or trace"
     )]

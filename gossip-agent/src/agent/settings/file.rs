@@ -12,7 +12,7 @@ use toml::Spanned;
 
 use super::error::SettingsError;
 use crate::agent::handlers::handler::Handler;
-use crate::cli::{AgentOptions, LogFormat, Profile};
+use crate::cli::{AgentOptions, LogFormat, Profile, Udp};
 use crate::command::into_text;
 
 /// The contents of the file. The fields have the names of the flags; those that repeat are lists, and
@@ -32,6 +32,13 @@ pub(super) struct File {
     pub(super) learn_keys: bool,
     #[serde(deserialize_with = "parse_some")]
     pub(super) seal: Option<SealMode>,
+    pub(super) tcp: bool,
+    pub(super) tls_ca: Option<PathBuf>,
+    pub(super) tls_cert: Option<PathBuf>,
+    pub(super) tls_key: Option<PathBuf>,
+    pub(super) tls_name: Option<String>,
+    pub(super) udp: Option<Udp>,
+    pub(super) behind_proxy: bool,
     pub(super) data_dir: Option<PathBuf>,
     #[serde(deserialize_with = "parse_some")]
     pub(super) seat: Option<Seat>,

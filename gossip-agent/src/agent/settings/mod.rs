@@ -4,6 +4,7 @@ pub(super) mod check;
 pub(super) mod error;
 mod file;
 pub(super) mod http;
+pub(super) mod transport;
 mod warnings;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use gossip_tokio::{Config, KeyRing, SealMode};
 
 use self::error::SettingsError;
 use self::file::{File, read_text};
+use self::transport::{TlsSettings, Transport};
 use super::handlers::handler::Handler;
 use crate::api::socket;
 use crate::cli::{AgentOptions, LogFormat, Profile, expand_tilde};
@@ -40,6 +42,8 @@ pub(crate) struct Settings {
     pub(crate) keys: Option<KeyRing>,
     pub(crate) learn_keys: bool,
     pub(crate) seal: SealMode,
+    /// `None` for the default: UDP, and plain TCP for reliable delivery.
+    pub(crate) transport: Option<Transport>,
     pub(crate) data_dir: Option<PathBuf>,
     pub(crate) seat: Option<Seat>,
     pub(crate) lease_duration: Duration,
@@ -57,9 +61,10 @@ pub(crate) struct Settings {
 impl Settings {
     /// Reads the settings: flags and variables win over the file.
     pub(crate) fn read(options: &AgentOptions) -> Result<Self, SettingsError> {
-        let options = options.clone();
-        let config = options.config.map(expand_tilde);
+        let config = options.config.clone().map(expand_tilde);
         let file = config.as_deref().map(File::read).transpose()?.unwrap_or_default();
+        let transport = Transport::read(options, &file)?;
+        let options = options.clone();
         let ambiguous_tags = file.ambiguous_tags();
         let file_tags = file.tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), [options.name, file.name])?;
@@ -96,6 +101,7 @@ impl Settings {
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
             learn_keys,
             seal,
+            transport,
             data_dir: options.data_dir.or(file.data_dir).map(expand_tilde),
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
@@ -108,6 +114,11 @@ impl Settings {
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             log_level,
         })
+    }
+
+    /// Returns the TLS settings, if the agent uses TLS.
+    pub(crate) fn tls(&self) -> Option<&TlsSettings> {
+        self.transport.as_ref()?.tls.as_ref()
     }
 
     /// Returns the configuration of the protocol.

@@ -8,6 +8,7 @@ use axum::http::HeaderValue;
 use super::Settings;
 use crate::agent::handlers::handler::duplicate_queries;
 use crate::api::is_loopback;
+use crate::cli::Udp;
 
 /// The right of all accounts to read a file.
 const READABLE: u32 = 0o004;
@@ -18,24 +19,38 @@ impl Settings {
         let is_empty = self.config.as_deref().is_some_and(|file| {
             file.metadata().is_ok_and(|data| data.is_file() && data.len() == 0)
         });
-        let is_readable = |file: &Option<PathBuf>| {
-            let data = file.as_deref().and_then(|file| file.metadata().ok());
+        let is_readable = |file: Option<&PathBuf>| {
+            let data = file.and_then(|file| file.metadata().ok());
             data.is_some_and(|data| data.permissions().mode() & READABLE != 0)
         };
         let is_open = self.keys.is_none();
+        let is_exposed = is_open && !is_loopback(&self.bind);
+        let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
         let warnings = [
             (is_empty, "the settings file is empty"),
             (
-                is_open && !is_loopback(&self.bind),
+                is_exposed && self.tls().is_none(),
                 "without `key-file`, anyone on the network can read and forge the traffic",
+            ),
+            (
+                is_exposed && udp_beside_tls == Some(Udp::Send),
+                "until `udp` is `off`, anyone on the network can read and forge the traffic, despite TLS",
+            ),
+            (
+                is_exposed && udp_beside_tls == Some(Udp::Receive),
+                "until `udp` is `off`, anyone on the network can join and forge traffic, despite TLS",
             ),
             (is_open && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
             (
-                is_readable(&self.key_file),
+                is_readable(self.key_file.as_ref()),
                 "every account of this machine can read the key file: run `chmod o-r` on it",
             ),
             (
-                self.has_file_token && is_readable(&self.config),
+                is_readable(self.tls().map(|tls| &tls.key)),
+                "every account of this machine can read `tls-key`: run `chmod o-r` on it",
+            ),
+            (
+                self.has_file_token && is_readable(self.config.as_ref()),
                 "every account of this machine can read the token: run `chmod o-r` on the settings file",
             ),
             (

@@ -51,6 +51,7 @@ fn state(members: usize) -> State {
         health: 0,
         seal: "plain".to_owned(),
         key: None,
+        transport: None,
         seat: None,
         clocks: Vec::new(),
     };

@@ -1,0 +1,30 @@
+//! The limit on the agent's open files.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// The soft limit where the hard one is infinite, as on macOS, which may refuse more than its `OPEN_MAX`.
+const OPEN_MAX: u64 = 10_240;
+
+/// The limit that an agent with streams needs: its node may hold 1,100 sockets, and the API may take half of the limit.
+const NEEDED_FOR_STREAMS: u64 = 4_096;
+
+/// Raises the soft limit as far as the system allows: each connection of the node or the API takes a file.
+pub(super) fn raise() {
+    let limit = getrlimit(Resource::Nofile);
+    let highest = limit.maximum.unwrap_or(OPEN_MAX);
+    if limit.current.is_some_and(|current| current < highest) {
+        // With a lower limit the API accepts fewer connections.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(highest), ..limit });
+    }
+}
+
+/// Warns if the streams of a large cluster could exhaust the limit.
+pub(super) fn check_for_streams() {
+    let limit = getrlimit(Resource::Nofile).current;
+    if let Some(limit) = limit.filter(|limit| *limit < NEEDED_FOR_STREAMS) {
+        tracing::warn!(
+            "the open-file limit of {limit} is too low for streams in a large cluster: \
+             raise the hard limit to {NEEDED_FOR_STREAMS}"
+        );
+    }
+}

@@ -1,0 +1,157 @@
+//! The rustls configurations of an agent, from files that its peers would accept.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
+
+use super::error::{Cause, TlsError};
+use super::pem::Pem;
+use crate::agent::settings::transport::TlsSettings;
+
+/// The contents of the three files.
+#[derive(PartialEq)]
+pub(super) struct Files {
+    ca: Pem,
+    cert: Pem,
+    key: Pem,
+}
+
+/// Both sides of mutual TLS.
+pub(super) struct Configs {
+    pub(super) client: ClientConfig,
+    pub(super) server: ServerConfig,
+    /// The time at which the certificate or an intermediate expires.
+    pub(super) expiry: SystemTime,
+}
+
+impl Files {
+    pub(super) fn read(settings: &TlsSettings) -> Result<Self, TlsError> {
+        Ok(Self {
+            ca: Pem::read(&settings.ca).map_err(blame("tls-ca", &settings.ca))?,
+            cert: Pem::read(&settings.cert).map_err(blame("tls-cert", &settings.cert))?,
+            key: Pem::read(&settings.key).map_err(blame("tls-key", &settings.key))?,
+        })
+    }
+
+    /// Builds the configurations. It verifies the agent's own certificate as a peer would, because a failed handshake
+    /// reports the cause only on the other machine.
+    pub(super) fn configs(&self, settings: &TlsSettings) -> Result<Configs, TlsError> {
+        let name = ServerName::try_from(settings.name.as_str());
+        let name = name.map_err(|_| TlsError::Name(settings.name.clone()))?;
+        let in_ca = blame("tls-ca", &settings.ca);
+        let in_cert = blame("tls-cert", &settings.cert);
+        let in_key = blame("tls-key", &settings.key);
+        #[allow(deprecated, reason = "ring lacks post-quantum algorithms, but is quick to build")]
+        let provider = Arc::new(ring::default_provider());
+
+        let key = self.key.private_key().map_err(in_key)?;
+        let key = provider.key_provider.load_private_key(key);
+        let key = key.map_err(|_| in_key(Cause::UnsupportedKey))?;
+        let own = CertifiedKey::new(self.cert.certificates().map_err(in_cert)?, key);
+        let verifiers = Verifiers::new(&self.ca, &provider).map_err(in_ca)?;
+        let verify = |time| verifiers.verify(&own.cert, &name, time);
+        verify(UnixTime::now()).map_err(|error| in_cert(explain(error, settings)))?;
+        own.keys_match().map_err(|_| in_key(Cause::KeyMismatch(settings.cert.clone())))?;
+        let expiry = expiry(verify);
+
+        let own = Arc::new(SingleCertAndKey::from(own));
+        let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_protocol_versions(&[&TLS13])?
+            .with_webpki_verifier(verifiers.server)
+            .with_client_cert_resolver(own.clone());
+        let server = ServerConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&TLS13])?
+            .with_client_cert_verifier(verifiers.client)
+            .with_cert_resolver(own);
+        Ok(Configs { client, server, expiry })
+    }
+}
+
+/// The verifiers of server and client certificates. An agent has both roles.
+struct Verifiers {
+    server: Arc<WebPkiServerVerifier>,
+    client: Arc<dyn ClientCertVerifier>,
+}
+
+impl Verifiers {
+    fn new(ca: &Pem, provider: &Arc<CryptoProvider>) -> Result<Self, Cause> {
+        let mut roots = RootCertStore::empty();
+        for certificate in ca.certificates()? {
+            roots.add(certificate).map_err(|_| Cause::DamagedPem)?;
+        }
+        let roots = Arc::new(roots);
+        let server = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
+        let client = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
+        let invalid = |error: VerifierBuilderError| Cause::Invalid(error.to_string());
+        Ok(Self {
+            server: server.build().map_err(invalid)?,
+            client: client.build().map_err(invalid)?,
+        })
+    }
+
+    fn verify(
+        &self,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        time: UnixTime,
+    ) -> Result<(), Error> {
+        let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.server.verify_server_cert(leaf, intermediates, name, &[], time)?;
+        self.client.verify_client_cert(leaf, intermediates, time).map(drop)
+    }
+}
+
+/// Returns the last moment at which a chain is valid. rustls reveals a `notAfter` only in the error for a later time.
+fn expiry(verify: impl Fn(UnixTime) -> Result<(), Error>) -> SystemTime {
+    let mut time = UnixTime::since_unix_epoch(Duration::MAX);
+    while let Err(Error::InvalidCertificate(CertificateError::ExpiredContext {
+        not_after, ..
+    })) = verify(time)
+    {
+        time = not_after;
+    }
+    system_time(time)
+}
+
+/// Translates a verification error into the terms of the settings and of `openssl`.
+fn explain(error: Error, settings: &TlsSettings) -> Cause {
+    use CertificateError::*;
+    let Error::InvalidCertificate(error) = error else { return Cause::Invalid(error.to_string()) };
+    match error {
+        ExpiredContext { not_after, .. } => Cause::Expired(system_time(not_after)),
+        NotValidYetContext { not_before, .. } => Cause::NotYetValid(system_time(not_before)),
+        // A bad signature comes from another CA with the same subject.
+        UnknownIssuer | BadSignature | UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            Cause::UnknownIssuer(settings.ca.clone())
+        }
+        NotValidForNameContext { .. } => Cause::WrongName(settings.name.clone()),
+        InvalidPurposeContext { .. } => Cause::WrongUsage,
+        UnsupportedSignatureAlgorithmContext { .. } => Cause::UnsupportedSignature,
+        BadEncoding => Cause::DamagedPem,
+        Other(other) => match other.0.downcast_ref() {
+            Some(webpki::Error::CaUsedAsEndEntity) => Cause::IsCa,
+            Some(webpki::Error::UnsupportedCertVersion) => Cause::OldVersion,
+            _ => Cause::Invalid(other.to_string()),
+        },
+        error => Cause::Invalid(error.to_string()),
+    }
+}
+
+/// Returns a function that attributes a cause to a setting and its file.
+fn blame(setting: &'static str, file: &Path) -> impl Fn(Cause) -> TlsError + Copy {
+    move |source| TlsError::File { setting, file: file.into(), source }
+}
+
+fn system_time(time: UnixTime) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs())
+}

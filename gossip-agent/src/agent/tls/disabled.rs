@@ -1,0 +1,37 @@
+//! The stand-in for TLS in a build without the feature `tls`.
+
+use gossip_tokio::Builder;
+
+use super::settings::transport::TlsSettings;
+
+/// The error for any TLS settings.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this build has no TLS: remove the `tls-*` settings, or build with the Cargo feature `tls`"
+)]
+pub(crate) struct TlsError;
+
+/// Certificates, which this build cannot load.
+pub(super) enum Certificates {}
+
+impl Certificates {
+    pub(super) fn load(_: &TlsSettings) -> Result<Self, TlsError> {
+        Err(TlsError)
+    }
+
+    pub(super) fn install(&self, _: Builder, _: bool) -> Builder {
+        match *self {}
+    }
+
+    pub(super) fn summary(&self) -> String {
+        match *self {}
+    }
+
+    pub(super) fn reload(&mut self, _: &TlsSettings) -> Result<bool, String> {
+        match *self {}
+    }
+
+    pub(super) fn poll(&mut self) {
+        match *self {}
+    }
+}

@@ -1,0 +1,109 @@
+//! Mutual TLS with certificates that follow their files.
+
+mod configs;
+mod error;
+mod pem;
+
+use std::mem;
+use std::time::SystemTime;
+
+use gossip_tokio::{Builder, Report, Tls};
+use humantime::format_rfc3339_seconds as date;
+
+use self::configs::{Configs, Files};
+pub(super) use self::error::TlsError;
+use super::settings::transport::TlsSettings;
+
+/// The certificates that the node uses for new connections.
+pub(super) struct Certificates {
+    tls: Tls,
+    settings: TlsSettings,
+    files: Files,
+    expiry: SystemTime,
+    is_expiry_reported: bool,
+    /// Why the last reload failed, if it did.
+    failure: Option<Failure>,
+}
+
+struct Failure {
+    message: String,
+    is_reported: bool,
+}
+
+impl Certificates {
+    pub(super) fn load(settings: &TlsSettings) -> Result<Self, TlsError> {
+        let files = Files::read(settings)?;
+        let Configs { client, server, expiry } = files.configs(settings)?;
+        let tls = Tls::new(client, server, &settings.name);
+        let settings = settings.clone();
+        Ok(Self { tls, settings, files, expiry, is_expiry_reported: false, failure: None })
+    }
+
+    /// Makes a node use TLS with these certificates, and with all that replace them.
+    pub(super) fn install(&self, builder: Builder, behind_proxy: bool) -> Builder {
+        let tls = self.tls.clone();
+        builder.over(if behind_proxy { tls.behind_proxy() } else { tls })
+    }
+
+    /// Describes the certificate in use.
+    pub(super) fn summary(&self) -> String {
+        format!("the TLS certificate is valid until {}", date(self.expiry))
+    }
+
+    /// Reads the files, which may have new paths, and returns whether they changed. The caller reports an error.
+    pub(super) fn reload(&mut self, settings: &TlsSettings) -> Result<bool, String> {
+        // The node keeps its name until a restart.
+        let settings = TlsSettings { name: self.settings.name.clone(), ..settings.clone() };
+        let result = self.replace(settings);
+        self.failure = result.clone().err().map(|message| Failure { message, is_reported: true });
+        result
+    }
+
+    /// Reloads files that have changed, and logs each problem once.
+    ///
+    /// Comparing contents, unlike watching inodes or times, also notices a swapped symlink.
+    pub(super) fn poll(&mut self) {
+        match self.replace(self.settings.clone()) {
+            Ok(has_changed) => {
+                self.failure = None;
+                if has_changed {
+                    tracing::info!("reloaded the TLS files; {}", self.summary());
+                }
+            }
+            Err(message) => self.report_if_repeated(message),
+        }
+        if SystemTime::now() > self.expiry && !mem::replace(&mut self.is_expiry_reported, true) {
+            tracing::warn!(
+                "the TLS certificate in use expired at {}, so members refuse new connections: renew `tls-cert` {}",
+                date(self.expiry),
+                self.settings.cert.display()
+            );
+        }
+    }
+
+    /// Waits for a second poll before it warns: the first may fall between the writes of a key and its certificate.
+    fn report_if_repeated(&mut self, message: String) {
+        match &mut self.failure {
+            Some(failure) if failure.message == message => {
+                if !mem::replace(&mut failure.is_reported, true) {
+                    tracing::warn!("{message}");
+                }
+            }
+            _ => self.failure = Some(Failure { message, is_reported: false }),
+        }
+    }
+
+    /// Switches to the files if they differ from those in use. An error changes nothing.
+    fn replace(&mut self, settings: TlsSettings) -> Result<bool, String> {
+        let refusal = |error| format!("the previous TLS files stay in use: {}", Report(&error));
+        let files = Files::read(&settings).map_err(refusal)?;
+        let has_changed = files != self.files;
+        if has_changed {
+            let Configs { client, server, expiry } = files.configs(&settings).map_err(refusal)?;
+            self.tls.reload(client, server);
+            (self.files, self.expiry, self.is_expiry_reported) = (files, expiry, false);
+        }
+        self.settings = settings;
+        Ok(has_changed)
+    }
+}

@@ -1,0 +1,46 @@
+//! Certificates and private keys in PEM files.
+
+use std::fs;
+use std::path::Path;
+
+use rustls::pki_types::pem::{Error, PemObject};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::error::Cause;
+
+/// The marks of an encrypted key: in PKCS#8, and in OpenSSL's traditional format.
+const ENCRYPTED: [&str; 2] = ["-----BEGIN ENCRYPTED PRIVATE KEY-----", "Proc-Type: 4,ENCRYPTED"];
+
+/// The text of a PEM file. Anything outside the requested blocks is ignored.
+#[derive(PartialEq)]
+pub(super) struct Pem(String);
+
+impl Pem {
+    pub(super) fn read(file: &Path) -> Result<Self, Cause> {
+        // A pipe cannot be read again, and may block.
+        if !fs::metadata(file)?.is_file() {
+            return Err(Cause::NotAFile);
+        }
+        // The parser only sees a block that starts a line. It would skip one after a byte-order mark, or after a
+        // concatenated file without a final newline.
+        Ok(Self(String::from_utf8_lossy(&fs::read(file)?).replace("-----BEGIN ", "\n-----BEGIN ")))
+    }
+
+    /// Returns all certificates, at least one.
+    pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, Cause> {
+        match CertificateDer::pem_slice_iter(self.0.as_bytes()).collect::<Result<Vec<_>, _>>() {
+            Ok(all) if all.is_empty() => Err(Cause::Missing("certificate")),
+            Ok(all) => Ok(all),
+            Err(_) => Err(Cause::DamagedPem),
+        }
+    }
+
+    /// Returns the first private key, in PKCS#1, PKCS#8 or SEC1.
+    pub(super) fn private_key(&self) -> Result<PrivateKeyDer<'static>, Cause> {
+        PrivateKeyDer::from_pem_slice(self.0.as_bytes()).map_err(|error| match error {
+            _ if ENCRYPTED.iter().any(|mark| self.0.contains(mark)) => Cause::EncryptedKey,
+            Error::NoItemsFound => Cause::Missing("private key"),
+            _ => Cause::DamagedPem,
+        })
+    }
+}
