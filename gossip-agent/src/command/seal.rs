@@ -45,7 +45,7 @@ async fn list(ask: &ClientOptions) -> Result<(), CliError> {
     }
     if seal.keys.is_empty() {
         return print_line(
-            "the cluster is open: `gossip seal generate` makes a key, and `gossip seal add` adds it",
+            "the agent has no encryption key: `gossip seal generate` makes one, and `gossip seal add` adds it",
         );
     }
     print_line(format_args!("mode {}", seal.mode))?;

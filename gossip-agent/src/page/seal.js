@@ -13,13 +13,21 @@ const MODES = {
 };
 
 export async function refreshSeal() {
-  const { mode, keys } = await ask("/v1/seal");
-  const [state, risk] = MODES[mode] ?? [mode];
+  const [{ mode, keys }, { transport }] = await Promise.all([ask("/v1/seal"), ask("/v1/info")]);
+  const [state, risk] = protection(mode, transport);
   say(find("seal"), state);
   find("seal").dataset.state = risk ? "suspect" : "";
   const risks = risk ? [{ text: risk, isRisk: true }] : [];
   const notes = mode === "plain" ? risks : [...risks, ...keys.map(describe)];
   fill(find("seal-notes"), notes, () => notes.map(({ text, isRisk }) => el("p", { "data-state": isRisk && "suspect" }, text)));
+}
+
+/** Returns the state of the encryption, and its risk. TLS protects all traffic only once UDP is off. */
+function protection(mode, transport) {
+  const udp = transport?.protocol === "tls" && transport.udp;
+  if (udp === "off") return ["on (TLS)"];
+  if (udp === "receive" && mode === "plain") return MODES.prefer;
+  return MODES[mode] ?? [mode];
 }
 
 function describe({ id, primary, missing, last_used_s: used }) {

@@ -75,7 +75,7 @@ fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
         rate.datagrams_received,
         format_throughput(rate.bytes_received),
     );
-    let second = [encryption(&info.seal), health, traffic.into()];
+    let second = [encryption(info), health, traffic.into()];
     Paragraph::new(vec![Line::from_iter(first), Line::from_iter(second)]).render(area, buffer);
 }
 
@@ -89,10 +89,12 @@ fn settled(info: &Info) -> Span<'static> {
 }
 
 /// Tells whether others on the network can read and forge the traffic.
-fn encryption(seal: &str) -> Span<'static> {
-    match seal {
-        "plain" => " encryption off".yellow(),
-        "prefer" => " encryption optional".yellow(),
+fn encryption(info: &Info) -> Span<'static> {
+    let tls = info.transport.as_ref().filter(|transport| transport.protocol == "tls");
+    match (info.seal.as_str(), tls.map(|tls| tls.udp.as_str())) {
+        (_, Some("off")) => " encryption on (TLS)".into(),
+        ("plain", None | Some("send")) => " encryption off".yellow(),
+        ("plain" | "prefer", _) => " encryption optional".yellow(),
         _ => " encryption on".into(),
     }
 }

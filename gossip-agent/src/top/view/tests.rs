@@ -12,6 +12,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent};
 use super::super::poll::{Snapshot, Traffic};
 use super::super::state::Effect;
 use super::*;
+use crate::api::types;
 use crate::api::types::Why;
 
 /// A time in milliseconds since 1970: 22:13:20 on the 14th of November, in UTC.
@@ -82,6 +83,23 @@ fn drawn(state: &State, (width, height): (u16, u16)) -> Vec<String> {
 
 fn press(state: &mut State, keys: &[KeyCode]) -> Option<Effect> {
     keys.iter().fold(None, |_, key| state.on_key(KeyEvent::from(*key)))
+}
+
+#[test]
+fn tls_counts_as_encryption_once_udp_is_off() {
+    let mut info = state(5).snapshot.unwrap().info;
+    for (seal, protocol, udp, expected) in [
+        ("plain", "tcp", "off", "off"),
+        ("plain", "tls", "send", "off"),
+        ("plain", "tls", "receive", "optional"),
+        ("plain", "tls", "off", "on (TLS)"),
+        ("require", "tls", "send", "on"),
+    ] {
+        let (protocol, udp) = (protocol.into(), udp.into());
+        info.transport = Some(types::Transport { protocol, udp, behind_proxy: false });
+        info.seal = seal.into();
+        assert_eq!(encryption(&info).content, format!(" encryption {expected}"));
+    }
 }
 
 #[test]
