@@ -1,7 +1,7 @@
 //! The commands, against real agents.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::UdpSocket;
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
@@ -18,6 +18,17 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 const GOSSIP: &str = env!("CARGO_BIN_EXE_gossip");
 
+/// Returns an address that is free for both TCP and UDP. Another process could take it, but ports are not reused at
+/// once.
+fn free_address() -> SocketAddr {
+    loop {
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        if UdpSocket::bind(address).is_ok() {
+            return address;
+        }
+    }
+}
+
 /// An agent that ends with the test.
 struct Agent {
     process: Child,
@@ -30,9 +41,7 @@ impl Agent {
     /// Starts an agent, and waits until it answers.
     fn start(name: &str, options: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        // Another process could take the port in between, but ports are not reused at once.
-        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let address = port.to_string();
+        let address = free_address().to_string();
         let socket = directory.path().join("a.sock");
         let process = Command::new(GOSSIP)
             .args(["agent", "--profile", "local", "--name", name, "--bind", &address, "--socket"])
