@@ -20,8 +20,8 @@
 //! - **Speed.** A connection has [`FIRST_BYTE_TIMEOUT`] for its first bytes. Then its bytes must arrive at
 //!   [`MIN_RATE`] on average, and its reply must leave at that rate. The request and its reply together
 //!   last at most `requests.timeout`.
-//! - **Transports.** A handshake looks like silence, so an authenticated transport adds [`HANDSHAKE_TIME`] to the waiting
-//!   and to the time for the first bytes. Behind a proxy, every source counts as that of all members.
+//! - **Transports.** A handshake looks like silence, so an authenticated transport adds [`HANDSHAKE_TIME`] to the
+//!   waiting and to the time for the first bytes. Behind a proxy, every source counts as that of all members.
 //! - **Memory.** All frames that are arriving hold at most [`MEMORY_BUDGET`] bytes, or one frame of
 //!   `requests.max_frame` if that is more. Above that, connections close: non-members before members,
 //!   and the longest silent first. The bytes of a non-member close no member's connection.
@@ -33,7 +33,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
 /// Number of connections to serve at the same time.
-const MAX_CONNECTIONS: usize = 64;
+pub(super) const MAX_CONNECTIONS: usize = 64;
 
 /// Number of connections of non-members among them.
 const MAX_NON_MEMBERS: usize = MAX_CONNECTIONS / 2;
@@ -42,7 +42,7 @@ const MAX_NON_MEMBERS: usize = MAX_CONNECTIONS / 2;
 const MAX_PER_SOURCE: usize = 4;
 
 /// Time for which a newcomer waits for a free slot.
-const BACKLOG_WAIT: Duration = Duration::from_millis(100);
+pub(super) const BACKLOG_WAIT: Duration = Duration::from_millis(100);
 
 /// Time for the first bytes of a request, and for those of its reply.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
-use super::admission::{Admission, Closed, ConnectionId};
+use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId, MAX_CONNECTIONS};
 use crate::wait::notifier::Notifier;
 
 /// The admitted connections, and how to tell their owners.
@@ -11,11 +12,22 @@ use crate::wait::notifier::Notifier;
 pub(crate) struct Connections {
     pub(crate) admission: Admission,
     pub(crate) close_signals: BTreeMap<ConnectionId, Arc<CloseSignal>>,
+    /// Number of open sockets, including those that have lost their slots and that the adapter has yet to close.
+    pub(crate) open: usize,
 }
 
 impl Connections {
     pub(crate) fn new(admission: Admission) -> Self {
-        Self { admission, close_signals: BTreeMap::new() }
+        Self { admission, close_signals: BTreeMap::new(), open: 0 }
+    }
+
+    /// Returns until when newcomers should wait in the backlog, unless a connection ends before. An adapter that
+    /// accepts faster than it closes would run out of files.
+    pub(crate) fn waiting_until(&self, now: Instant) -> Option<Instant> {
+        if self.open >= 2 * MAX_CONNECTIONS {
+            return Some(now + BACKLOG_WAIT);
+        }
+        self.admission.waiting_until().filter(|&until| until > now)
     }
 
     /// Closes a connection. Returns the notifier for its owner, to call once this is unlocked.

@@ -34,7 +34,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 ///
 /// | limit | value |
 /// |---|---|
-/// | connections at a time | 64 |
+/// | connections at a time | 64, and as many that are closing |
 /// | non-members among them | 32 |
 /// | connections of one non-member | 4 |
 /// | share of a member's address | 4 per live member there, and more while slots are free |
@@ -130,6 +130,7 @@ impl Served {
 impl Drop for Served {
     fn drop(&mut self) {
         let mut connections = self.engine.connections();
+        connections.open -= 1;
         connections.admission.release(self.id);
         connections.close_signals.remove(&self.id);
         drop(connections);
@@ -144,8 +145,7 @@ impl Engine {
     /// before. `None` means that the adapter may accept one now.
     #[must_use]
     pub fn waiting_until(&self) -> Option<Instant> {
-        let until = self.connections().admission.waiting_until();
-        until.filter(|&until| until > self.instant())
+        self.connections().waiting_until(self.instant())
     }
 
     /// Gives a slot to a connection that the adapter has accepted. Returns `None` if the adapter must
@@ -166,6 +166,7 @@ impl Engine {
             return None;
         };
         let displaced = admitted.displaced.and_then(|id| connections.close(id, Closed::Displaced));
+        connections.open += 1;
         let close_signal = Arc::<CloseSignal>::default();
         connections.close_signals.insert(admitted.id, Arc::clone(&close_signal));
         drop(connections);

@@ -127,6 +127,17 @@ const DELAYS: [Duration; 3] =
     [Duration::from_secs(30), Duration::from_secs(300), Duration::from_secs(3_600)];
 
 #[test]
+fn displaced_connections_must_close_before_more_are_accepted() {
+    let (_, Prepared { guard, .. }) = start("127.0.0.2:7946", |builder| builder);
+    let (engine, stranger) = (guard.engine(), "10.0.0.1:1".parse().unwrap());
+    let accept = || engine.waiting_until().is_none().then(|| engine.admit(stranger))?;
+    let mut open: Vec<_> = std::iter::from_fn(accept).take(1_000).collect();
+    assert_eq!(open.len(), 128);
+    open.pop();
+    assert!(accept().is_some());
+}
+
+#[test]
 fn configured_seed_that_starts_late_is_found() {
     for delay in DELAYS {
         finds_late_seed(delay, |builder| builder.seeds([SEED]), |_| ());
