@@ -51,8 +51,7 @@ impl Files {
         let in_ca = blame("tls-ca", &settings.ca);
         let in_cert = blame("tls-cert", &settings.cert);
         let in_key = blame("tls-key", &settings.key);
-        #[allow(deprecated, reason = "ring lacks post-quantum algorithms, but is quick to build")]
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(provider());
 
         let key = self.key.private_key().map_err(in_key)?;
         let key = provider.key_provider.load_private_key(key);
@@ -75,6 +74,14 @@ impl Files {
             .with_cert_resolver(own);
         Ok(Configs { client, server, expiry })
     }
+}
+
+/// Returns *ring* without the P-384 key exchange. rustls would prefer that one, which makes a handshake several times
+/// as expensive, and a cluster that starts makes one for each pair of members in each direction.
+#[allow(deprecated, reason = "ring lacks post-quantum algorithms, but is quick to build")]
+fn provider() -> CryptoProvider {
+    let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
+    CryptoProvider { kx_groups, ..ring::default_provider() }
 }
 
 /// The verifiers of server and client certificates. An agent has both roles.
