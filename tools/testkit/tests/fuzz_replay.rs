@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arbitrary::{Arbitrary, Unstructured};
 use gossip_core::{Epoch, Stats};
+use gossip_driver::streams::WireError;
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use testkit::fuzz::cluster::{self, cluster};
 use testkit::fuzz::datagram::{Counts, counts, datagram, seeds};
@@ -18,6 +19,7 @@ use testkit::fuzz::signed::{self, signed};
 use testkit::fuzz::snapshot::snapshot;
 use testkit::fuzz::socket_addr::{self, socket_addr};
 use testkit::fuzz::store::{self, store};
+use testkit::fuzz::streams::streams;
 use testkit::fuzz::swarm::swarm;
 use testkit::liar::{Outcome, liar};
 use testkit::swarm::forge::kind;
@@ -255,6 +257,17 @@ fn stored_streams_end_in_every_way() {
     assert!(reached(|run| run.refused));
     assert!(reached(|run| run.too_long));
     assert!(reached(|run| run.incomplete));
+}
+
+#[test]
+fn stored_streams_have_both_families_and_every_wrong_hello() {
+    let _guard = lock_heap();
+    let results: Vec<_> = corpus("streams").iter().map(|bytes| streams(bytes)).collect();
+    let senders = || results.iter().flatten().flatten().map(|(sender, _)| sender);
+    assert!(senders().any(|it| it.is_ipv4()) && senders().any(|it| it.is_ipv6()));
+    assert!(results.contains(&Err(WireError::Malformed)));
+    assert!(results.iter().any(|result| matches!(result, Err(WireError::Version(_)))));
+    assert!(results.iter().any(|result| matches!(result, Err(WireError::Address(_)))));
 }
 
 #[test]

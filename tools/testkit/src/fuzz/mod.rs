@@ -18,4 +18,5 @@ pub mod signed;
 pub mod snapshot;
 pub mod socket_addr;
 pub mod store;
+pub mod streams;
 pub mod swarm;
