@@ -4,8 +4,8 @@
 //!
 //! - [`bind`] returns the [`Builder`] with the options; [`Config`] holds the protocol's settings.
 //! - [`Gossip`] is the handle of a running node, with all methods.
-//! - [`Tcp`], `Tls` and a [`Transport`] of your own carry the traffic [`over`](gossip_driver::Builder::over) connections
-//!   instead of UDP. `Tls` needs the feature `tls`.
+//! - [`Tcp`], `Tls` and a [`Transport`] of your own carry the traffic [`over`](gossip_driver::Builder::over)
+//!   connections instead of UDP. `Tls` needs the feature `tls`.
 //! - [`swarm()`] starts a member of a [`Swarm`] instead, whose members each know only a few others.
 //! - Each module has all that belongs to its subject: [`events`] or [`keys`], for instance.
 //! - The page of [`gossip_driver`] lists the log levels and the features, which this crate has under the same names.
@@ -64,7 +64,8 @@ pub fn bind(address: impl ToString) -> Builder {
 }
 
 /// Prepares a node that opens no socket, and runs [`over`](gossip_driver::Builder::over) a [`Transport`] of the
-/// application. Other nodes pass `address`, given as `host:port`, to their transports to reach it.
+/// application. Other nodes pass `address`, given as `host:port`, to their transports to reach it. As with [`bind`],
+/// `0.0.0.0` and `::` stand for the address of this host from which it reaches others.
 pub fn unbound(address: impl ToString) -> Builder {
     Builder::unbound(address, start)
 }

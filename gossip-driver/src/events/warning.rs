@@ -70,8 +70,8 @@ pub enum Warning {
     },
     /// Leases are not granted: seats are missing, or in conflict.
     Lease(LeaseWarning),
-    /// This node or its peer refuses a connection over a [transport](crate::Builder::over): a certificate is wrong or has
-    /// expired, for instance.
+    /// This node or its peer refuses a connection over a [transport](crate::Builder::over): a certificate is wrong or
+    /// has expired, for instance.
     ConnectionRefused {
         /// The address that this node has dialed, or the source of a connection that it has accepted.
         peer: SocketAddr,

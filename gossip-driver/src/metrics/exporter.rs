@@ -31,7 +31,13 @@ impl Exporter {
     /// Registers the metrics of a node with the recorder.
     pub(crate) fn new(node: &Node) -> Self {
         let id = Label::new("node", node.local().id().to_string());
-        let snapshot = MetricsSnapshot::new(node, false, &Default::default(), &Default::default());
+        let snapshot = MetricsSnapshot::new(
+            node,
+            false,
+            &Default::default(),
+            &Default::default(),
+            &Default::default(),
+        );
         let mut values = Vec::new();
         for metric in list(&snapshot) {
             for sample in &metric.samples {
@@ -107,7 +113,13 @@ mod tests {
         }
         node.publish(Instant::ORIGIN, Topic::new("deploy"), b"now", Order::Fifo).unwrap();
         let connections = ConnectionStats { displaced: 2, ..ConnectionStats::default() };
-        let snapshot = MetricsSnapshot::new(&node, true, &connections, &SocketStats::default());
+        let snapshot = MetricsSnapshot::new(
+            &node,
+            true,
+            &connections,
+            &SocketStats::default(),
+            &Default::default(),
+        );
         let listed = list(&snapshot);
         let samples = listed.iter().flat_map(|metric| &metric.samples).map(|sample| sample.value);
         assert_eq!(values(&snapshot), samples.collect::<Vec<_>>());
@@ -128,8 +140,16 @@ mod tests {
         let connections = ConnectionStats { displaced: 2, ..ConnectionStats::default() };
         let sockets = SocketStats::default();
         sockets.full.store(3, Ordering::Relaxed);
-        exporter
-            .export(now, &MetricsSnapshot::new(&node, node.is_settled(), &connections, &sockets));
+        exporter.export(
+            now,
+            &MetricsSnapshot::new(
+                &node,
+                node.is_settled(),
+                &connections,
+                &sockets,
+                &Default::default(),
+            ),
+        );
         let published = recorder.snapshotter().snapshot().into_vec();
         let value = |name: &str, label: Option<(&str, &str)>| {
             let mut named = published.iter().filter_map(|(key, .., value)| {

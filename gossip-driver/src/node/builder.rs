@@ -275,7 +275,8 @@ impl<S> Builder<S> {
     ///
     /// See [`Error`](crate::Error): an address or seed without a port, an address that does not
     /// resolve, a port that is taken, no runtime for the adapter, an advertised address that others
-    /// cannot reach, an option out of its bounds or unfit for the transport, or a snapshot or keys file that can be neither read nor written.
+    /// cannot reach, an option out of its bounds or unfit for the transport, or a snapshot or keys file that can be
+    /// neither read nor written.
     pub fn start(self) -> S {
         self.start.call(self.options)
     }

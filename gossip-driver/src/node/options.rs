@@ -41,8 +41,8 @@ impl Options {
     }
 }
 
-/// The use of UDP by a node with a [transport](crate::Builder::over). A running cluster moves from UDP to a transport in
-/// three rolling restarts: one for each mode, in this order.
+/// The use of UDP by a node with a [transport](crate::Builder::over). A running cluster moves from UDP to a transport
+/// in three rolling restarts: one for each mode, in this order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum UdpMode {
     /// The node sends UDP and plain TCP requests, as a node without a transport does. It accepts the transport too.

@@ -7,8 +7,8 @@ use super::options::Options;
 
 /// An adapter's way to start a node over a transport `T`, which [`Builder::over`](crate::Builder::over) needs.
 ///
-/// The adapter implements it for the result of starting. `Adapter` is any type of the adapter's crate, without which the
-/// orphan rule would forbid that.
+/// The adapter implements it for the result of starting. `Adapter` is any type of the adapter's crate, without which
+/// the orphan rule would forbid that.
 #[diagnostic::on_unimplemented(
     message = "this adapter cannot run a node over `{T}`",
     note = "gossip-tokio takes `Tcp`, `Tls` or a `Transport`; the other adapters use only UDP"

@@ -14,7 +14,8 @@ use crate::Engine;
 use crate::seeds::engine::SeedProbe;
 use crate::wait::notifier::Notifier;
 
-/// The way of a node's datagrams into the queues of its streams, for the loop of an adapter. It never waits for a stream.
+/// The way of a node's datagrams into the queues of its streams, for the loop of an adapter. It never waits for a
+/// stream.
 #[derive(Debug)]
 pub struct Streams {
     engine: Arc<Engine>,

@@ -14,8 +14,8 @@ use crate::wait::until_with_timer;
 use crate::{Engine, Served};
 
 impl Served {
-    /// Handles the datagrams that have arrived on a new stream. Once the node accepts one, it returns the stream's place
-    /// in the pool, and the adapter frees this slot.
+    /// Handles the datagrams that have arrived on a new stream. Once the node accepts one, it returns the stream's
+    /// place in the pool, and the adapter frees this slot.
     ///
     /// The node will dial the address in the hello. So that must have the IP address of the connection, unless the
     /// [peers](super::Peers) are authenticated or proxied, or the node requires encryption.

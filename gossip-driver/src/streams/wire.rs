@@ -15,8 +15,8 @@ const VERSION: u8 = 1;
 /// Number of length bytes before a datagram.
 pub(super) const PREFIX: usize = 2;
 
-/// The read buffer begins at the lower size, and doubles up to the upper one while reads fill it. Only a larger datagram
-/// makes it larger.
+/// The read buffer begins at the lower size, and doubles up to the upper one while reads fill it. Only a larger
+/// datagram makes it larger.
 const BUFFER: Range<usize> = 2 << 10..32 << 10;
 
 /// Appends the hello of a node with this advertised address.

@@ -37,8 +37,8 @@ where
     }
 }
 
-/// Waits until `ready` breaks with a value. It calls `ready` after each notification of `changed`, and at the instant with
-/// which `ready` continues. `sleep` waits until an instant.
+/// Waits until `ready` breaks with a value. It calls `ready` after each notification of `changed`, and at the instant
+/// with which `ready` continues. `sleep` waits until an instant.
 pub(crate) async fn until_with_timer<T, S: Future>(
     changed: &Notifier,
     sleep: impl Fn(Instant) -> S,

@@ -19,7 +19,8 @@ pub use self::tls::Tls;
 use crate::Starting;
 
 /// The application's own connections, for a node that is [`unbound`](crate::unbound) and runs
-/// [`over`](gossip_driver::Builder::over) them. A QUIC stream, an upgraded HTTP request and [`tokio::io::duplex`] all fit.
+/// [`over`](gossip_driver::Builder::over) them. A QUIC stream, an upgraded HTTP request and [`tokio::io::duplex`] all
+/// fit.
 ///
 /// The node keeps a stream to each member for its datagrams, and opens another for each request. Both directions of a
 /// stream must work. It sets its own timeouts, and drops a future or a stream that it no longer needs.
@@ -34,8 +35,8 @@ pub trait Transport: Send + Sync + 'static {
     /// Opens a stream to the node at this address.
     fn connect(&self, to: SocketAddr) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 
-    /// Waits for a stream that another node has opened, and returns it with the address of its source. After an error the
-    /// node calls it again, within 100 ms.
+    /// Waits for a stream that another node has opened, and returns it with the address of its source. After an error
+    /// the node calls it again, within 100 ms.
     ///
     /// It should return before any handshake, and leave that to the first read: otherwise one slow peer delays all. The
     /// first bytes must arrive within a second.
@@ -50,8 +51,8 @@ pub trait Transport: Send + Sync + 'static {
         self.connect(to)
     }
 
-    /// Returns whether a handshake lets only members of the cluster open streams; `false` by default. A peer then has half
-    /// a second more for its first bytes, and may advertise another IP address than the source of its stream.
+    /// Returns whether a handshake lets only members of the cluster open streams; `false` by default. A peer then has
+    /// half a second more for its first bytes, and may advertise another IP address than the source of its stream.
     fn is_authenticated(&self) -> bool {
         false
     }

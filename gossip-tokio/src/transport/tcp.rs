@@ -38,8 +38,8 @@ impl Tcp {
     /// Declares that a sidecar, a proxy or a NAT hides the sources of connections.
     ///
     /// The node then sets no limit of connections per source, and believes the address that a peer advertises. Whoever
-    /// can connect and knows the cluster's name can make it dial any address, so let the proxy authenticate the peers, or
-    /// use [encryption](gossip_driver::Builder::key_ring).
+    /// can connect and knows the cluster's name can make it dial any address, so let the proxy authenticate the peers,
+    /// or use [encryption](gossip_driver::Builder::key_ring).
     #[must_use]
     pub fn behind_proxy(self) -> Self {
         Self { is_behind_proxy: true }

@@ -25,8 +25,8 @@ use crate::Starting;
 /// TLS with mutual authentication on the node's one port, for [`over`](gossip_driver::Builder::over). It needs the
 /// feature `tls`, and the application chooses the cryptographic provider of [`rustls`].
 ///
-/// Members are dialed by address, so certificates name the cluster: each must be valid for its name, as a server and as a
-/// client. A peer with another certificate, or without one, is refused with a
+/// Members are dialed by address, so certificates name the cluster: each must be valid for its name, as a server and as
+/// a client. A peer with another certificate, or without one, is refused with a
 /// [warning](gossip_driver::events::Warning::ConnectionRefused).
 ///
 /// ```no_run
@@ -81,15 +81,15 @@ impl Tls {
         Self { tcp: Tcp::new(), name: name.into(), configs }
     }
 
-    /// Declares that a proxy hides the sources of connections, so that the node sets no limit per source. The proxy must
-    /// pass TLS through.
+    /// Declares that a proxy hides the sources of connections, so that the node sets no limit per source. The proxy
+    /// must pass TLS through.
     #[must_use]
     pub fn behind_proxy(self) -> Self {
         Self { tcp: self.tcp.behind_proxy(), ..self }
     }
 
-    /// Replaces the configurations, for all clones: keep one to rotate the certificates of a running node. New connections
-    /// use them at once, and open ones end within about an hour.
+    /// Replaces the configurations, for all clones: keep one to rotate the certificates of a running node. New
+    /// connections use them at once, and open ones end within about an hour.
     pub fn reload(
         &self,
         client: impl Into<Arc<ClientConfig>>,

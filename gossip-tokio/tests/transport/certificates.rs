@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossip_tokio::rustls::crypto::CryptoProvider;
+use gossip_tokio::rustls::crypto::{CryptoProvider, ring};
 use gossip_tokio::rustls::server::WebPkiClientVerifier;
 use gossip_tokio::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use gossip_tokio::rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -16,7 +16,7 @@ pub(crate) const NAME: &str = "orders.internal";
     reason = "ring has no post-quantum key exchange, which these tests do not need"
 )]
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(CryptoProvider { kx_groups: vec![ring::kx_group::X25519], ..ring::default_provider() })
 }
 
 fn new_key() -> KeyPair {

@@ -86,7 +86,7 @@ fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
     let minutes = |_| {
         let start = Instant::now();
         let (mut pool, id) = connected(start);
-        let at = |minute| start + Duration::from_secs(60 * minute);
+        let at = |minute: u64| start + Duration::from_secs(60 * minute);
         let minute = (1..100).find(|&minute| {
             push(&mut pool, at(minute), b"busy");
             pool.poll_write(at(minute), id, &mut Vec::new()) == Break(false)

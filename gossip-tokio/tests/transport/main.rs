@@ -1,0 +1,59 @@
+//! Nodes over connections: what the conformance suite does not cover.
+
+#[cfg(feature = "tls")]
+mod certificates;
+mod faults;
+mod memory;
+mod options;
+mod tcp;
+#[cfg(feature = "tls")]
+mod tls;
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use gossip_tokio::{Event, Events, Gossip, MemberEvent, Update, Warning};
+
+/// Limit for anything that a test waits for.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+async fn done<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(TIMEOUT, future).await.expect("it takes too long")
+}
+
+/// Waits until all nodes know each other.
+async fn converge(nodes: &[Gossip]) {
+    let peers = nodes.len() - 1;
+    for node in nodes {
+        assert!(done(node.until(move |node| node.live_peer_count() == peers)).await);
+    }
+}
+
+/// Waits for the warning about a refused connection.
+async fn refusal(events: &mut Events) -> (SocketAddr, String) {
+    loop {
+        let update = done(events.next()).await.expect("the node runs");
+        if let Update::Warning(Warning::ConnectionRefused { peer, reason }) = update {
+            return (peer, reason);
+        }
+    }
+}
+
+/// Takes the events so far. Returns the addresses of the members that were suspected or marked as dead.
+fn suspects(events: &mut Events) -> Vec<SocketAddr> {
+    let suspect = |update| match update {
+        Update::Event(Event::Member(
+            MemberEvent::Suspected { member } | MemberEvent::Failed { member, .. },
+        )) => Some(*member.address()),
+        Update::Lagged { .. } => panic!("events are lost"),
+        _ => None,
+    };
+    std::iter::from_fn(|| events.try_next()).filter_map(suspect).collect()
+}
+
+/// Returns the value of the metric `gossip_streams_{name}`.
+fn metric(node: &Gossip, name: &str) -> usize {
+    let name = format!("gossip_streams_{name}");
+    let metric = node.metrics().into_iter().find(|metric| metric.name == name);
+    metric.expect("the metric exists").samples[0].value as usize
+}
