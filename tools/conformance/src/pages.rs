@@ -18,6 +18,7 @@ pages! {
     firmware: "../../../docs/recipes/firmware.md",
     lease: "../../../docs/recipes/lease.md",
     ownership: "../../../docs/recipes/ownership.md",
+    streams: "../../../docs/recipes/streams.md",
     swarm: "../../../docs/recipes/swarm.md",
     testing: "../../../docs/recipes/testing.md",
     zones: "../../../docs/recipes/zones.md",
