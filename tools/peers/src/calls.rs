@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use gossip_tokio::Gossip;
+use gossip_tokio::{Gossip, Tcp};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
@@ -29,6 +29,9 @@ pub struct Calls {
     /// Runs both sides on two worker threads instead of one thread.
     #[arg(long)]
     threads: bool,
+    /// Runs the nodes over TCP streams instead of UDP.
+    #[arg(long)]
+    tcp: bool,
 }
 
 /// Prints the time of a call for each way to make it.
@@ -56,7 +59,8 @@ pub fn measure(options: Calls) -> Result<(), Error> {
 
 async fn run(options: Calls) -> Result<[Vec<f64>; 4], Error> {
     let payload = vec![7; options.payload as usize];
-    let (server, (caller, callee)) = (serve_tcp(payload.len()).await?, start_nodes().await?);
+    let (server, (caller, callee)) =
+        (serve_tcp(payload.len()).await?, start_nodes(options.tcp).await?);
     let mut connection = connect(server).await?;
     let mut times = [const { Vec::new() }; 4];
     let call = || caller.call(callee.id(), "echo", &payload, TIMEOUT);
@@ -92,8 +96,11 @@ fn check(answer: &[u8], payload: &[u8]) -> Result<(), &'static str> {
 }
 
 /// Starts a caller, and a callee that answers each call with its payload.
-async fn start_nodes() -> Result<(Gossip, Gossip), Error> {
-    let node = || gossip_tokio::bind("127.0.0.1:0").cluster("calls");
+async fn start_nodes(is_over_tcp: bool) -> Result<(Gossip, Gossip), Error> {
+    let node = || {
+        let builder = gossip_tokio::bind("127.0.0.1:0").cluster("calls");
+        if is_over_tcp { builder.over(Tcp::new()) } else { builder }
+    };
     let callee = node().start().await?;
     let mut questions = callee.questions("echo");
     tokio::spawn(async move {
