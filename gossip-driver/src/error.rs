@@ -93,11 +93,14 @@ pub enum Error {
 #[non_exhaustive]
 pub enum TransportError {
     /// The node has no transport, but it is unbound or must not send UDP.
-    #[error("a node that is `unbound` or sends no UDP needs a transport: set one with `over`")]
+    #[error("`unbound` and `udp` need a transport: set one with `over`")]
     Missing,
-    /// The node is unbound, but its transport or its [`UdpMode`](crate::config::UdpMode) needs a socket.
-    #[error("`Tcp`, `Tls` and UDP need a socket: use `bind` instead of `unbound`")]
+    /// The node is unbound, but its transport needs a socket.
+    #[error("`Tcp` and `Tls` need a socket: use `bind` instead of `unbound`")]
     NeedsSocket,
+    /// The node is unbound, but its [`UdpMode`](crate::config::UdpMode) is not `Off`.
+    #[error("an unbound node has no UDP socket: `udp` works only with `bind`, and `Tcp` or `Tls`")]
+    UnboundUdp,
     /// The node is bound, but its transport accepts connections by itself.
     #[error(
         "the application's transport accepts its own connections: use `unbound` instead of `bind`"

@@ -77,7 +77,10 @@ pub(crate) fn started(started: &Node, bound: SocketAddr, cluster: &str, seeds: &
 
 pub(crate) fn warning(node: NodeId, warning: &Warning) {
     match warning {
-        Warning::NoSeed { .. } | Warning::NoRoom { .. } | Warning::Lease(_) => {
+        Warning::NoSeed { .. }
+        | Warning::NoRoom { .. }
+        | Warning::Lease(_)
+        | Warning::NotDialed { .. } => {
             warn!(%node, "{warning}");
         }
         Warning::Unresolved { seed, .. } => warn!(%node, seed, "{warning}"),

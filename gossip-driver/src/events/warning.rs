@@ -78,6 +78,14 @@ pub enum Warning {
         /// The error of the transport.
         reason: String,
     },
+    /// A seed answers requests over the [transport](crate::Builder::over), but has opened no stream to this node, which
+    /// therefore cannot join.
+    NotDialed {
+        /// The address of the seed.
+        seed: SocketAddr,
+        /// The address of this node that the seed would dial.
+        advertised: SocketAddr,
+    },
 }
 
 impl Display for Warning {
@@ -116,6 +124,11 @@ impl Display for Warning {
             Self::ConnectionRefused { peer, reason } => {
                 write!(f, "a connection with {peer} is refused: {reason}")
             }
+            Self::NotDialed { seed, advertised } => write!(
+                f,
+                "the seed {seed} answers, but opens no stream to this node: it cannot dial the advertised \
+                 address {advertised}, or its `udp` mode is still `send`"
+            ),
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(
                 f,

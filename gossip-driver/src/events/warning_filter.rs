@@ -23,6 +23,14 @@ const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);
 /// the two alternate in a store that stays at its limit.
 const KEY_LIMIT_WINDOW: Duration = Duration::from_secs(60);
 
+/// The side of a connection that this node is on. Each has its own limit, so port scanners hide no warning about a
+/// member.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Side {
+    Dialed,
+    Accepted,
+}
+
 /// Lets a warning pass once. It knows those that were given.
 #[derive(Debug, Default)]
 pub(crate) struct WarningFilter {
@@ -35,8 +43,10 @@ pub(crate) struct WarningFilter {
     has_warned_of_full_hubs: bool,
     /// The sources of foreign datagrams with the kind of the reason, and the time of the warning.
     foreign: BoundedMap<(SocketAddr, Discriminant<Reject>), Instant>,
-    /// The hosts of refused connections with the reason, and the time of the warning.
-    refused: BoundedMap<(IpAddr, String), Instant>,
+    /// The hosts of refused connections with the reason, and the time of the warning, for each [`Side`].
+    refused: [BoundedMap<(IpAddr, String), Instant>; 2],
+    /// Whether the node has warned that no seed dials it.
+    has_warned_of_no_dial: bool,
     /// The time of the last accusation, and whether others held this node dead.
     accused: Option<(Instant, bool)>,
     /// When each key limit last refused a write.
@@ -60,6 +70,7 @@ impl WarningFilter {
         self.seeds.0.clear();
         self.full.0.clear();
         self.has_warned_of_full_hubs = false;
+        self.has_warned_of_no_dial = false;
     }
 
     /// Notes that a hub has no room.
@@ -131,15 +142,26 @@ impl WarningFilter {
     pub(crate) fn on_connection_refused(
         &mut self,
         now: Instant,
+        side: Side,
         peer: SocketAddr,
         reason: String,
     ) -> Option<Warning> {
-        let refused = &mut self.refused.0;
-        refused.retain(|(_, at)| now.saturating_duration_since(*at) < FOREIGN_WARNING_INTERVAL);
+        let refused = &mut self.refused[side as usize];
+        refused.0.retain(|(_, at)| now.saturating_duration_since(*at) < FOREIGN_WARNING_INTERVAL);
         let source = (peer.ip(), reason.replace(char::is_numeric, ""));
-        let is_known = refused.iter().any(|(known, _)| *known == source);
-        (!is_known && self.refused.insert(source, now))
+        let is_known = refused.0.iter().any(|(known, _)| *known == source);
+        (!is_known && refused.insert(source, now))
             .then_some(Warning::ConnectionRefused { peer, reason })
+    }
+
+    /// Returns the warning about a seed that answers requests but opens no stream, once until the node has a peer.
+    pub(crate) fn on_not_dialed(
+        &mut self,
+        seed: SocketAddr,
+        advertised: SocketAddr,
+    ) -> Option<Warning> {
+        (!std::mem::replace(&mut self.has_warned_of_no_dial, true))
+            .then_some(Warning::NotDialed { seed, advertised })
     }
 
     /// Notes that a limit has refused a write. Returns whether that is new.
@@ -197,6 +219,25 @@ mod tests {
 
     fn at(seconds: u64) -> Instant {
         Instant::ORIGIN + Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn refused_connection_is_warned_of_once_and_scanners_hide_no_member() {
+        let mut filter = WarningFilter::default();
+        let mut warns = |side, host, port, reason: &str| {
+            let peer = SocketAddr::from(([10, 0, 0, host], port));
+            filter.on_connection_refused(Instant::ORIGIN, side, peer, reason.to_owned()).is_some()
+        };
+        assert!(
+            warns(Side::Accepted, 0, 1, "expired 9 s ago")
+                && !warns(Side::Accepted, 0, 2, "expired 10 s ago")
+        );
+        assert!(warns(Side::Accepted, 0, 3, "wrong name"));
+        assert_eq!(
+            (1..=255).filter(|host| warns(Side::Accepted, *host, 1, "no TLS")).count(),
+            MAX_TRACKED - 2
+        );
+        assert!(warns(Side::Dialed, 0, 1, "expired"));
     }
 
     #[test]

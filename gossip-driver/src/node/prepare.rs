@@ -177,7 +177,7 @@ impl Options {
         let (mode, bind) = (self.udp.unwrap_or_default(), &addresses.bind);
         let (udp, tcp) = match (self.is_bound, mode) {
             (false, UdpMode::Off) => (None, None),
-            (false, _) => return Err(TransportError::NeedsSocket.into()),
+            (false, _) => return Err(TransportError::UnboundUdp.into()),
             (true, UdpMode::Off) => (None, Some(sockets::listen_any(bind)?)),
             (true, _) => sockets::bind_any(bind, true).map(|(udp, tcp)| (Some(udp), tcp))?,
         };

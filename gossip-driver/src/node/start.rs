@@ -10,8 +10,8 @@ use super::options::Options;
 /// The adapter implements it for the result of starting. `Adapter` is any type of the adapter's crate, without which
 /// the orphan rule would forbid that.
 #[diagnostic::on_unimplemented(
-    message = "this adapter cannot run a node over `{T}`",
-    note = "gossip-tokio takes `Tcp`, `Tls` or a `Transport`; the other adapters use only UDP"
+    message = "`over` needs a builder of gossip-tokio, and one of its transports",
+    note = "the transports are `Tcp`, `Tls` and any `Transport`; the other adapters use only UDP"
 )]
 pub trait StartOver<Adapter, T> {
     /// Starts a node over the transport.

@@ -11,6 +11,7 @@ use super::joins::SeedSlot;
 use super::live_peers;
 use super::probes::is_other_cluster;
 use super::resolve::{self, parse_literal, resolve_seed};
+use crate::events::warning_filter::Side;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -228,14 +229,39 @@ pub struct SeedProbe {
 }
 
 impl SeedProbe {
-    /// Handles the frame of the reply, or the failure. A transport reports a seed that breaks off its handshake as
-    /// [`ConnectionAborted`](ErrorKind::ConnectionAborted), which gives a warning: it may lack the transport.
+    /// Handles the frame of the reply, or the failure. A node that is still alone warns of what it has learned.
     pub fn finish(self, reply: io::Result<Vec<u8>>) {
-        if let Err(error) = &reply
-            && error.kind() == ErrorKind::ConnectionAborted
-        {
-            self.engine.warn_of_connection(self.to, error);
+        let Self { to: seed, engine, .. } = self;
+        let is_alone = engine.read(|node| node.live_peer_count() == 0);
+        match &reply {
+            Ok(reply) if is_alone && !reply.is_empty() && engine.streams.stats().incoming == 0 => {
+                let advertised = engine.advertised();
+                engine.shared.update(|state, _| {
+                    state.warnings.extend(state.warning_filter.on_not_dialed(seed, advertised));
+                });
+            }
+            Err(error) if is_alone => {
+                if let Some(reason) = refusal(error) {
+                    engine.warn_of_connection(Side::Dialed, seed, reason);
+                }
+            }
+            _ => {}
         }
-        self.engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(self.to));
+        engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(seed));
+    }
+}
+
+/// Returns why a seed has refused a probe, or `None` if it is just absent.
+fn refusal(error: &io::Error) -> Option<String> {
+    use ErrorKind::*;
+
+    match error.kind() {
+        ConnectionRefused | TimedOut | HostUnreachable | NetworkUnreachable => None,
+        UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe => Some(
+            "the seed has closed it without an answer: compare the transports, certificates and \
+             `udp` modes of both nodes, and see the seed's log"
+                .to_owned(),
+        ),
+        _ => Some(error.to_string()),
     }
 }

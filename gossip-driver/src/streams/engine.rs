@@ -11,8 +11,12 @@ use super::outbound::Outbound;
 use super::socket;
 use super::writer::Writer;
 use crate::Engine;
+use crate::events::warning_filter::Side;
 use crate::seeds::engine::SeedProbe;
 use crate::wait::notifier::Notifier;
+
+/// Bytes in a batch: any one datagram, and so few that the writers have their turn long before a queue is full.
+const BATCH_BYTES: usize = 64 << 10;
 
 /// The way of a node's datagrams into the queues of its streams, for the loop of an adapter. It never waits for a
 /// stream.
@@ -33,12 +37,16 @@ impl Streams {
     /// Queues up to a [batch](Engine::BATCH) of datagrams, and calls `spawn` for each address without a writer. Returns
     /// whether there may be more, so that the driver must call it again without waiting for anything.
     pub fn send(&mut self, mut spawn: impl FnMut(Writer)) -> bool {
-        let engine = &self.engine;
+        let (engine, mut bytes) = (&self.engine, 0);
         for _ in 0..Engine::BATCH {
+            if bytes + self.datagram.len() > BATCH_BYTES {
+                break;
+            }
             let Some(transmit) = engine.poll_transmit(&mut self.datagram) else { return false };
             let (from, to, len) =
                 (engine.advertised(), transmit.to.canonical(), transmit.bytes.len());
             let datagram = &mut self.datagram[..len];
+            bytes += len;
             if to == from {
                 // A node may be its own seed, and a NAT or a proxy need not lead back to it.
                 engine.handle_datagram(from, datagram);
@@ -74,24 +82,28 @@ impl Engine {
         socket::open([self.advertised().ip(), self.local_addr().ip()], to)
     }
 
-    /// Logs the error of a connection over a transport. [`InvalidData`](ErrorKind::InvalidData) also gives a
-    /// [`Warning`](crate::Warning): it stands for a wrong certificate or hello, which no retry mends.
+    /// Logs the error of a connection that a transport has accepted. [`InvalidData`](ErrorKind::InvalidData) also gives
+    /// a [`Warning`](crate::Warning): it stands for a wrong certificate or hello, which no retry mends.
     pub fn connection_failed(&self, peer: SocketAddr, error: &io::Error) {
+        self.stream_failed(Side::Accepted, peer, error);
+    }
+
+    pub(super) fn stream_failed(&self, side: Side, peer: SocketAddr, error: &io::Error) {
         self.socket_error("stream", &format_args!("{peer}: {error}"));
         if error.kind() == ErrorKind::InvalidData {
-            self.warn_of_connection(peer, error);
+            self.warn_of_connection(side, peer, error.to_string());
         }
     }
 
-    pub(crate) fn warn_of_connection(&self, peer: SocketAddr, error: &io::Error) {
-        let reason = error.to_string();
+    pub(crate) fn warn_of_connection(&self, side: Side, peer: SocketAddr, reason: String) {
         self.shared.update(|state, now| {
-            let warning = state.warning_filter.on_connection_refused(now, peer.canonical(), reason);
+            let warning =
+                state.warning_filter.on_connection_refused(now, side, peer.canonical(), reason);
             state.warnings.extend(warning);
         });
     }
 
-    fn advertised(&self) -> SocketAddr {
+    pub(crate) fn advertised(&self) -> SocketAddr {
         self.read(|node| *node.local().address())
     }
 

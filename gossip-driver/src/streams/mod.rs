@@ -1,8 +1,8 @@
 //! For adapters: datagrams on streams, for a node that runs [`over`](crate::Builder::over) a transport.
 //!
-//! A *datagram stream* has one direction: a node writes only to the streams that it has dialed, and reads only those
-//! that it has accepted. So an ack still proves an address, and two nodes that dial each other at once need no rule.
-//! Requests keep a connection each, so bulk never delays a ping.
+//! A *datagram stream* has one direction: a node writes datagrams only to the streams that it has dialed. So an ack
+//! still proves an address, and two nodes that dial each other at once need no rule. Requests keep a connection each,
+//! so bulk never delays a ping.
 //!
 //! The framing and both pools are here, without I/O. An adapter moves the bytes:
 //!
@@ -16,7 +16,7 @@
 //! |---|---|
 //! | streams in each direction | 512; the least recently used is evicted |
 //! | queue of an outgoing stream | 256 KiB and 1 s; the oldest datagrams are dropped |
-//! | dial or write without progress | [`STALL_TIMEOUT`] |
+//! | dial or write without progress, keepalive without an ack | [`STALL_TIMEOUT`] |
 //! | dials to one address | one per second |
 //! | idle time | 10 minutes |
 //! | lifetime | 50 to 60 minutes, at random |
@@ -36,13 +36,13 @@ use std::time::Duration;
 
 pub use self::engine::Streams;
 pub use self::reader::Reader;
-pub use self::wire::{Decoder, HELLO, WireError, write_datagram, write_hello};
+pub use self::wire::{ACK, Decoder, HELLO, WireError, write_datagram, write_hello};
 pub use self::writer::Writer;
 pub use crate::requests::admission::Peers;
 pub use crate::seeds::engine::SeedProbe;
 
-/// Time after which an adapter gives up a dial or a write that does not advance. After a partition, TCP's own
-/// retransmissions would back off for minutes.
+/// Time after which a node gives up a dial or a write that does not advance, or a keepalive without an ack. After a
+/// partition, TCP's own retransmissions would back off for minutes.
 pub const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time for which a datagram may wait in a queue, and a node that stops waits for its queues. The protocol has

@@ -8,12 +8,15 @@ use std::time::{Duration, Instant};
 
 use super::queue::Queue;
 use super::stats::StreamStats;
-use super::wire::write_hello;
-use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
+use super::wire::{write_hello, write_keepalive};
+use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, STALL_TIMEOUT};
 use crate::wait::notifier::{Notifier, Notifiers};
 
 /// Least time between two dials to one address.
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Least time between two keepalives. They travel only with datagrams, so an idle stream has none.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time by which a stream may end before [`MAX_AGE`], so that the streams of a cluster do not end together.
 const AGE_JITTER: Duration = Duration::from_secs(600);
@@ -55,6 +58,18 @@ struct Connection {
     /// The address in its hello, once that is written.
     sender: Option<SocketAddr>,
     ends: Instant,
+    next_keepalive: Instant,
+    /// When the connection counts as stalled, while a keepalive awaits its ack.
+    ack_due: Option<Instant>,
+}
+
+/// What the writer of a connection does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Write,
+    Close,
+    /// It gives up a connection that takes bytes and does not deliver them.
+    Abort,
 }
 
 impl Outbound {
@@ -73,7 +88,7 @@ impl Outbound {
         }
         stream.last_used = now;
         self.counters.datagrams_dropped +=
-            stream.queue.expire(now) + stream.queue.push(now, datagram);
+            stream.queue.expire(now, 0) + stream.queue.push(now, datagram);
         new
     }
 
@@ -112,7 +127,9 @@ impl Outbound {
     /// Returns a stream that is still in the pool, without its expired datagrams.
     fn stream(&mut self, now: Instant, id: StreamId) -> Option<&mut Stream> {
         let stream = self.streams.get_mut(&id.to).filter(|stream| stream.number == id.number)?;
-        self.counters.datagrams_dropped += stream.queue.expire(now);
+        // The peer closes a stream without a datagram, so one must outlast a slow dial.
+        let is_dialing = stream.connection.as_ref().is_some_and(|it| it.sender.is_none());
+        self.counters.datagrams_dropped += stream.queue.expire(now, is_dialing.into());
         Some(stream)
     }
 
@@ -132,40 +149,56 @@ impl Outbound {
         }
         stream.next_dial = now + DIAL_INTERVAL;
         let ends = now + MAX_AGE - Duration::from_secs(jitter);
-        stream.connection = Some(Connection { sender: None, ends });
+        stream.connection =
+            Some(Connection { sender: None, ends, next_keepalive: now, ack_due: None });
         self.counters.dialed += 1;
         Break(true)
     }
 
-    /// Returns whether the writer writes `chunk` now or closes its connection, or else when to ask again.
+    /// Returns what the writer of a connection does now, or else when to ask again. It fills `chunk` for a write.
     pub(super) fn poll_write(
         &mut self,
         now: Instant,
         id: StreamId,
         chunk: &mut Vec<u8>,
-    ) -> ControlFlow<bool, Instant> {
+    ) -> ControlFlow<Action, Instant> {
         let (Some(sender), is_closing) = (self.sender, self.is_closing) else {
-            return Break(false);
+            return Break(Action::Close);
         };
         let Some(Stream { queue, last_used, connection: Some(connection), .. }) =
             self.stream(now, id)
         else {
-            return Break(false);
+            return Break(Action::Close);
         };
+        if connection.ack_due.is_some_and(|due| now >= due) {
+            return Break(Action::Abort);
+        }
         let ends = connection.ends.min(*last_used + IDLE_TIMEOUT);
         let has_moved = connection.sender.is_some_and(|before| before != sender);
-        if now >= ends || has_moved {
-            return Break(false);
+        if now >= ends || has_moved || (is_closing && queue.is_empty()) {
+            return Break(Action::Close);
         }
         if queue.is_empty() {
-            return if is_closing { Break(false) } else { Continue(ends) };
+            return Continue(connection.ack_due.map_or(ends, |due| due.min(ends)));
         }
         chunk.clear();
         if connection.sender.replace(sender).is_none() {
             write_hello(chunk, sender);
         }
         queue.take(chunk);
-        Break(true)
+        if connection.ack_due.is_none() && now >= connection.next_keepalive {
+            write_keepalive(chunk);
+            (connection.next_keepalive, connection.ack_due) =
+                (now + KEEPALIVE_INTERVAL, Some(now + STALL_TIMEOUT));
+        }
+        Break(Action::Write)
+    }
+
+    /// Notes the ack of a keepalive.
+    pub(super) fn acknowledged(&mut self, now: Instant, id: StreamId) {
+        if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
+            connection.ack_due = None;
+        }
     }
 
     /// Notes the end of a connection, or of its dial.

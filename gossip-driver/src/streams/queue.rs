@@ -48,9 +48,9 @@ impl Queue {
         dropped
     }
 
-    /// Drops the datagrams that have waited too long. Returns their number.
-    pub(super) fn expire(&mut self, now: Instant) -> u64 {
-        self.drop_while(|queue| queue.datagrams[0].0 < now)
+    /// Drops the datagrams that have waited too long, except the `spared` newest. Returns their number.
+    pub(super) fn expire(&mut self, now: Instant, spared: usize) -> u64 {
+        self.drop_while(|queue| queue.datagrams.len() > spared && queue.datagrams[0].0 < now)
     }
 
     /// Moves the oldest datagrams to the end of `chunk`.
@@ -100,7 +100,7 @@ mod tests {
             let (mut pushed, mut dropped, mut taken) = (Vec::new(), 0, Vec::new());
             for (pause, len, takes) in steps {
                 now += Duration::from_millis(pause);
-                dropped += queue.expire(now) + queue.push(now, &vec![pushed.len() as u8; len]);
+                dropped += queue.expire(now, 0) + queue.push(now, &vec![pushed.len() as u8; len]);
                 pushed.push((now, len));
                 prop_assert!(queue.bytes.capacity() <= CAPACITY);
                 let mut chunk = Vec::new();

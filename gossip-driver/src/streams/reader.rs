@@ -27,9 +27,9 @@ impl Served {
         let (engine, peer) = (&self.engine, self.from);
         while let Some((sender, datagram)) = decoder.next_datagram()? {
             if sender.ip() != peer.ip() && !trusts_hellos(engine) {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, OtherSource(sender)));
+                return Err(other_source(sender, peer));
             }
-            if engine.accept_datagram(sender, datagram) {
+            if !datagram.is_empty() && engine.accept_datagram(sender, datagram) {
                 engine.with_outbound(|pool, now| pool.allow_dial(now, sender));
                 return Ok(Some(Reader::new(engine)));
             }
@@ -45,12 +45,17 @@ fn trusts_hellos(engine: &Engine) -> bool {
         || engine.read(|node| node.seal_mode() == SealMode::Require)
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the peer advertises {0}, which is not the source of its connection; \
-     if a proxy or a NAT is between the nodes, set `behind_proxy`"
-)]
-struct OtherSource(SocketAddr);
+fn other_source(advertised: SocketAddr, source: SocketAddr) -> io::Error {
+    let advice = if advertised.is_ipv4() == source.is_ipv4() {
+        "if a proxy or a NAT is between the nodes, declare that this one is behind a proxy"
+    } else {
+        "without TLS or encryption, members and seeds must use one IP family"
+    };
+    let reason = format!(
+        "the peer advertises {advertised}, which is not the source of its connection; {advice}"
+    );
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
 
 /// An accepted stream in the pool. Dropping it frees its place.
 #[derive(Debug)]
@@ -69,22 +74,27 @@ impl Reader {
         Self { engine: Arc::clone(engine), number, evicted }
     }
 
-    /// Handles the datagrams that have arrived. Wakes the driver.
+    /// Handles the datagrams that have arrived. Returns whether the adapter must write an [`ACK`](super::ACK). Wakes
+    /// the driver.
     ///
     /// # Errors
     ///
     /// The adapter must close the connection.
-    pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<()> {
-        let mut is_used = false;
+    pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<bool> {
+        let (mut is_used, mut owes_ack) = (false, false);
         while let Some((sender, datagram)) = decoder.next_datagram()? {
-            is_used |= self.engine.accept_datagram(sender, datagram);
+            if datagram.is_empty() {
+                owes_ack = true;
+            } else {
+                is_used |= self.engine.accept_datagram(sender, datagram);
+            }
         }
         if is_used {
             let now = self.engine.instant();
             self.engine.streams.inbound().used(now, self.number);
         }
         self.engine.link.wake_driver();
-        Ok(())
+        Ok(owes_ack)
     }
 
     /// Completes when the adapter must close the stream: it is idle, old or evicted. `sleep` waits until an instant.

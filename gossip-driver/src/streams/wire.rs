@@ -1,4 +1,5 @@
-//! The bytes of a datagram stream: a hello, and then datagrams, each preceded by its length as a big-endian u16.
+//! The bytes of a datagram stream: a hello, and then datagrams, each preceded by its length as a big-endian u16. An
+//! empty one is a keepalive, whose ack is all that travels back.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -9,6 +10,9 @@ use crate::node::address::advertisable;
 
 /// The first byte of a datagram stream. A request begins with `00` or `01`, and TLS with `16`, so one port serves all.
 pub const HELLO: u8 = 0xff;
+
+/// The byte with which the reader of a stream answers a keepalive.
+pub const ACK: u8 = 0;
 
 const VERSION: u8 = 1;
 
@@ -39,6 +43,11 @@ pub fn write_datagram(bytes: &mut impl for<'b> Extend<&'b u8>, datagram: &[u8]) 
     let len = u16::try_from(datagram.len()).expect("a datagram is shorter than 64 KiB");
     bytes.extend(&len.to_be_bytes());
     bytes.extend(datagram);
+}
+
+/// Appends a keepalive.
+pub(super) fn write_keepalive(bytes: &mut Vec<u8>) {
+    write_datagram(bytes, &[]);
 }
 
 /// Reason why a hello is refused.
@@ -100,7 +109,7 @@ impl Decoder {
         self.unread.end == self.buffer.len()
     }
 
-    /// Takes the next datagram if it is complete, with the address of its sender.
+    /// Takes the next datagram if it is complete, with the address of its sender. An empty one is a keepalive.
     ///
     /// # Errors
     ///

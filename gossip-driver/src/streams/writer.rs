@@ -1,12 +1,14 @@
 //! The handle of a task that dials one address and writes to it.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::outbound::{Outbound, StreamId};
+use super::outbound::{Action, Outbound, StreamId};
+use super::wire::ACK;
 use crate::Engine;
+use crate::events::warning_filter::Side;
 use crate::wait::notifier::Notifier;
 use crate::wait::{until, until_with_timer};
 
@@ -38,20 +40,44 @@ impl Writer {
 
     /// Waits for bytes to write, and replaces the content of `chunk` with them. Completes with `false` if the task must
     /// close the connection instead. Cancelling it loses nothing.
+    ///
+    /// # Errors
+    ///
+    /// A keepalive has no [ack](Self::acknowledged) in time. A proxy or a buffer may take bytes long after the path has
+    /// failed.
     pub async fn next_chunk<S: Future>(
         &self,
         chunk: &mut Vec<u8>,
         sleep: impl Fn(Instant) -> S,
-    ) -> bool {
+    ) -> io::Result<bool> {
         let poll = || self.with_pool(|pool, now| pool.poll_write(now, self.id, chunk));
-        until_with_timer(&self.changed, sleep, poll).await
+        match until_with_timer(&self.changed, sleep, poll).await {
+            Action::Write => Ok(true),
+            Action::Close => Ok(false),
+            Action::Abort => {
+                Err(io::Error::new(ErrorKind::TimedOut, "the peer acknowledges no keepalive"))
+            }
+        }
+    }
+
+    /// Handles a byte that the peer has written.
+    ///
+    /// # Errors
+    ///
+    /// It is no [`ACK`].
+    pub fn acknowledged(&self, byte: u8) -> io::Result<()> {
+        if byte != ACK {
+            return Err(io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol"));
+        }
+        self.with_pool(|pool, now| pool.acknowledged(now, self.id));
+        Ok(())
     }
 
     /// Notes the end of a connection or a dial. It makes no member suspect, since proxies close connections at will.
     pub fn disconnected(&self, result: &io::Result<()>) {
         self.with_pool(|pool, now| pool.disconnected(now, self.id, result.is_err()));
         if let Err(error) = result {
-            self.engine.connection_failed(self.to(), error);
+            self.engine.stream_failed(Side::Dialed, self.to(), error);
         }
     }
 

@@ -25,9 +25,9 @@ use crate::Starting;
 /// The node keeps a stream to each member for its datagrams, and opens another for each request. Both directions of a
 /// stream must work. It sets its own timeouts, and drops a future or a stream that it no longer needs.
 ///
-/// An error of the kind [`InvalidData`](io::ErrorKind::InvalidData) gives a
+/// On an accepted stream or one for datagrams, an error of the kind [`InvalidData`](io::ErrorKind::InvalidData) gives a
 /// [warning](gossip_driver::events::Warning::ConnectionRefused), so use it for a peer that fails authentication. Other
-/// errors are only logged with level `DEBUG`.
+/// errors are logged with level `DEBUG`, unless they keep a node from all its seeds.
 pub trait Transport: Send + Sync + 'static {
     /// A reliable, ordered stream of bytes.
     type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;

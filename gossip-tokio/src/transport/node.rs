@@ -42,18 +42,18 @@ async fn drive<T: Transport>(mode: UdpMode, udp: Option<Udp>, transport: T, guar
             false
         };
         driver::run(engine, udp, spawn_tasks).await;
+        tasks.shutdown().await;
     } else {
-        send_over(engine, udp.map(Udp::receive_only), &transport, &mut tasks).await;
+        send_over(engine, udp.map(Udp::receive_only), &transport, tasks).await;
     }
-    tasks.shutdown().await;
 }
 
-/// Runs the loop of a node that sends everything over its transport. Its requests join the `tasks`.
+/// Runs the loop of a node that sends everything over its transport. Its requests join the `tasks`, which end with it.
 async fn send_over<T: Transport>(
     engine: &Arc<Engine>,
     udp: Option<Udp>,
     transport: &Arc<Guarded<T>>,
-    tasks: &mut JoinSet<()>,
+    mut tasks: JoinSet<()>,
 ) {
     let (mut streams, mut writers) = (Streams::new(engine), JoinSet::new());
     let connect = |to: SocketAddr| {
@@ -61,7 +61,7 @@ async fn send_over<T: Transport>(
         async move { transport.inner.connect(to).await }
     };
     let flush = || {
-        requests::spawn_all(engine, tasks, connect);
+        requests::spawn_all(engine, &mut tasks, connect);
         while let Some(mut probe) = streams.poll_seed_probe() {
             let (engine, connecting) = (Arc::clone(engine), connect(probe.to));
             tasks.spawn(async move {
@@ -77,6 +77,8 @@ async fn send_over<T: Transport>(
         })
     };
     driver::run(engine, udp, flush).await;
+    // The node accepts nothing more while its last datagrams leave.
+    tasks.shutdown().await;
     streams.close();
     let _ = timeout(QUEUE_TIMEOUT, async { while writers.join_next().await.is_some() {} }).await;
     writers.shutdown().await;

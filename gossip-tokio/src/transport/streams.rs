@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::time::Instant;
 
 use gossip_driver::adapter::{Engine, Served};
-use gossip_driver::streams::{Decoder, HELLO, Reader, STALL_TIMEOUT, Writer};
+use gossip_driver::streams::{ACK, Decoder, HELLO, Reader, STALL_TIMEOUT, Writer};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::task::yield_now;
 use tokio::time::{Sleep, timeout};
@@ -38,10 +38,13 @@ async fn write_connection(transport: &impl Transport, writer: &Writer) -> io::Re
     let mut chunk = Vec::new();
     loop {
         tokio::select! {
-            // A closed connection must not take datagrams from the queue.
+            // A closed connection must not take datagrams from the queue, and an ack comes before its deadline.
             biased;
-            error = closed_by_peer(&mut stream) => return Err(error),
-            is_open = writer.next_chunk(&mut chunk, sleep_until) => if !is_open { break },
+            byte = stream.read_u8() => {
+                writer.acknowledged(byte?)?;
+                continue;
+            }
+            is_open = writer.next_chunk(&mut chunk, sleep_until) => if !is_open? { break },
         }
         let mut rest = chunk.as_slice();
         while !rest.is_empty() {
@@ -52,15 +55,6 @@ async fn write_connection(transport: &impl Transport, writer: &Writer) -> io::Re
         unless_stalled(stream.flush()).await?;
     }
     unless_stalled(stream.shutdown()).await
-}
-
-/// Completes when the peer closes a stream on which it has nothing to say. With TLS the error has its reason.
-async fn closed_by_peer(stream: &mut (impl AsyncRead + Unpin)) -> io::Error {
-    match stream.read(&mut [0]).await {
-        Ok(0) => ErrorKind::BrokenPipe.into(),
-        Ok(_) => io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol"),
-        Err(error) => error,
-    }
 }
 
 async fn unless_stalled<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
@@ -85,7 +79,9 @@ pub(super) async fn serve(
                 "the peer uses TLS, and this node does not",
             )),
             first if engine.config().requests.enabled => {
-                requests::serve(engine, &[first], &mut stream, &served).await.map(|()| None)
+                requests::serve(engine, &[first], &mut stream, &served).await?;
+                // Some streams discard their last bytes if they are only dropped.
+                stream.shutdown().await.map(|()| None)
             }
             _ => Ok(None),
         }
@@ -120,12 +116,15 @@ async fn read_first(
 
 /// Reads a stream until its peer closes it.
 async fn read_rest(
-    mut stream: impl AsyncRead + Unpin,
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
     mut decoder: Decoder,
     reader: &Reader,
 ) -> io::Result<()> {
     loop {
-        reader.handle_datagrams(&mut decoder)?;
+        if reader.handle_datagrams(&mut decoder)? {
+            // A peer that has closed needs no ack, and its last datagrams are still to be read.
+            let _ = unless_stalled(acknowledge(&mut stream)).await;
+        }
         if decoder.is_full() {
             // A flood must not delay the acks, or the other streams.
             yield_now().await;
@@ -135,4 +134,9 @@ async fn read_rest(
             read => decoder.advance(read),
         }
     }
+}
+
+async fn acknowledge(stream: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    stream.write_u8(ACK).await?;
+    stream.flush().await
 }

@@ -11,8 +11,8 @@ use gossip_driver::config::UdpMode;
 use gossip_driver::error::TransportError;
 use rustls::client::{Resumption, verify_server_name};
 use rustls::pki_types::ServerName;
-use rustls::server::{NoServerSessionStorage, ParsedCertificate};
-use rustls::{ClientConfig, ServerConfig, ServerConnection};
+use rustls::server::ParsedCertificate;
+use rustls::{ClientConfig, HandshakeKind, ServerConfig, ServerConnection};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -23,7 +23,8 @@ use super::{Tcp, Tokio, Transport, node};
 use crate::Starting;
 
 /// TLS with mutual authentication on the node's one port, for [`over`](gossip_driver::Builder::over). It needs the
-/// feature `tls`, and the application chooses the cryptographic provider of [`rustls`].
+/// feature `tls`, and the application chooses the cryptographic provider of [`rustls`]: this example needs
+/// `cargo add rustls --no-default-features --features ring`.
 ///
 /// Members are dialed by address, so certificates name the cluster: each must be valid for its name, as a server and as
 /// a client. A peer with another certificate, or without one, is refused with a
@@ -33,19 +34,22 @@ use crate::Starting;
 /// use std::sync::Arc;
 ///
 /// use gossip_tokio::Tls;
-/// use gossip_tokio::rustls::crypto::CryptoProvider;
+/// use gossip_tokio::rustls::crypto::{CryptoProvider, ring};
 /// use gossip_tokio::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 /// use gossip_tokio::rustls::server::WebPkiClientVerifier;
 /// use gossip_tokio::rustls::{ClientConfig, RootCertStore, ServerConfig};
 ///
-/// # async fn run(provider: Arc<CryptoProvider>) -> Result<(), Box<dyn std::error::Error>> {
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 /// let mut roots = RootCertStore::empty();
 /// roots.add(CertificateDer::from_pem_file("ca.pem")?)?;
 /// let roots = Arc::new(roots);
 /// let chain: Vec<_> = CertificateDer::pem_file_iter("node.pem")?.collect::<Result<_, _>>()?;
 /// let key = PrivateKeyDer::from_pem_file("node.key")?;
 ///
-/// // The `provider` is that of aws-lc-rs or of ring, for instance.
+/// // Otherwise rustls would prefer P-384, which is slow in ring.
+/// let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
+/// #[allow(deprecated, reason = "only aws-lc-rs has a post-quantum key exchange")]
+/// let provider = Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() });
 /// let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
 ///     .with_safe_default_protocol_versions()?
 ///     .with_root_certificates(Arc::clone(&roots))
@@ -71,7 +75,7 @@ impl Tls {
     /// Creates the transport of a cluster whose certificates have the DNS name `name`. The `server` must verify client
     /// certificates, and the `client` must present one.
     ///
-    /// Session resumption is turned off in both, since it would skip the check of a certificate that has expired.
+    /// No session is resumed, since that would skip the check of a certificate that has expired.
     pub fn new(
         client: impl Into<Arc<ClientConfig>>,
         server: impl Into<Arc<ServerConfig>>,
@@ -113,9 +117,7 @@ struct Configs {
 impl Configs {
     fn new(mut client: Arc<ClientConfig>, mut server: Arc<ServerConfig>) -> Self {
         Arc::make_mut(&mut client).resumption = Resumption::disabled();
-        let config = Arc::make_mut(&mut server);
-        (config.session_storage, config.send_tls13_tickets) =
-            (Arc::new(NoServerSessionStorage {}), 0);
+        Arc::make_mut(&mut server).send_tls13_tickets = 0;
         Self { client, server }
     }
 }
@@ -146,19 +148,8 @@ struct BoundTls {
 impl BoundTls {
     async fn connect_on(&self, tcp: TcpStream) -> io::Result<Stream> {
         let connector = TlsConnector::from(self.tls.configs().client);
-        match connector.connect(self.name.clone(), tcp).await {
-            Ok(stream) => Ok(Stream::Open(Box::new(stream))),
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
-                ) =>
-            {
-                let reason = "the peer has closed it during the TLS handshake, and may not use TLS";
-                Err(io::Error::new(ErrorKind::ConnectionAborted, reason))
-            }
-            Err(error) => Err(explain(error)),
-        }
+        let stream = connector.connect(self.name.clone(), tcp).await.map_err(explain)?;
+        Ok(Stream::Open(Box::new(stream)))
     }
 }
 
@@ -211,11 +202,15 @@ async fn accept_on(
     }
 }
 
-/// Checks that a client's certificate names the cluster. Its CA may also sign those of other services.
+/// Checks that a client has just shown a certificate, which names the cluster. Its CA may also sign those of other
+/// services.
 fn verify_client(
     connection: &ServerConnection,
     name: &ServerName<'_>,
 ) -> Result<(), rustls::Error> {
+    if connection.handshake_kind() == Some(HandshakeKind::Resumed) {
+        return Err(rustls::Error::General("the peer resumes a session".to_owned()));
+    }
     let certificate = connection.peer_certificates().and_then(<[_]>::first);
     let certificate = certificate.ok_or(rustls::Error::NoCertificatesPresented)?;
     verify_server_name(&ParsedCertificate::try_from(certificate)?, name)

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use gossip_tokio::topics::TopicUpdate;
-use gossip_tokio::{Config, Gossip};
+use gossip_tokio::{Config, Delivery, Event, Gossip, Update, Warning};
 use tokio::time::{Instant, sleep};
 
 use crate::memory::{Network, address};
-use crate::{TIMEOUT, converge, done, metric, suspects};
+use crate::{TIMEOUT, converge, done, metric, suspects, warning};
 
 #[tokio::test(start_paused = true)]
 async fn streams_are_renewed_each_hour_without_loss() {
@@ -53,7 +54,7 @@ async fn stalled_member_has_a_bounded_queue_and_delays_no_other() {
     network.isolate(Some(address(4)));
     let mut longest_queue = 0;
     for _ in 0..2_000 {
-        let _ = nodes[0].send(nodes[3].id(), &[0; 1_000], gossip_tokio::Delivery::Datagram);
+        let _ = nodes[0].send(nodes[3].id(), &[0; 1_000], Delivery::Datagram);
         done(nodes[0].topic("bulk").publish([0; 1_000])).await.unwrap();
         assert!(matches!(done(subscription.next()).await, Some(TopicUpdate::Message(_))));
         longest_queue = longest_queue.max(metric(&nodes[0], "queued_bytes"));
@@ -65,16 +66,51 @@ async fn stalled_member_has_a_bounded_queue_and_delays_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cluster_heals_after_a_partition() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(5).await;
-    network.isolate(Some(address(5)));
-    sleep(Duration::from_secs(300)).await;
-    assert!(nodes[0].live_peer_count() == 3 && nodes[4].read(|node| node.is_isolated()));
-    network.isolate(None);
-    let healed = Instant::now();
+async fn streams_recover_after_a_partition_of_any_length() {
+    for seconds in [2, 10, 30, 300] {
+        let network = Arc::new(Network::default());
+        let nodes = network.cluster(5).await;
+        sleep(Duration::from_secs(30)).await;
+        network.isolate(Some(address(5)));
+        sleep(Duration::from_secs(seconds)).await;
+        network.isolate(None);
+        sleep(Duration::from_secs(15)).await;
+        for (from, to) in (0..4).flat_map(|other| [(other, 4), (4, other)]) {
+            assert!(
+                datagram_arrives(&nodes[from], &nodes[to]).await,
+                "{from} to {to} after {seconds} s"
+            );
+        }
+    }
+}
+
+/// Returns whether a datagram arrives that is sent once, and never through another member.
+async fn datagram_arrives(from: &Gossip, to: &Gossip) -> bool {
+    let mut events = to.events();
+    from.send(to.id(), b"direct", Delivery::Datagram).unwrap();
+    sleep(Duration::from_millis(100)).await;
+    std::iter::from_fn(|| events.try_next())
+        .any(|it| matches!(it, Update::Event(Event::Message(_))))
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_forms_although_a_dial_outlasts_the_queue() {
+    let network = Arc::new(Network::with_dial_time(Duration::from_millis(1_100)));
+    let nodes =
+        try_join_all((1..=12).map(|number| network.node(number).config(Config::wan()).start()));
+    let (nodes, begin) = (nodes.await.unwrap(), Instant::now());
     converge(&nodes).await;
-    assert!(healed.elapsed() <= Duration::from_secs(15), "{:?}", healed.elapsed());
+    assert!(begin.elapsed() < Duration::from_secs(15), "{:?}", begin.elapsed());
+    assert!(nodes.iter().all(|node| metric(node, "failed") == 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_cannot_be_dialed_is_told_so() {
+    let network = Arc::new(Network::behind_proxy());
+    let _seed = network.cluster(1).await;
+    let node = network.node(2).advertise(address(9)).start().await.unwrap();
+    let expected = Warning::NotDialed { seed: address(1), advertised: address(9) };
+    assert_eq!(warning(&mut node.events()).await, expected);
 }
 
 #[tokio::test(start_paused = true)]
@@ -82,7 +118,7 @@ async fn node_without_requests_has_streams_and_serves_no_request() {
     let network = Arc::new(Network::default());
     let config = Config::lan().with(|config| config.requests.enabled = false);
     let nodes = [network.node(1).config(config), network.node(2)].map(|builder| builder.start());
-    let nodes = futures_util::future::try_join_all(nodes).await.unwrap();
+    let nodes = try_join_all(nodes).await.unwrap();
     converge(&nodes).await;
     let _events = nodes[0].events();
     assert!(nodes[1].send_reliable(nodes[0].id(), "bulk", TIMEOUT).await.is_err());
@@ -90,13 +126,19 @@ async fn node_without_requests_has_streams_and_serves_no_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopped_node_has_dropped_its_transport() {
+async fn stopping_node_serves_nothing_while_it_drains_and_drops_its_transport() {
     let network = Arc::new(Network::default());
-    let nodes = network.cluster(2).await;
-    network.isolate(Some(address(2)));
-    sleep(Duration::from_secs(5)).await;
-    let begin = Instant::now();
-    nodes[0].shutdown().await;
-    assert!(begin.elapsed() <= Duration::from_millis(1_010), "a stalled dial delays it briefly");
-    assert_eq!(Arc::strong_count(&network), 2, "this test and the other node");
+    let nodes = network.cluster(3).await;
+    network.isolate(Some(address(3)));
+    for _ in 0..200 {
+        nodes[0].send(nodes[2].id(), &[0; 1_000], Delivery::Datagram).unwrap();
+    }
+    let (_inbox, begin, stopping) = (nodes[0].events(), Instant::now(), nodes[0].shutdown());
+    sleep(Duration::from_millis(300)).await;
+    assert!(
+        nodes[1].send_reliable(nodes[0].id(), "late", Duration::from_millis(500)).await.is_err()
+    );
+    stopping.await;
+    assert!((1_000..1_010).contains(&begin.elapsed().as_millis()), "{:?}", begin.elapsed());
+    assert_eq!(Arc::strong_count(&network), 3, "this test and the other nodes");
 }

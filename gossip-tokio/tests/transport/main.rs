@@ -29,11 +29,18 @@ async fn converge(nodes: &[Gossip]) {
     }
 }
 
+async fn warning(events: &mut Events) -> Warning {
+    loop {
+        if let Update::Warning(warning) = done(events.next()).await.expect("the node runs") {
+            return warning;
+        }
+    }
+}
+
 /// Waits for the warning about a refused connection.
 async fn refusal(events: &mut Events) -> (SocketAddr, String) {
     loop {
-        let update = done(events.next()).await.expect("the node runs");
-        if let Update::Warning(Warning::ConnectionRefused { peer, reason }) = update {
+        if let Warning::ConnectionRefused { peer, reason } = warning(events).await {
             return (peer, reason);
         }
     }

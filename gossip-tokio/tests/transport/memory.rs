@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use gossip_tokio::{Builder, Gossip, Transport};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
@@ -28,11 +29,16 @@ pub(crate) struct Network {
     isolated: watch::Sender<Option<SocketAddr>>,
     /// The source of all connections, if a proxy hides the true ones.
     proxy: Option<SocketAddr>,
+    dial_time: Duration,
 }
 
 impl Network {
     pub(crate) fn behind_proxy() -> Self {
         Self { proxy: Some(([127, 0, 0, 6], 1).into()), ..Self::default() }
+    }
+
+    pub(crate) fn with_dial_time(dial_time: Duration) -> Self {
+        Self { dial_time, ..Self::default() }
     }
 
     /// Returns the builder of a numbered node, whose seed is node 1.
@@ -83,6 +89,7 @@ impl Transport for Port {
     async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
         let (network, ends) = (&self.network, [Some(self.local), Some(to)]);
         let is_cut = move |isolated: &Option<SocketAddr>| ends.contains(isolated);
+        tokio::time::sleep(network.dial_time).await;
         let mut isolated = network.isolated.subscribe();
         isolated.wait_for(|isolated| !is_cut(isolated)).await.map_err(io::Error::other)?;
 

@@ -21,7 +21,7 @@ async fn contradicting_options_are_refused() {
     assert_eq!(error(unbound()).await, TransportError::Missing);
     assert_eq!(error(bound().udp(UdpMode::Off)).await, TransportError::Missing);
     assert_eq!(error(unbound().over(Tcp::new())).await, TransportError::NeedsSocket);
-    assert_eq!(error(unbound().over(port()).udp(UdpMode::Send)).await, TransportError::NeedsSocket);
+    assert_eq!(error(unbound().over(port()).udp(UdpMode::Send)).await, TransportError::UnboundUdp);
     assert_eq!(error(bound().over(port())).await, TransportError::NeedsNoSocket);
 }
 

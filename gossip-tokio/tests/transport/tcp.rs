@@ -44,7 +44,7 @@ async fn false_hello_is_refused_before_its_datagrams() {
     let mut stream = join_as(claimed, &node, KeyRing::default()).await;
     let (peer, reason) = refusal(&mut events).await;
     assert_eq!(peer, stream.local_addr().unwrap());
-    assert!(reason.contains(&claimed.to_string()) && reason.contains("behind_proxy"), "{reason}");
+    assert!(reason.contains(&claimed.to_string()) && reason.contains("behind a proxy"), "{reason}");
     assert_eq!(done(stream.read(&mut [0])).await.unwrap_or(0), 0);
     assert_eq!(node.stats().traffic.datagrams_received, 0);
 }

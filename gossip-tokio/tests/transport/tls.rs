@@ -81,7 +81,7 @@ async fn peers_with_and_without_tls_are_told_apart() {
     assert_eq!(reason(tcp(), tls(), false).await, "the peer does not use TLS");
     assert_eq!(reason(tls(), tcp(), false).await, "the peer uses TLS, and this node does not");
     let hasty = gossip_tokio::Config::local();
-    assert!(reason(tls().config(hasty), bind(), true).await.contains("may not use TLS"));
+    assert!(reason(tls().config(hasty), bind(), true).await.contains("compare the transports"));
 }
 
 #[tokio::test]

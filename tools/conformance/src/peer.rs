@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 
-use gossip_driver::streams::{Decoder, write_datagram, write_hello};
+use gossip_driver::streams::{ACK, Decoder, write_datagram, write_hello};
 use rustix::net::{AddressFamily, SocketType, bind, listen, socket};
 
 use crate::wait::TIMEOUT;
@@ -50,10 +50,16 @@ impl Silent {
             }
             let stream = stream.get_or_insert_with(|| self.tcp.accept().unwrap().0);
             stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-            while decoder.next_datagram().unwrap().is_none() {
-                let read = stream.read(decoder.space()).unwrap();
-                assert!(read > 0, "the stream has ended");
-                decoder.advance(read);
+            loop {
+                match decoder.next_datagram().unwrap() {
+                    Some((_, [])) => stream.write_all(&[ACK]).unwrap_or_default(),
+                    Some(_) => return,
+                    None => {
+                        let read = stream.read(decoder.space()).unwrap();
+                        assert!(read > 0, "the stream has ended");
+                        decoder.advance(read);
+                    }
+                }
             }
         }
     }

@@ -11,7 +11,7 @@ use std::net::TcpListener;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{JoinError, Scope};
+use gossip_core::{Delivery, JoinError, Scope};
 
 use super::*;
 use crate::testing::listener::Listener;
@@ -125,6 +125,24 @@ fn finds_late_seed(
 
 const DELAYS: [Duration; 3] =
     [Duration::from_secs(30), Duration::from_secs(300), Duration::from_secs(3_600)];
+
+#[test]
+fn batch_of_the_largest_datagrams_fits_the_queue_of_a_stream() {
+    let config = Config::lan().with(|config| config.datagram_budget = 65_000);
+    let nodes = [
+        start(SEED, |builder| builder.config(config.clone())),
+        start("127.0.0.2:7946", |builder| builder.config(config.clone()).seeds([SEED])),
+    ];
+    run(&nodes, Duration::from_secs(2));
+    let [(_, sender), (_, receiver)] = &nodes;
+    for _ in 0..20 {
+        sender.handle.send(receiver.handle.id(), &[0; 60_000], Delivery::Datagram).unwrap();
+    }
+    let engine = sender.guard.engine();
+    assert!(crate::streams::Streams::new(engine).send(drop), "the others wait in the node");
+    let stats = engine.streams.stats();
+    assert!((60_000..65_000).contains(&stats.queued_bytes), "{stats:?}");
+}
 
 #[test]
 fn displaced_connections_must_close_before_more_are_accepted() {

@@ -14,7 +14,8 @@ fn connected(now: Instant) -> (Outbound, StreamId) {
     let mut pool = Outbound::default();
     let (id, _) = pool.push(now, (address(1), address(2)), b"first").expect("it is new");
     assert_eq!(pool.poll_dial(now, id), Break(true));
-    assert_eq!(written(&mut pool, now, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\x05first");
+    assert_eq!(written(&mut pool, now, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\x05first\0\0");
+    pool.acknowledged(now, id);
     (pool, id)
 }
 
@@ -24,7 +25,7 @@ fn push(pool: &mut Outbound, now: Instant, datagram: &[u8]) {
 
 fn written(pool: &mut Outbound, now: Instant, id: StreamId) -> Vec<u8> {
     let mut chunk = Vec::new();
-    assert_eq!(pool.poll_write(now, id, &mut chunk), Break(true));
+    assert_eq!(pool.poll_write(now, id, &mut chunk), Break(Action::Write));
     chunk
 }
 
@@ -39,7 +40,7 @@ fn each_connection_has_one_hello_and_dials_are_a_second_apart() {
     let later = start + DIAL_INTERVAL;
     assert_eq!(pool.poll_dial(start + MILLISECOND, id), Continue(later));
     assert_eq!(pool.poll_dial(later, id), Break(true));
-    assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\x01b");
+    assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\x01b\0\0");
     assert_eq!((pool.stats().dialed, pool.stats().failed, pool.stats().outgoing), (2, 1, 1));
 }
 
@@ -78,7 +79,7 @@ fn idle_stream_closes() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
     assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Continue(now + IDLE_TIMEOUT));
-    assert_eq!(pool.poll_write(now + IDLE_TIMEOUT, id, &mut Vec::new()), Break(false));
+    assert_eq!(pool.poll_write(now + IDLE_TIMEOUT, id, &mut Vec::new()), Break(Action::Close));
 }
 
 #[test]
@@ -88,13 +89,14 @@ fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
         let (mut pool, id) = connected(start);
         let at = |minute: u64| start + Duration::from_secs(60 * minute);
         let minute = (1..100).find(|&minute| {
+            pool.acknowledged(at(minute), id);
             push(&mut pool, at(minute), b"busy");
-            pool.poll_write(at(minute), id, &mut Vec::new()) == Break(false)
+            pool.poll_write(at(minute), id, &mut Vec::new()) == Break(Action::Close)
         });
         let now = at(minute.unwrap());
         pool.disconnected(now, id, false);
         assert_eq!(pool.poll_dial(now, id), Break(true));
-        assert!(written(&mut pool, now, id).ends_with(b"busy"));
+        assert!(written(&mut pool, now, id).ends_with(b"busy\0\0"));
         minute.unwrap()
     };
     let minutes: BTreeSet<_> = (0..50).map(minutes).collect();
@@ -106,11 +108,11 @@ fn new_address_needs_a_new_hello() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
     pool.push(now, (address(3), address(2)), b"moved");
-    assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(false));
+    assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(Action::Close));
     pool.disconnected(now, id, false);
     let later = now + DIAL_INTERVAL;
     assert_eq!(pool.poll_dial(later, id), Break(true));
-    assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x03\0\x05moved");
+    assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x03\0\x05moved\0\0");
 }
 
 #[test]
@@ -135,7 +137,32 @@ fn closing_pool_writes_its_queues_first() {
     push(&mut pool, now, b"last");
     pool.close();
     assert_eq!(written(&mut pool, now, id), b"\0\x04last");
-    assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(false));
+    assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(Action::Close));
     pool.disconnected(now, id, false);
     assert_eq!(pool.poll_dial(now, id), Break(false));
+}
+
+#[test]
+fn one_datagram_outlasts_a_slow_dial() {
+    let (mut pool, now) = (Outbound::default(), Instant::now());
+    let (id, _) = pool.push(now, (address(1), address(2)), b"older").unwrap();
+    assert_eq!(pool.poll_dial(now, id), Break(true));
+    push(&mut pool, now, b"newer");
+    assert!(written(&mut pool, now + 2 * DIAL_INTERVAL, id)[9..].starts_with(b"\0\x05newer"));
+}
+
+#[test]
+fn connection_without_an_ack_is_aborted() {
+    let start = Instant::now();
+    let (mut pool, id) = connected(start);
+    let mut write_at = |now| {
+        push(&mut pool, now, b"a");
+        written(&mut pool, now, id)
+    };
+    let asked = start + KEEPALIVE_INTERVAL;
+    assert_eq!(write_at(asked), b"\0\x01a\0\0");
+    assert_eq!(write_at(asked + KEEPALIVE_INTERVAL), b"\0\x01a", "one at a time");
+    let due = asked + STALL_TIMEOUT;
+    assert_eq!(pool.poll_write(due - MILLISECOND, id, &mut Vec::new()), Continue(due));
+    assert_eq!(pool.poll_write(due, id, &mut Vec::new()), Break(Action::Abort));
 }
