@@ -27,6 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
+use crate::api::types;
 use crate::api::write_timeout::WRITE_TIMEOUT;
 use crate::api::{Access, router, server, socket};
 use crate::cli::{AgentOptions, LogFormat};
@@ -101,7 +102,9 @@ async fn serve(
     log_transport(&settings, certificates.as_ref());
     settings.warnings().iter().for_each(|text| tracing::warn!("{text}"));
     let leases = Leases::new(settings.seat, settings.lease_duration);
+    let certificate_expiry = certificates.as_ref().map(Certificates::expiry);
     let transport = settings.transport.as_ref().map(Transport::describe);
+    let transport = transport.map(|transport| types::Transport { certificate_expiry, ..transport });
     let agent =
         Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
     let stopped = || agent.gossip.stopped();
@@ -179,7 +182,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
                 continue;
             }
             _ = tls_poll.tick(), if reloader.certificates.is_some() => {
-                reloader.certificates.iter_mut().for_each(Certificates::poll);
+                reloader.poll_certificates();
                 continue;
             }
             _ = terminate.recv() => {}

@@ -84,6 +84,15 @@ impl Reloader {
         outcomes
     }
 
+    /// Reloads TLS files that have changed, and shows the expiry of the certificate in use in the API.
+    pub(super) fn poll_certificates(&mut self) {
+        let Some(certificates) = &mut self.certificates else { return };
+        certificates.poll();
+        if let Some(transport) = &mut *self.agent.transport() {
+            transport.certificate_expiry = Some(certificates.expiry());
+        }
+    }
+
     /// Reads the TLS files again, if the agent started with TLS.
     fn change_certificates(&mut self, new: &TlsSettings) -> Option<Outcome> {
         let certificates = self.certificates.as_mut()?;

@@ -24,7 +24,7 @@ pub(crate) struct Agent {
     /// The path of the control socket.
     pub(crate) socket: PathBuf,
     /// `None` if the node uses no streams.
-    pub(crate) transport: Option<types::Transport>,
+    transport: Mutex<Option<types::Transport>>,
     pub(crate) started: Instant,
     /// The events of the node. They end when it stops.
     pub(crate) events: Events,
@@ -57,7 +57,7 @@ impl Agent {
             gossip,
             cluster,
             socket,
-            transport,
+            transport: Mutex::new(transport),
             started: Instant::now(),
             events: Events::new(),
             leases,
@@ -208,6 +208,11 @@ impl Agent {
     /// Notes the time after which a member answered.
     pub(super) fn record_rtt(&self, id: &NodeId, rtt: Duration) {
         self.cache().record_rtt(id, rtt);
+    }
+
+    /// Returns the description of the transport, if the node uses streams.
+    pub(crate) fn transport(&self) -> MutexGuard<'_, Option<types::Transport>> {
+        self.transport.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn cache(&self) -> MutexGuard<'_, MemberCache> {

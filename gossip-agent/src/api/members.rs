@@ -57,7 +57,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         health,
         seal: gossip.seal().mode().to_string(),
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
-        transport: agent.transport.clone(),
+        transport: agent.transport().clone(),
         seat: agent.leases.seat.map(|seat| seat.to_string()),
         clocks: clocks.collect(),
     })

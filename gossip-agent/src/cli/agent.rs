@@ -21,7 +21,7 @@ pub(crate) struct AgentOptions {
     /// Address to listen on for other nodes, in UDP and TCP [default: 0.0.0.0:7946]
     #[arg(long, env = "GOSSIP_BIND", value_name = "HOST:PORT")]
     pub(crate) bind: Option<String>,
-    /// Address at which other nodes reach this one. Only needed behind address translation (NAT)
+    /// Address at which other nodes reach this one. Only needed behind a NAT or a proxy
     #[arg(long, env = "GOSSIP_ADVERTISE", value_name = "HOST:PORT")]
     pub(crate) advertise: Option<String>,
     /// Address of another node, or a DNS name for several. Repeatable; retried until one answers

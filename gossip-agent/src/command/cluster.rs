@@ -1,5 +1,7 @@
 //! Commands about the agent, its cluster and one member.
 
+use std::time::SystemTime;
+
 use hyper::Method;
 
 use super::members::choose;
@@ -30,13 +32,15 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     };
     let clocks = info.clocks.iter().map(clock).collect::<Vec<_>>().join(", ");
     let state = state(&info);
-    let network = info.transport.map(|transport| transport.to_string()).unwrap_or_default();
+    let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
+    let expiry = info.transport.and_then(|transport| transport.certificate_expiry);
     let lines = [
         ("name", sanitize(&info.name)),
         ("id", info.id),
         ("cluster", cluster_name(&info.cluster)),
         ("address", format!("{}, bound to {}", info.address, info.bind)),
         ("network", sanitize(&network)),
+        ("tls", expiry.as_deref().map(certificate).unwrap_or_default()),
         ("members", counts.join(", ")),
         ("state", state.to_owned()),
         ("health", health),
@@ -48,6 +52,15 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     ];
     let mut known = lines.iter().filter(|(_, value)| !value.is_empty());
     known.try_for_each(|(name, value)| print_line(format_args!("{name:<8} {value}")))
+}
+
+/// Describes a certificate by its expiry.
+fn certificate(expiry: &str) -> String {
+    let has_expired =
+        humantime::parse_rfc3339(expiry).is_ok_and(|expiry| expiry < SystemTime::now());
+    let state =
+        if has_expired { "has expired, and members refuse it since" } else { "is valid until" };
+    format!("the certificate {state} {}", sanitize(expiry))
 }
 
 /// Returns whether the agent has joined others, and whether it agrees with them.

@@ -26,8 +26,10 @@ fn cluster_admits_members_and_refuses_strangers() {
     let a = start(&pki, "a", "ca.pem", &[]);
     let b = start(&pki, "b", "ca.pem", &["--join", &a.address()]);
     b.until("up", 2);
-    let transport = json!({"protocol": "tls", "udp": "off", "behind_proxy": false});
-    assert_eq!(a.get("/v1/info")["transport"], transport);
+    let mut transport = a.get("/v1/info")["transport"].take();
+    let expiry = transport.as_object_mut().unwrap().remove("certificate_expiry").unwrap();
+    assert_eq!(transport, json!({"protocol": "tls", "udp": "off", "behind_proxy": false}));
+    a.until_logged(&format!("valid until {}", expiry.as_str().unwrap()));
     a.until_logged("the transport is TLS streams, udp off");
 
     // The stranger trusts the cluster, so it is the cluster that refuses.

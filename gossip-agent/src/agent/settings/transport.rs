@@ -52,6 +52,7 @@ impl Transport {
             protocol: if self.tls.is_some() { "tls" } else { "tcp" }.into(),
             udp: udp.get_name().into(),
             behind_proxy: self.behind_proxy,
+            certificate_expiry: None,
         }
     }
 }

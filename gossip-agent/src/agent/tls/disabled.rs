@@ -23,6 +23,10 @@ impl Certificates {
         match *self {}
     }
 
+    pub(super) fn expiry(&self) -> String {
+        match *self {}
+    }
+
     pub(super) fn summary(&self) -> String {
         match *self {}
     }

@@ -45,9 +45,14 @@ impl Certificates {
         builder.over(if behind_proxy { tls.behind_proxy() } else { tls })
     }
 
+    /// Returns when the certificate in use expires, in RFC 3339.
+    pub(super) fn expiry(&self) -> String {
+        date(self.expiry).to_string()
+    }
+
     /// Describes the certificate in use.
     pub(super) fn summary(&self) -> String {
-        format!("the TLS certificate is valid until {}", date(self.expiry))
+        format!("the TLS certificate is valid until {}", self.expiry())
     }
 
     /// Reads the files, which may have new paths, and returns whether they changed. The caller reports an error.

@@ -14,6 +14,9 @@ pub(crate) struct Transport {
     pub(crate) udp: String,
     /// Whether a proxy hides the source addresses of incoming connections.
     pub(crate) behind_proxy: bool,
+    /// When the TLS certificate in use expires, in RFC 3339.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) certificate_expiry: Option<String>,
 }
 
 impl fmt::Display for Transport {

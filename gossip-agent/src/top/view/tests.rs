@@ -96,7 +96,8 @@ fn tls_counts_as_encryption_once_udp_is_off() {
         ("require", "tls", "send", "on"),
     ] {
         let (protocol, udp) = (protocol.into(), udp.into());
-        info.transport = Some(types::Transport { protocol, udp, behind_proxy: false });
+        info.transport =
+            Some(types::Transport { protocol, udp, behind_proxy: false, certificate_expiry: None });
         info.seal = seal.into();
         assert_eq!(encryption(&info).content, format!(" encryption {expected}"));
     }
