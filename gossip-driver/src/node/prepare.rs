@@ -331,7 +331,9 @@ mod tests {
     /// the start warned of.
     fn start(set: impl FnOnce(Builder<Options>) -> Builder<Options>) -> (Epoch, Vec<String>) {
         let options = set(Builder::new("127.0.0.1:0", |options| options)).start();
-        let (prepared, warnings) = capture_warnings(|| options.prepare().wait().unwrap());
+        // On this thread, whose log is captured.
+        let addresses = options.resolve().unwrap();
+        let (prepared, warnings) = capture_warnings(|| options.prepare_at(addresses).unwrap());
         let handle = prepared.handle.clone();
         drop(prepared);
         handle.shutdown().wait();
