@@ -1,0 +1,1 @@
+"""Real agents on a real network: namespaces, certificates, proxies and packet captures."""

@@ -1,0 +1,115 @@
+"""The process of one agent, and what the rows ask of it."""
+
+import json
+import re
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from testbed import api
+from testbed.api import Json, Subscription
+from testbed.network import Host
+from testbed.system import Failure, wait_for
+
+PORT = 7946
+
+
+class Agent:
+    """An agent on a host of its own. Its data directory makes it the same member after a restart."""
+
+    process: subprocess.Popen[bytes]
+
+    def __init__(self, host: Host, folder: Path, program: Path, flags: list[str]) -> None:
+        self.host, self.program, self.flags = host, program, flags
+        self.name = f"n{host.number}"
+        self.address = self.bind = f"{host.ip}:{PORT}"
+        self.folder = folder / self.name
+        self.folder.mkdir()
+        self.socket, self.log = self.folder / "socket", self.folder / "log"
+        self._event_streams: list[Subscription] = []
+
+    def __str__(self) -> str:
+        return self.name
+
+    def spawn(self) -> None:
+        """Starts the process without waiting for it."""
+        identity = [f"--name={self.name}", f"--bind={self.bind}", f"--advertise={self.address}"]
+        files = [f"--socket={self.socket}", f"--data-dir={self.folder / 'data'}", "--log-format=json"]
+        self.process = self.host.spawn(self.program, "agent", *identity, *files, *self.flags, log=self.log)
+
+    def attach(self) -> None:
+        """Waits for the API, and records the agent's events from its start."""
+        wait_for("the API", [self], Agent._answers)
+        self._event_streams.append(Subscription(api.request(self.socket, "GET", "/v1/events?last=100")))
+
+    def _answers(self) -> bool:
+        if self.process.poll() is not None:
+            raise Failure(f"{self} exited with status {self.process.returncode}: {self.log.read_text()[-500:]}")
+        try:
+            return bool(self.call("GET", "/v1/info"))
+        except (FileNotFoundError, ConnectionError):
+            return False
+
+    def start(self) -> None:
+        self.spawn()
+        self.attach()
+
+    def leave(self) -> None:
+        self.process.terminate()
+        self.process.wait(60)
+
+    def crash(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def call(self, method: str, route: str, body: bytes | Json | None = None) -> Any:
+        with api.request(self.socket, method, route, body) as response:
+            return json.loads(response.read() or "null")
+
+    def members(self, status: str = "up") -> set[str]:
+        return {member["name"] for member in self.call("GET", "/v1/members") if member["status"] == status}
+
+    def events(self, kind: str) -> list[Json]:
+        """Returns the events of one kind, over all restarts."""
+        if any(stream.of_kind("lagged") for stream in self._event_streams):
+            raise Failure(f"{self} lost events, so they cannot be counted")
+        return [event for stream in self._event_streams for event in stream.of_kind(kind)]
+
+    def set_key(self, key: str, value: str) -> None:
+        self.call("PUT", f"/v1/kv/{key}", value.encode())
+
+    def keys(self) -> dict[str, str]:
+        return {entry["key"]["text"]: entry["value"]["text"] for entry in self.call("GET", "/v1/kv")}
+
+    def publish(self, topic: str, payload: str) -> None:
+        self.call("POST", f"/v1/topics/{topic}", payload.encode())
+
+    def subscribe(self, topic: str) -> Subscription:
+        return Subscription(api.request(self.socket, "GET", f"/v1/topics/{topic}"))
+
+    def query(self, name: str, *members: "Agent") -> dict[str, str]:
+        """Returns the answers that arrive within the default timeout, by member. Without members it asks all."""
+        question = {"name": name, "members": [member.name for member in members]}
+        with api.request(self.socket, "POST", "/v1/query", question) as response:
+            lines = list(api.server_sent_events(response))
+        return {line["name"]: line["payload"]["text"] for line in lines if line["kind"] == "answer"}
+
+    def metric(self, name: str) -> int:
+        with api.request(self.socket, "GET", "/metrics") as response:
+            sample = re.search(rf"^{name} (\S+)$", response.read().decode(), re.MULTILINE)
+        if not sample:
+            raise Failure(f"{self} has no metric {name}")
+        return int(float(sample[1]))
+
+    def warnings(self) -> list[str]:
+        """Returns the fields of each warning in the log, as one text."""
+        entries = [json.loads(line) for line in self.log.read_text().splitlines() if line.endswith("}")]
+        return [" ".join(map(str, entry["fields"].values())) for entry in entries if entry["level"] == "WARN"]
+
+    def peak_memory(self) -> int:
+        """Returns the peak resident set size in bytes."""
+        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0]) * 1024
+
+    def open_files(self) -> int:
+        return len(list(Path(f"/proc/{self.process.pid}/fd").iterdir()))
