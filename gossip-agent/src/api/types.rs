@@ -3,6 +3,8 @@
 //!
 //! A stream is sent as server-sent events: each has one line `data:` with a JSON object.
 
+mod diagnostics;
+mod keys;
 pub(crate) mod lease;
 mod transport;
 
@@ -12,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::openapi::schema::{Object, ObjectBuilder, SchemaType};
 use utoipa::{ToResponse, ToSchema};
 
+pub(crate) use self::diagnostics::*;
+pub(crate) use self::keys::*;
 pub(crate) use self::transport::Transport;
 
 /// The statuses of members, in the order in which they are counted.
@@ -213,47 +217,6 @@ pub(crate) enum Bytes {
     Base64(String),
 }
 
-/// A replicated key. Without an owner it is a shared key.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct KeyValue {
-    pub(crate) key: Bytes,
-    pub(crate) value: Bytes,
-    /// The owner's id; absent for a shared key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub(crate) owner: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub(crate) owner_name: Option<String>,
-}
-
-/// A change of a key.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(tag = "change", rename_all = "lowercase")]
-pub(crate) enum KeyChange {
-    Set {
-        key: Bytes,
-        value: Bytes,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner: Option<String>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner_name: Option<String>,
-    },
-    Removed {
-        key: Bytes,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner: Option<String>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner_name: Option<String>,
-    },
-    /// All keys that were there have come.
-    Ready,
-}
-
 /// A message to all members, or a sign that some are missing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "lowercase")]
@@ -358,28 +321,6 @@ pub(crate) struct SealMode {
     pub(crate) mode: String,
     #[serde(default)]
     pub(crate) force: bool,
-}
-
-/// The report of one member about the others.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct Reach {
-    pub(crate) member: String,
-    pub(crate) name: String,
-    /// Whether the member answered. The lists are empty if it did not.
-    pub(crate) answered: bool,
-    /// Names of the members that it holds suspect or dead, except for those that all hold dead.
-    pub(crate) unreachable: Vec<String>,
-}
-
-/// The round trip to a member.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct RoundTrip {
-    pub(crate) member: String,
-    pub(crate) name: String,
-    /// Milliseconds until the answer came, if one did.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub(crate) rtt_ms: Option<f64>,
 }
 
 /// The request failed.
