@@ -1,6 +1,7 @@
 //! Reading of the command line: variables, time spans, and words that people know from Serf.
 
-use std::path::PathBuf;
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::builder::Resettable;
@@ -22,20 +23,36 @@ const MAX_QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 impl Cli {
     /// Reads the command line of this process, and ends the process if it is wrong.
     pub(crate) fn read() -> Self {
-        let mut command = without_empty_variables(Self::command());
+        let mut command = with_trimmed_variables(Self::command());
         let matches = command.try_get_matches_from_mut(std::env::args_os());
         let cli = matches.and_then(|matches| Self::from_arg_matches(&matches));
         cli.unwrap_or_else(|error| with_tip(error).exit())
     }
 }
 
-/// Lets an empty variable count as none. Container tools pass those that nobody has set in this way.
-fn without_empty_variables(command: Command) -> Command {
-    let is_empty =
-        |arg: &Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
-    command
-        .mut_args(|arg| if is_empty(&arg) { arg.env(Resettable::Reset) } else { arg })
-        .mut_subcommands(without_empty_variables)
+/// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
+/// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
+pub(crate) fn variable(name: impl AsRef<OsStr>) -> Option<OsString> {
+    let value = std::env::var_os(name)?;
+    let text = value.to_str().filter(|_| !Path::new(&value).exists());
+    Some(text.map(|text| text.trim().into()).unwrap_or(value)).filter(|value| !value.is_empty())
+}
+
+/// Makes all options read their environment variables as [`variable`] does.
+fn with_trimmed_variables(command: Command) -> Command {
+    let trim = |arg: Arg| {
+        let Some(name) = arg.get_env() else { return arg };
+        match variable(name) {
+            value if value == std::env::var_os(name) => arg,
+            None => arg.env(Resettable::Reset),
+            // The help would show a default. Secrets are trimmed where they are used.
+            Some(_) if arg.is_hide_env_values_set() => arg,
+            Some(value) => {
+                arg.env(Resettable::Reset).default_value(&*Box::leak(value.into_boxed_os_str()))
+            }
+        }
+    };
+    command.mut_args(trim).mut_subcommands(with_trimmed_variables)
 }
 
 /// Names the command that does the work of an unknown one of Serf.

@@ -55,6 +55,31 @@ fn empty_variables_count_as_none() {
 }
 
 #[test]
+fn variables_lose_surrounding_whitespace_and_flags_keep_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let check = |arguments: &[&str]| {
+        let mut command = gossip(&["agent", "--check", "--bind", "127.0.0.1:0"]);
+        command.args(arguments).current_dir(dir.path()).envs([
+            ("GOSSIP_CLUSTER", "orders\r"),
+            ("GOSSIP_NAME", " anna "),
+            ("GOSSIP_DATA_DIR", "data\r"),
+            ("GOSSIP_PROFILE", "wan\r"),
+            ("GOSSIP_JOIN", "127.0.0.1:1,127.0.0.1:2\r"),
+        ]);
+        outcome(&mut command).1
+    };
+    let text = check(&[]);
+    for end in [" orders\n", "name=anna\n", " data\n", ":1, 127.0.0.1:2\n", "use --cluster\n"] {
+        assert!(text.contains(end), "{end:?} is missing: {text:?}");
+    }
+    std::fs::create_dir(dir.path().join("data\r")).unwrap();
+    let text = check(&["--cluster", "orders "]);
+    for end in [" orders \n", " data\r\n", "which is part of the name\n"] {
+        assert!(text.contains(end), "{end:?} is missing: {text:?}");
+    }
+}
+
+#[test]
 fn check_prints_settings_or_their_fault() {
     let dir = tempfile::tempdir().unwrap();
     let keys = dir.path().join("keys");

@@ -29,6 +29,15 @@ impl Settings {
         let warnings = [
             (is_empty, "the settings file is empty"),
             (
+                self.cluster.trim() != self.cluster,
+                "`cluster` begins or ends with whitespace, which is part of the name",
+            ),
+            (
+                std::env::var("GOSSIP_CLUSTER")
+                    .is_ok_and(|name| name != self.cluster && name.trim() == self.cluster),
+                "the whitespace around GOSSIP_CLUSTER is ignored: if it is part of the name, use --cluster",
+            ),
+            (
                 is_exposed && self.tls().is_none(),
                 "without `key-file`, anyone on the network can read and forge the traffic",
             ),
