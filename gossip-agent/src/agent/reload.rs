@@ -176,6 +176,7 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("advertise", old.advertise != new.advertise),
         ("cluster", old.cluster != new.cluster),
         ("profile", old.profile != new.profile),
+        ("max-pause", old.max_pause != new.max_pause),
         ("datagram-budget", old.datagram_budget != new.datagram_budget),
         ("key-file", old.keys.is_some() && new.keys.is_none()),
         ("learn-keys", old.learn_keys != new.learn_keys),

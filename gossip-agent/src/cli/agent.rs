@@ -36,12 +36,16 @@ pub(crate) struct AgentOptions {
     /// Name of the cluster. Nodes ignore traffic from other clusters
     #[arg(long, env = "GOSSIP_CLUSTER")]
     pub(crate) cluster: Option<String>,
-    /// Tag of this node, visible to all members. Repeatable
-    #[arg(long = "tag", env = "GOSSIP_TAGS", value_name = "KEY=VALUE", value_delimiter = ',')]
+    /// Tag of this node, visible to all members. Repeatable, or a list: `zone=a,roles=web,db` is two tags
+    #[arg(long = "tag", env = "GOSSIP_TAGS", value_name = "KEY=VALUE")]
     pub(crate) tags: Vec<String>,
     /// Timeouts to suit the network [default: lan]
     #[arg(long, env = "GOSSIP_PROFILE")]
     pub(crate) profile: Option<Profile>,
+    /// Longest pause of a member, up to 1h, that is not taken for a crash. Crashes are noticed that much later. Set it
+    /// on all agents [default: about 2s with the profile lan]
+    #[arg(long, env = "GOSSIP_MAX_PAUSE", value_name = "TIME")]
+    pub(crate) max_pause: Option<humantime::Duration>,
     /// Largest UDP payload to send, 256 to 65000. Lower it on all agents if the path MTU is below 1248 [default: 1200]
     #[arg(long, env = "GOSSIP_DATAGRAM_BUDGET", value_name = "BYTES")]
     pub(crate) datagram_budget: Option<usize>,

@@ -34,6 +34,7 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
     let seal = settings.keys.as_ref().map(|_| settings.seal.to_string());
     let handlers = settings.handlers.iter().map(|handler| handler.triggers.clone());
     let path = |path: &std::path::PathBuf| path.display().to_string();
+    let duration = |time| humantime::format_duration(time).to_string();
     let transport = settings.transport.as_ref().map(|transport| transport.describe().to_string());
     let tls = settings.tls();
     let lines = [
@@ -42,6 +43,7 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
         ("bind", settings.bind.clone()),
         ("advertise", settings.advertise.clone().unwrap_or_default()),
         ("join", settings.join.join(", ")),
+        ("max-pause", settings.max_pause.map(duration).unwrap_or_default()),
         ("key-file", settings.key_file.as_ref().map(path).unwrap_or_default()),
         ("seal", seal.unwrap_or_default()),
         ("transport", transport.unwrap_or_else(|| "UDP".into())),

@@ -1,6 +1,7 @@
 //! The reasons why settings are invalid.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use gossip_tokio::{ParseKeyRingError, ParseSealModeError};
 
@@ -17,6 +18,8 @@ pub(crate) enum SettingsError {
     Tag(String),
     #[error("wrong `datagram-budget`: {bytes} is out of range; choose {bounds} bytes")]
     DatagramBudget { bytes: usize, bounds: &'static str },
+    #[error("wrong `{setting}`: {} is out of range; choose {bounds}", humantime::format_duration(*time))]
+    Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("wrong handler")]
     Handler(#[from] ParseHandlerError),
     #[error("wrong key file {}", file.display())]

@@ -27,6 +27,8 @@ pub(super) struct File {
     pub(super) cluster: Option<String>,
     pub(super) tags: BTreeMap<Spanned<String>, String>,
     pub(super) profile: Option<Profile>,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) max_pause: Option<humantime::Duration>,
     pub(super) datagram_budget: Option<usize>,
     pub(super) key_file: Option<PathBuf>,
     pub(super) learn_keys: bool,

@@ -8,6 +8,7 @@ pub(super) mod transport;
 mod warnings;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -21,6 +22,9 @@ use self::transport::{TlsSettings, Transport};
 use super::handlers::handler::Handler;
 use crate::api::socket;
 use crate::cli::{AgentOptions, LogFormat, Profile, expand_tilde};
+
+/// The range of `max-pause`.
+const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3_600);
 
 /// All settings of an agent, with their defaults.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,6 +40,7 @@ pub(crate) struct Settings {
     /// The keys of tags in the file that are named like a setting.
     pub(crate) ambiguous_tags: Vec<String>,
     pub(crate) profile: Profile,
+    pub(crate) max_pause: Option<Duration>,
     pub(crate) datagram_budget: usize,
     pub(crate) key_file: Option<PathBuf>,
     /// The contents of the key file, with the two settings that follow.
@@ -96,6 +101,7 @@ impl Settings {
             tags,
             ambiguous_tags,
             profile,
+            max_pause: read_duration("max-pause", options.max_pause.or(file.max_pause), MAX_PAUSE)?,
             datagram_budget: read_datagram_budget(profile, datagram_budget)?,
             key_file,
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
@@ -123,7 +129,11 @@ impl Settings {
 
     /// Returns the configuration of the protocol.
     pub(crate) fn config(&self) -> Config {
-        preset(self.profile).with(|config| config.datagram_budget = self.datagram_budget)
+        preset(self.profile).with(|config| {
+            config.datagram_budget = self.datagram_budget;
+            let timeout = &mut config.detector.suspicion_timeout;
+            *timeout = self.max_pause.unwrap_or_default().max(*timeout);
+        })
     }
 }
 
@@ -144,6 +154,21 @@ fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize,
             Err(SettingsError::DatagramBudget { bytes, bounds })
         }
         _ => Ok(bytes),
+    }
+}
+
+/// Returns the duration of a setting, if it is given and in its range.
+fn read_duration(
+    setting: &'static str,
+    given: Option<humantime::Duration>,
+    range: RangeInclusive<Duration>,
+) -> Result<Option<Duration>, SettingsError> {
+    match given.map(Duration::from) {
+        Some(time) if !range.contains(&time) => {
+            let [min, max] = [*range.start(), *range.end()].map(humantime::format_duration);
+            Err(SettingsError::Duration { setting, time, bounds: format!("{min} to {max}") })
+        }
+        time => Ok(time),
     }
 }
 
@@ -169,15 +194,27 @@ fn read_tags(
     [name, file_name]: [Option<String>; 2],
 ) -> Result<BTreeMap<String, String>, SettingsError> {
     let file_name = first_non_empty([file_name, tags.remove("name")]);
-    for tag in given.iter().filter(|tag| !tag.trim().is_empty()) {
+    for tag in given.iter().flat_map(|list| split_tags(list)) {
         let pair = tag.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
         let pair = pair.filter(|(key, _)| !key.is_empty());
-        let (key, value) = pair.ok_or_else(|| SettingsError::Tag(tag.clone()))?;
+        let (key, value) = pair.ok_or_else(|| SettingsError::Tag(tag.trim().into()))?;
         tags.insert(key.into(), value.into());
     }
     let name = first_non_empty([name, tags.remove("name"), file_name]).unwrap_or_else(host_name);
     tags.insert("name".into(), name);
     Ok(tags)
+}
+
+/// Splits a list of tags at its commas. A piece without `=` continues the value before it.
+fn split_tags(list: &str) -> Vec<String> {
+    let mut tags: Vec<String> = Vec::new();
+    for piece in list.split(',').filter(|piece| !piece.trim().is_empty()) {
+        match tags.last_mut() {
+            Some(tag) if !piece.contains('=') => *tag = format!("{tag},{piece}"),
+            _ => tags.push(piece.into()),
+        }
+    }
+    tags
 }
 
 fn read_keys(file: &Path) -> Result<KeyRing, SettingsError> {
@@ -225,11 +262,32 @@ mod tests {
     }
 
     #[test]
+    fn piece_without_a_key_continues_its_tag() {
+        let tags = read(&["--tag", "roles=web,db,zone=a"], "").unwrap().tags;
+        assert_eq!((&*tags["roles"], &*tags["zone"]), ("web,db", "a"));
+        for arguments in [&["--tag", "db,zone=a"][..], &["--tag", "zone=a", "--tag", "db"]] {
+            assert!(read(arguments, "").unwrap_err().to_string().starts_with("the tag `db` "));
+        }
+    }
+
+    #[test]
     fn datagram_budget_reaches_the_configuration() {
         let budget = |arguments, file| read(arguments, file).unwrap().config().datagram_budget;
         assert_eq!(budget(&[], ""), 1_200);
         assert_eq!(budget(&[], "datagram-budget = 256"), 256);
         assert_eq!(budget(&["--datagram-budget", "65000"], "datagram-budget = 256"), 65_000);
+    }
+
+    #[test]
+    fn max_pause_only_raises_the_suspicion_timeout() {
+        let timeout = |arguments, file| {
+            read(arguments, file).map(|it| it.config().detector.suspicion_timeout.as_millis())
+        };
+        assert_eq!(timeout(&[], "").unwrap(), 750);
+        assert_eq!(timeout(&[], "max-pause = \"10s\"").unwrap(), 10_000);
+        assert_eq!(timeout(&["--max-pause", "5s", "--profile", "wan"], "").unwrap(), 7_500);
+        let error = timeout(&["--max-pause", "2h"], "").unwrap_err().to_string();
+        assert_eq!(error, "wrong `max-pause`: 2h is out of range; choose 1ms to 1h");
     }
 
     #[test]
