@@ -61,8 +61,9 @@ spec:
             - {containerPort: 7946, protocol: UDP}
             - {containerPort: 7946, protocol: TCP}
             - {containerPort: 7980}
+          # Ready once the agent has joined and has the keys, so a rolling update waits for that.
           readinessProbe:
-            exec: {command: [gossip, info]}
+            exec: {command: [gossip, wait, --timeout, 3s]}
             periodSeconds: 10
             timeoutSeconds: 5
           resources:

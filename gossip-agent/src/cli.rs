@@ -43,6 +43,10 @@ pub(crate) enum Command {
     Events(Events),
     /// Join a cluster through one or more of its members
     Join(Seeds),
+    /// Wait until the agent has joined its cluster and received the keys
+    Wait(Wait),
+    /// Reload the agent's settings, and print what was applied. Exits with 1 if a change was not
+    Reload(ClientOptions),
     /// Leave the cluster and stop the agent
     Leave(ClientOptions),
     /// Remove a dead member from the lists of all members at once
@@ -209,6 +213,16 @@ pub(crate) struct Seeds {
     /// Addresses of members. The port is 7946 by default
     #[arg(required = true, value_name = "HOST[:PORT]")]
     pub(crate) seeds: Vec<String>,
+    #[command(flatten)]
+    pub(crate) ask: ClientOptions,
+}
+
+/// Options of the wait for readiness.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Wait {
+    /// Maximum time to wait, or 0 to ask once. Exits with 1 if the agent is not ready by then, and 3 if none answers
+    #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub(crate) timeout: Duration,
     #[command(flatten)]
     pub(crate) ask: ClientOptions,
 }

@@ -195,18 +195,21 @@ impl Client {
         serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
     }
 
-    /// Sends a request without a body. Returns `None` if the agent reports a conflict.
-    pub(crate) async fn request_unless_conflict<T: DeserializeOwned>(
+    /// Sends a request without a body. A refusal with the status `expected` is no error, and yields its reason.
+    pub(crate) async fn request_unless<T: DeserializeOwned>(
         &self,
+        expected: StatusCode,
         method: Method,
         path: &str,
-    ) -> Result<Option<T>, CliError> {
+    ) -> Result<Result<T, String>, CliError> {
         let response = self.send(method, path, Body::None).await?;
-        if response.status() == StatusCode::CONFLICT {
-            return Ok(None);
+        if response.status() == expected {
+            // The status decides, even if the body is lost.
+            let failure = serde_json::from_slice(&self.read(response).await.unwrap_or_default());
+            return Ok(Err(failure.map_or(expected.to_string(), |it: Failure| it.error)));
         }
         let bytes = self.read(self.successful(response).await?).await?;
-        serde_json::from_slice(&bytes).map(Some).map_err(|error| self.invalid_response(error))
+        serde_json::from_slice(&bytes).map(Ok).map_err(|error| self.invalid_response(error))
     }
 
     /// Sends a request that has no answer but its success.
@@ -351,7 +354,8 @@ impl Client {
         CliError::Ended { address: self.address.clone() }
     }
 
-    fn timeout_error(&self) -> CliError {
+    /// Returns the error of an agent that does not answer in time.
+    pub(crate) fn timeout_error(&self) -> CliError {
         CliError::Silent { address: self.address.clone() }
     }
 

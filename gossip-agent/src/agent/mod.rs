@@ -8,12 +8,14 @@ mod logs;
 pub(crate) mod members;
 mod node;
 mod reload;
+mod reload_requests;
 mod settings;
 pub(crate) mod state;
 #[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
 mod tls;
 
 use std::fs::File;
+use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -39,6 +41,7 @@ use leases::Leases;
 use logs::{Log, LogLevel};
 use members::{diagnostics, watcher};
 use reload::Reloader;
+use reload_requests::ReloadResult;
 use settings::transport::Transport;
 use settings::{Settings, check, http};
 use state::Agent;
@@ -165,6 +168,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hang_up = signal(SignalKind::hangup())?;
+    let mut reloads = agent.reloads.listen();
     let mut stopped = agent.gossip.stopped();
     let mut tls_poll = interval(TLS_POLL_INTERVAL);
     tls_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -175,10 +179,12 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
         tokio::select! {
             _ = &mut stopped => break,
             _ = hang_up.recv() => {
-                let now = NotifyState::monotonic_usec_now()?;
-                notify(&[NotifyState::Reloading, now]);
-                let outcome = reloader.reload().replace('\n', " ");
-                notify(&[NotifyState::Ready, NotifyState::Status(&outcome)]);
+                drop(reload(&mut reloader)?);
+                continue;
+            }
+            Some(request) = reloads.recv() => {
+                // The client may have gone.
+                drop(request.send(reload(&mut reloader)?));
                 continue;
             }
             _ = tls_poll.tick(), if reloader.certificates.is_some() => {
@@ -201,9 +207,19 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
             drop(agent.leave());
         }
     }
+    drop(reloads);
     agent.gossip.shutdown().await;
     reloader.handlers.finish([&mut terminate, &mut interrupt]).await;
     if agent.is_stopping() { Ok(()) } else { Err(AgentError::Stopped) }
+}
+
+/// Reloads the settings, and reports the result to the service manager.
+fn reload(reloader: &mut Reloader) -> io::Result<ReloadResult> {
+    notify(&[NotifyState::Reloading, NotifyState::monotonic_usec_now()?]);
+    let result = reloader.reload();
+    let status = result.as_ref().map_or_else(String::clone, ToString::to_string).replace('\n', " ");
+    notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
+    Ok(result)
 }
 
 /// Tells the service manager, if there is one.

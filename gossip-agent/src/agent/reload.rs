@@ -8,10 +8,12 @@ use gossip_tokio::{Error, KeyRing, Report, SealMode};
 use super::handlers::Handlers;
 use super::logs::LogLevel;
 use super::node;
+use super::reload_requests::ReloadResult;
 use super::settings::Settings;
 use super::settings::transport::TlsSettings;
 use super::state::Agent;
 use super::tls::Certificates;
+use crate::api::types::Reloaded;
 use crate::cli::AgentOptions;
 
 /// The parts of an agent that follow its settings.
@@ -29,32 +31,26 @@ type Outcome = Result<String, String>;
 
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
-    pub(super) fn reload(&mut self) -> String {
-        let new = match Settings::read(&self.options) {
-            Ok(new) => new,
-            Err(error) => {
-                let text = format!("the settings stay as they are: {}", Report(&error));
-                tracing::error!("{text}");
-                return text;
-            }
-        };
+    pub(super) fn reload(&mut self) -> ReloadResult {
+        let new = Settings::read(&self.options)
+            .map_err(|error| format!("the settings stay as they are: {}", Report(&error)))
+            .inspect_err(|text| tracing::error!("{text}"))?;
         let known = self.settings.warnings();
-        for warning in new.warnings().iter().filter(|warning| !known.contains(warning)) {
-            tracing::warn!("{warning}");
+        let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
+        reloaded.warnings.retain(|warning| !known.contains(warning));
+        reloaded.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        for outcome in self.apply(new) {
+            match outcome {
+                Ok(change) => reloaded.applied.push(change),
+                Err(reason) => reloaded.not_applied.push(reason),
+            }
         }
-        let outcomes = self.apply(new);
-        let changed: Vec<_> = outcomes.iter().flatten().map(String::as_str).collect();
-        let refused: Vec<_> =
-            outcomes.iter().filter_map(|it| it.as_ref().err()).map(String::as_str).collect();
-        let changed = if changed.is_empty() { "nothing".into() } else { changed.join("; ") };
-        let text = format!("reloaded the settings; changed: {changed}");
-        if refused.is_empty() {
-            tracing::info!("{text}");
-            return text;
+        if reloaded.not_applied.is_empty() {
+            tracing::info!("{reloaded}");
+        } else {
+            tracing::warn!("{reloaded}");
         }
-        let text = format!("{text}; not changed: {}", refused.join("; "));
-        tracing::warn!("{text}");
-        text
+        Ok(reloaded)
     }
 
     /// Follows the new settings, and keeps the old value of each one that is refused: the next reload tries it again.

@@ -12,6 +12,7 @@ use super::leases::Leases;
 use super::members::cache::{MemberCache, fingerprint};
 use super::members::events::{Events, event};
 use super::members::name_of;
+use super::reload_requests::ReloadRequests;
 use crate::api::types;
 
 /// Number of streams that readers may follow at a time.
@@ -29,6 +30,7 @@ pub(crate) struct Agent {
     /// The events of the node. They end when it stops.
     pub(crate) events: Events,
     pub(crate) leases: Leases,
+    pub(crate) reloads: ReloadRequests,
     /// A permit for each stream.
     pub(crate) streams: Arc<Semaphore>,
     /// Held while the agent measures the propagation time of an update.
@@ -61,6 +63,7 @@ impl Agent {
             started: Instant::now(),
             events: Events::new(),
             leases,
+            reloads: ReloadRequests::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             measuring: tokio::sync::Mutex::default(),
             cache: Mutex::default(),
@@ -84,6 +87,22 @@ impl Agent {
     /// Returns whether somebody asked the agent to end. Otherwise an error ended it.
     pub(super) fn is_stopping(&self) -> bool {
         self.is_stopping.load(Ordering::Relaxed)
+    }
+
+    /// Returns what keeps the agent from being ready, if anything does.
+    pub(crate) fn why_not_ready(&self) -> Option<&'static str> {
+        let gossip = &self.gossip;
+        if self.is_stopping() {
+            Some("the agent is leaving its cluster")
+        } else if gossip.is_ready() {
+            None
+        } else if gossip.read(|node| node.live_peer_count()) == 0 {
+            Some("the agent has found no other member: its log reports why the seeds do not answer")
+        } else if !gossip.is_settled() {
+            Some("the members have not converged, or the join still waits for a seed")
+        } else {
+            Some("the agent has not received all keys yet")
+        }
     }
 
     /// Changes tags of the node, all at once or none.

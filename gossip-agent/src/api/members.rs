@@ -53,6 +53,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         uptime_s: agent.started.elapsed().as_secs_f64(),
         members,
         settled: gossip.is_settled() && gossip.keys().is_caught_up(),
+        ready: Some(agent.why_not_ready().is_none()),
         isolated,
         health,
         seal: gossip.seal().mode().to_string(),
@@ -150,13 +151,6 @@ pub(super) async fn join(
         seed: outcome.seed,
     });
     Ok(Json(joined.collect()))
-}
-
-/// Leave the cluster and stop
-#[utoipa::path(post, path = "/v1/leave", responses((status = 204)))]
-pub(super) async fn leave(State(agent): State<Arc<Agent>>) -> StatusCode {
-    agent.leave().await;
-    StatusCode::NO_CONTENT
 }
 
 /// List the tags of this node

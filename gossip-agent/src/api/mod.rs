@@ -6,6 +6,7 @@ mod error;
 mod input;
 mod keys;
 mod leases;
+mod lifecycle;
 mod members;
 mod messages;
 mod metrics;
@@ -53,7 +54,9 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(targets::targets),
         routes!(streams::events),
         routes!(members::join),
-        routes!(members::leave),
+        routes!(lifecycle::ready),
+        routes!(lifecycle::reload),
+        routes!(lifecycle::leave),
         routes!(members::round_trips),
         routes!(members::reachability),
         routes!(members::tags, members::change_tags),

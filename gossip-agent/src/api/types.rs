@@ -6,6 +6,7 @@
 mod diagnostics;
 mod keys;
 pub(crate) mod lease;
+mod lifecycle;
 mod transport;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use utoipa::{ToResponse, ToSchema};
 
 pub(crate) use self::diagnostics::*;
 pub(crate) use self::keys::*;
+pub(crate) use self::lifecycle::{Ready, Reloaded};
 pub(crate) use self::transport::Transport;
 
 /// The statuses of members, in the order in which they are counted.
@@ -62,6 +64,10 @@ pub(crate) struct Info {
     pub(crate) members: BTreeMap<String, usize>,
     /// Whether the members have converged as far as the node can see, and its keys have arrived.
     pub(crate) settled: bool,
+    /// Whether `/v1/ready` succeeds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) ready: Option<bool>,
     pub(crate) isolated: bool,
     /// Lifeguard's local health score: 0 is healthy.
     pub(crate) health: u8,

@@ -43,6 +43,10 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
         ("tls", expiry.as_deref().map(certificate).unwrap_or_default()),
         ("members", counts.join(", ")),
         ("state", state.to_owned()),
+        (
+            "ready",
+            info.ready.map(|ready| if ready { "yes" } else { "no" }).unwrap_or_default().into(),
+        ),
         ("health", health),
         ("clocks", clocks),
         ("seal", seal),
@@ -144,12 +148,6 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
         "no seed let the agent join: the outcomes tell why; a silent seed may have another address"
             .into(),
     ))
-}
-
-/// Lets the agent leave the cluster and stop.
-pub(super) async fn leave(ask: &ClientOptions) -> Result<(), CliError> {
-    Client::new(ask)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
-    done(ask, "the agent leaves the cluster and stops")
 }
 
 /// Makes all members forget a dead one.

@@ -5,6 +5,7 @@ mod decode;
 mod help;
 mod kv;
 mod lease;
+mod lifecycle;
 mod members;
 mod messages;
 mod seal;
@@ -52,7 +53,9 @@ async fn execute(command: Command) -> Result<ExitCode, CliError> {
         Command::Info(ask) => cluster::info(&ask).await,
         Command::Why(one) => cluster::why(&one).await,
         Command::Join(seeds) => cluster::join(seeds).await,
-        Command::Leave(ask) => cluster::leave(&ask).await,
+        Command::Wait(options) => lifecycle::wait(&options).await,
+        Command::Reload(ask) => lifecycle::reload(&ask).await,
+        Command::Leave(ask) => lifecycle::leave(&ask).await,
         Command::Forget(one) => cluster::forget(&one).await,
         Command::Tags(tags) => cluster::tags(tags).await,
         Command::Events(options) => messages::events(&options).await,

@@ -6,6 +6,7 @@ mod dns;
 mod handlers;
 mod leased_commands;
 mod leases;
+mod lifecycle;
 #[cfg(feature = "tls")]
 mod openssl;
 mod packaging;

@@ -131,6 +131,11 @@ impl Agent {
         self.get("/v1/info")["address"].as_str().unwrap().into()
     }
 
+    /// Runs a command against this agent, and returns its exit status and all that it printed.
+    pub(crate) fn run(&self, arguments: &[&str]) -> (i32, String) {
+        outcome(gossip(arguments).env("GOSSIP_AGENT", self.socket()))
+    }
+
     pub(crate) fn request(&self, method: &str, path: &str, body: &str) -> Answer {
         request(UnixStream::connect(self.socket()).unwrap(), method, path, "", body)
     }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use hyper::Method;
+use hyper::{Method, StatusCode};
 use tokio::time::{sleep, timeout};
 
 use super::deadline::{Deadline, Moment};
@@ -87,7 +87,8 @@ impl Claim {
         wait: Duration,
     ) -> Result<Option<(Self, Deadline)>, CliError> {
         let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
-        let Some(grant) = client.request_unless_conflict::<Grant>(Method::POST, &request).await?
+        let Ok(grant) =
+            client.request_unless::<Grant>(StatusCode::CONFLICT, Method::POST, &request).await?
         else {
             return Ok(None);
         };
@@ -111,7 +112,8 @@ impl Claim {
 
     async fn renew(&self) -> Result<Deadline, CliError> {
         let asked = Moment::now();
-        let grant = self.client.request_unless_conflict(Method::PUT, &self.path).await?;
+        let grant =
+            self.client.request_unless(StatusCode::CONFLICT, Method::PUT, &self.path).await?;
         // A conflict means that the lease has ended already, perhaps early because the agent's wall clock has jumped.
         let remaining = grant.map_or(0, |grant: Grant| grant.remaining_ms);
         Ok(Deadline::new(asked, Duration::from_millis(remaining), self.duration))

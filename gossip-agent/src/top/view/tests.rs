@@ -48,6 +48,7 @@ fn state(members: usize) -> State {
         uptime_s: 90.0,
         members: BTreeMap::from([("up".to_owned(), members - 1), ("dead".to_owned(), 1)]),
         settled: true,
+        ready: Some(true),
         isolated: false,
         health: 0,
         seal: "plain".to_owned(),

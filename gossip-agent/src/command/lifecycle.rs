@@ -1,0 +1,79 @@
+//! Commands that wait for the agent, reload it and stop it.
+
+use std::time::Duration;
+
+use hyper::{Method, StatusCode};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::cluster::done;
+use super::text::{print_json, print_line, sanitize};
+use super::{CliError, Client, ClientOptions};
+use crate::api::types::{Ready, Reloaded};
+use crate::cli::Wait;
+use crate::client::Body;
+
+/// Time between two readiness requests.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Time for the answer to a readiness request, however little of the timeout is left.
+const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Waits until the agent is ready. It need not have started yet.
+pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
+    let begun = Instant::now();
+    let remaining = || options.timeout.saturating_sub(begun.elapsed());
+    loop {
+        // An agent that starts meanwhile may create its socket at any of the usual paths.
+        let client = Client::new(&options.ask)?;
+        let request = client.request_unless::<Ready>(
+            StatusCode::SERVICE_UNAVAILABLE,
+            Method::GET,
+            "/v1/ready",
+        );
+        let answer = timeout(remaining().max(MIN_REQUEST_TIMEOUT), request).await;
+        let error = match answer.unwrap_or_else(|_| Err(client.timeout_error())) {
+            Ok(Ok(ready)) if options.ask.json => return print_json(&ready),
+            Ok(Ok(_)) => return print_line("the agent is ready"),
+            Ok(Err(reason)) => CliError::Refused(format!("not ready in time: {reason}")),
+            Err(
+                error @ (CliError::NoAgent { .. }
+                | CliError::Ended { .. }
+                | CliError::Silent { .. }),
+            ) => error,
+            Err(error) => return Err(error),
+        };
+        if remaining().is_zero() {
+            return Err(error);
+        }
+        sleep(POLL_INTERVAL.min(remaining())).await;
+    }
+}
+
+/// Makes the agent reload its settings. The command fails unless all changes are applied.
+pub(super) async fn reload(ask: &ClientOptions) -> Result<(), CliError> {
+    let client = Client::new(ask)?;
+    let outcome: Reloaded = client.request_json(Method::POST, "/v1/reload", Body::None).await?;
+    let Reloaded { applied, not_applied, warnings } = &outcome;
+    if ask.json {
+        print_json(&outcome)?;
+    } else {
+        if applied.is_empty() && not_applied.is_empty() {
+            print_line("nothing changed")?;
+        }
+        let groups = [("applied", applied), ("not applied", not_applied), ("warning", warnings)];
+        for (label, lines) in groups {
+            lines.iter().try_for_each(|line| print_line(format!("{label}: {}", sanitize(line))))?;
+        }
+    }
+    match not_applied.len() {
+        0 => Ok(()),
+        1 => Err(CliError::Refused("1 change was not applied".into())),
+        count => Err(CliError::Refused(format!("{count} changes were not applied"))),
+    }
+}
+
+/// Lets the agent leave the cluster and stop.
+pub(super) async fn leave(ask: &ClientOptions) -> Result<(), CliError> {
+    Client::new(ask)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
+    done(ask, "the agent leaves the cluster and stops")
+}
