@@ -88,37 +88,56 @@ impl FromStr for Handler {
     fn from_str(text: &str) -> Result<Self, ParseHandlerError> {
         let parts = text.split_once('=').filter(|(_, command)| !command.trim().is_empty());
         let (triggers, command) = parts.ok_or_else(|| ParseHandlerError::NoCommand(text.into()))?;
-        let serf = triggers.strip_prefix("serf:");
+        let serf = triggers.trim_start().strip_prefix("serf:");
         let when = match serf {
-            Some(list) => {
-                let lists = list.split(',').map(|name| parse_serf(name.trim()));
-                lists.collect::<Result<Vec<_>, _>>()?.concat()
-            }
-            None => parse(triggers)?,
+            Some(list) => parse_serf_list(list)?,
+            None => parse_list(triggers)?,
         };
         let (triggers, command) = (triggers.into(), command.into());
         Ok(Self { triggers, when, is_serf: serf.is_some(), command })
     }
 }
 
-fn parse(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
-    match text.split_once(':') {
-        Some(("topic", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
-        Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
-        _ if text == "*" => Ok(HANDLED.iter().map(|kind| TriggerKind::Event(kind)).collect()),
-        _ => match HANDLED.iter().find(|kind| **kind == text) {
-            Some(kind) => Ok(vec![TriggerKind::Event(kind)]),
-            None if text.split(',').all(|name| parse_serf(name).is_ok()) => {
-                Err(ParseHandlerError::Serf(text.into()))
-            }
-            None => Err(ParseHandlerError::UnknownEvent(text.into())),
-        },
+/// Reads triggers with commas between them. A comma that no trigger follows is part of a topic's or query's name.
+fn parse_list(list: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
+    let (mut when, mut start) = (Vec::new(), 0);
+    let ends = list.match_indices(',').map(|(comma, _)| comma).filter(|comma| {
+        list[comma + 1..].split(',').next().is_some_and(|next| parse(next).is_some())
+    });
+    for end in ends.chain([list.len()]) {
+        let text = &list[start..end];
+        when.extend(parse(text).ok_or_else(|| match parse_serf_list(list) {
+            Ok(_) => ParseHandlerError::Serf(list.trim().into()),
+            Err(_) => ParseHandlerError::UnknownEvent(text.trim().into()),
+        })?);
+        start = end + 1;
     }
+    Ok(when)
+}
+
+fn parse(text: &str) -> Option<Vec<TriggerKind>> {
+    let text = text.trim();
+    match split_name(text) {
+        Some(("topic", name)) => Some(vec![TriggerKind::Topic(name.into())]),
+        Some(("query", name)) => Some(vec![TriggerKind::Query(name.into())]),
+        _ if text == "*" => Some(HANDLED.iter().map(|kind| TriggerKind::Event(kind)).collect()),
+        _ => HANDLED.iter().find(|kind| **kind == text).map(|kind| vec![TriggerKind::Event(kind)]),
+    }
+}
+
+/// Splits `KIND:NAME`, without the spaces around each part.
+fn split_name(text: &str) -> Option<(&str, &str)> {
+    text.split_once(':').map(|(kind, name)| (kind.trim(), name.trim()))
+}
+
+fn parse_serf_list(list: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
+    let lists = list.split(',').map(|name| parse_serf(name.trim()));
+    Ok(lists.collect::<Result<Vec<_>, _>>()?.concat())
 }
 
 /// Reads the name of an event as Serf has it.
 fn parse_serf(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
-    match text.split_once(':') {
+    match split_name(text) {
         Some(("user" | "query", "" | "*")) => Err(ParseHandlerError::Nameless(text.into())),
         Some(("user", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
         Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
@@ -178,6 +197,26 @@ mod tests {
             TriggerKind::Query("b".into()),
         ];
         assert_eq!(handler("serf:member-join,user:a,query:b=run").when, when);
+    }
+
+    #[test]
+    fn spaces_and_lists_work_in_all_triggers() {
+        let topic = |name: &str| TriggerKind::Topic(name.into());
+        for text in ["topic:a = run", "topic: a=run", " topic : a=run", " serf: user: a =run"] {
+            assert_eq!(handler(text).when, [topic("a")], "{text}");
+        }
+        let when = [topic("a"), TriggerKind::Query("b".into()), TriggerKind::Event("member-up")];
+        assert_eq!(handler("topic:a, query:b,member-up =run").when, when);
+        assert!(fault("member-up,boom=run").contains("boom` exists"));
+    }
+
+    #[test]
+    fn names_keep_inner_commas_colons_and_spaces() {
+        for name in ["a,b", "a, b", "a,", "a:b,c:d", "new release", ""] {
+            let when = [name, "z"].map(|name| TriggerKind::Topic(name.into()));
+            assert_eq!(handler(&format!("topic:{name}=run")).when, when[..1]);
+            assert_eq!(handler(&format!("topic:{name},topic:z=run")).when, when);
+        }
     }
 
     #[test]
