@@ -1,5 +1,7 @@
 //! The limit on the agent's open files.
 
+use std::sync::OnceLock;
+
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The soft limit where the hard one is infinite, as on macOS, which may refuse more than its `OPEN_MAX`.
@@ -8,14 +10,23 @@ const OPEN_MAX: u64 = 10_240;
 /// The limit that an agent with streams needs: its node may hold 1,100 sockets, and the API may take half of the limit.
 const NEEDED_FOR_STREAMS: u64 = 4_096;
 
+/// The soft limit before it was raised.
+static ORIGINAL: OnceLock<u64> = OnceLock::new();
+
 /// Raises the soft limit as far as the system allows: each connection of the node or the API takes a file.
 pub(super) fn raise() {
     let limit = getrlimit(Resource::Nofile);
     let highest = limit.maximum.unwrap_or(OPEN_MAX);
-    if limit.current.is_some_and(|current| current < highest) {
+    if let Some(current) = limit.current.filter(|current| *current < highest) {
+        ORIGINAL.get_or_init(|| current);
         // With a lower limit the API accepts fewer connections.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(highest), ..limit });
     }
+}
+
+/// Returns the soft limit that child processes get back, if the agent has raised its own.
+pub(super) fn original() -> Option<u64> {
+    ORIGINAL.get().copied()
 }
 
 /// Warns if the streams of a large cluster could exhaust the limit.

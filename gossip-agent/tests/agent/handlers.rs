@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use rustix::process::Signal;
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde_json::Value;
 
 use crate::running::{Agent, wait_for, write_settings};
@@ -94,6 +94,58 @@ fn handler_of_serf_reads_what_serf_writes() {
     told("user deploy first a\nv2\n");
     first.request("PATCH", "/v1/tags", r#"{"set":{"zone":"b"}}"#);
     told("member-update first b\nfirst\t127.0.0.1\t\tzone=b\n");
+}
+
+#[test]
+fn serf_handler_hears_no_departure_of_a_live_name() {
+    let handler = "serf:*=echo $SERF_EVENT $(cut -f1) >> heard";
+    let first = Agent::start("first", &["--handler", handler]);
+    let heard = |text: &str| wait_for(text, || first.file("heard").ends_with(text).then_some(()));
+    let [crashed, leaving, last] = [2, 3, 4].map(|members| {
+        let web = Agent::start("web", &["--join", &first.address()]);
+        first.until("up", members);
+        web
+    });
+    let crashed_id = crashed.get("/v1/info")["id"].as_str().unwrap().to_owned();
+    crashed.signal(Signal::KILL);
+    first.until("dead", 1);
+    leaving.signal(Signal::TERM);
+    first.until("left", 1);
+    assert_eq!(first.request("DELETE", &format!("/v1/members/{crashed_id}"), "").status, 204);
+    last.request("PATCH", "/v1/tags", r#"{"set":{"a":"b"}}"#);
+    heard("member-update web\n");
+    last.signal(Signal::TERM);
+    heard("member-leave web\n");
+    let joins = "member-join web\n".repeat(3);
+    let all = format!("member-join first\n{joins}member-update web\nmember-leave web\n");
+    assert_eq!(first.file("heard"), all);
+}
+
+#[test]
+fn serf_query_handler_answers_with_both_outputs_or_not_at_all() {
+    let script = "echo 1; echo 2 >&2; echo 3";
+    let (serf, plain) = (format!("serf:query:serf={script}"), format!("query:plain={script}"));
+    let handlers = [&serf, &plain, "serf:query:silent=true", "query:empty=true"];
+    let agent = Agent::start("first", &handlers.map(|handler| ["--handler", handler]).concat());
+    let query = |name| {
+        let query = format!(r#"{{"name":"{name}"}}"#);
+        agent.follow("POST", "/v1/query", &query).next().unwrap()
+    };
+    for (name, answer) in [("serf", "1\n2\n3\n"), ("plain", "1\n3\n"), ("empty", "")] {
+        assert_eq!(query(name)["payload"]["text"], answer);
+    }
+    assert_eq!(query("silent")["declined"], 1);
+}
+
+#[test]
+fn handler_gets_original_open_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    // Below the hard limit, so that the agent raises it.
+    let soft = limit.current.unwrap().min(limit.maximum.map_or(u64::MAX, |hard| hard - 1));
+    setrlimit(Resource::Nofile, Rlimit { current: Some(soft), ..limit }).unwrap();
+    let agent = Agent::start("first", &["--handler", "query:limit=ulimit -S -n"]);
+    let answer = agent.follow("POST", "/v1/query", r#"{"name":"limit"}"#).next().unwrap();
+    assert_eq!(answer["payload"]["text"], format!("{soft}\n"));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! holds, and queries up to `MAX_CONCURRENT_QUERIES` at a time. The node waits for none of them.
 
 pub(super) mod handler;
-mod script;
+pub(super) mod script;
 mod serf;
 mod trigger;
 
@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::handler::{Handler, TriggerKind};
+use self::script::Script;
 use self::trigger::Trigger;
 use super::state::Agent;
 
@@ -127,8 +128,16 @@ impl Runner {
         let handler = Arc::clone(&self.handler.borrow());
         // The command may hold a secret.
         let name = &handler.triggers;
-        let (input, variables) = (trigger.input(&handler), trigger.env_vars(&self.agent));
-        match script::run(&handler.command, &variables, &input, RUN_TIMEOUT).await {
+        let script = Script {
+            command: &handler.command,
+            env: &trigger.env_vars(&self.agent),
+            input: &trigger.input(&handler),
+            timeout: RUN_TIMEOUT,
+            merge_stderr: handler.is_serf,
+        };
+        match script.run().await {
+            // Serf sends no empty answer.
+            Ok(output) if output.is_empty() && handler.is_serf => {}
             Ok(output) => {
                 if let Some(question) = trigger.question
                     && let Err(error) = question.answer(output)

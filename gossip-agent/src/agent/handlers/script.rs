@@ -1,4 +1,4 @@
-//! One run of a handler's command.
+//! One run of a shell command, in a process group of its own.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};
@@ -10,6 +10,7 @@ use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::agent::file_limit;
 use crate::command::sanitize;
 
 /// Largest output of a run, in bytes. The answer to a query can be no longer.
@@ -17,7 +18,7 @@ const MAX_OUTPUT: usize = 64 << 10;
 
 /// A reason why a run failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ScriptError {
+pub(crate) enum ScriptError {
     #[error("it cannot be started")]
     Start(#[source] io::Error),
     #[error("it cannot be read")]
@@ -30,36 +31,56 @@ pub(super) enum ScriptError {
     Status { status: ExitStatus, errors: String },
 }
 
-/// Runs a command with `sh -c` for at most `time`, and returns its output. Dropping the future kills it.
-pub(super) async fn run(
-    command: &str,
-    variables: &[(String, String)],
-    input: &[u8],
-    time: Duration,
-) -> Result<Vec<u8>, ScriptError> {
-    let mut child = Command::new("sh")
-        .args(["-c", command])
-        .envs(variables.iter().map(|(name, value)| (name, value)))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .process_group(0)
-        .spawn()
-        .map_err(ScriptError::Start)?;
-    let id = child.id().and_then(|id| Pid::from_raw(id as i32));
-    let mut group = ProcessGroup { id, has_exited: false };
-    let late = |_| ScriptError::Timeout(time);
-    let communicate = tokio::time::timeout(time, communicate(&mut child, input));
-    let (output, errors) = communicate.await.map_err(late)??;
-    // The shell is a zombie at least until here, so its id belongs to no other process.
-    let status = tokio::time::timeout(time, child.wait()).await.map_err(late)??;
-    group.has_exited = true;
-    if status.success() {
-        return Ok(output);
+/// A command for `sh -c`.
+pub(crate) struct Script<'a> {
+    pub(crate) command: &'a str,
+    /// Environment variables, in addition to the agent's.
+    pub(crate) env: &'a [(String, String)],
+    pub(crate) input: &'a [u8],
+    pub(crate) timeout: Duration,
+    /// Whether the standard error is part of the output, as with `2>&1`.
+    pub(crate) merge_stderr: bool,
+}
+
+impl Script<'_> {
+    /// Runs the command and returns its output. The timeout kills its process group, and so does dropping the future.
+    pub(crate) async fn run(self) -> Result<Vec<u8>, ScriptError> {
+        let mut child = Command::new("sh")
+            .args(["-c", &self.shell_line()])
+            .envs(self.env.iter().map(|(name, value)| (name, value)))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .process_group(0)
+            .spawn()
+            .map_err(ScriptError::Start)?;
+        let id = child.id().and_then(|id| Pid::from_raw(id as i32));
+        let mut group = ProcessGroup { id, has_exited: false };
+        let finish = async {
+            let outputs = communicate(&mut child, self.input).await?;
+            // The shell is a zombie at least until here, so its id belongs to no other process.
+            Ok::<_, ScriptError>((outputs, child.wait().await?))
+        };
+        let finished = tokio::time::timeout(self.timeout, finish).await;
+        let ((output, errors), status) = finished.or(Err(ScriptError::Timeout(self.timeout)))??;
+        group.has_exited = true;
+        if status.success() {
+            return Ok(output);
+        }
+        // The shell reports a syntax error before it redirects anything.
+        let errors = if self.merge_stderr && errors.is_empty() { output } else { errors };
+        // On a terminal, a carriage return would write over the line of the log.
+        let errors = sanitize(String::from_utf8_lossy(&errors).lines().last().unwrap_or_default());
+        Err(ScriptError::Status { status, errors })
     }
-    // On a terminal, a carriage return would write over the line of the log.
-    let errors = sanitize(String::from_utf8_lossy(&errors).lines().last().unwrap_or_default());
-    Err(ScriptError::Status { status, errors })
+
+    /// Returns the command after its setup, which shares the first line so that errors have the right line numbers.
+    fn shell_line(&self) -> String {
+        // Programs that use `select` fail with descriptors above the usual limit.
+        let limit = file_limit::original().map(|limit| format!("ulimit -S -n {limit}; "));
+        let redirect = if self.merge_stderr { "exec 2>&1; " } else { "" };
+        format!("{}{redirect}{}", limit.unwrap_or_default(), self.command)
+    }
 }
 
 /// Returns the name of the variable for a tag.
@@ -126,16 +147,34 @@ async fn reap(group: Pid) {
 mod tests {
     use super::*;
 
+    const LONG: Duration = Duration::from_secs(20);
+
+    fn script(command: &str, timeout: Duration) -> Script<'_> {
+        Script { command, env: &[], input: b"", timeout, merge_stderr: false }
+    }
+
     async fn fault(command: &str) -> String {
-        let time = Duration::from_millis(if command.contains("sleep") { 200 } else { 20_000 });
-        run(command, &[], b"", time).await.unwrap_err().to_string()
+        let time = if command.contains("sleep") { Duration::from_millis(200) } else { LONG };
+        script(command, time).run().await.unwrap_err().to_string()
     }
 
     #[tokio::test]
     async fn command_gets_input_and_variables() {
         let variables = [("GOSSIP_EVENT".into(), "member-up".into())];
-        let run = run("echo $GOSSIP_EVENT; cat", &variables, b"{}", Duration::from_secs(20));
-        assert_eq!(run.await.unwrap(), b"member-up\n{}");
+        let script =
+            Script { env: &variables, input: b"{}", ..script("echo $GOSSIP_EVENT; cat", LONG) };
+        assert_eq!(script.run().await.unwrap(), b"member-up\n{}");
+    }
+
+    #[tokio::test]
+    async fn merged_outputs_keep_their_order_and_explain_a_failure() {
+        let run =
+            async |command| Script { merge_stderr: true, ..script(command, LONG) }.run().await;
+        assert_eq!(run("echo 1; echo 2 >&2; echo 3").await.unwrap(), b"1\n2\n3\n");
+        for (command, reason) in [("echo no disk; exit 3", "3: no disk"), ("fi", "fi")] {
+            let error = run(command).await.unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
+        }
     }
 
     #[tokio::test]

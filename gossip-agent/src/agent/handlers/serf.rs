@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use gossip_tokio::Member;
+use gossip_tokio::{Gossip, Member};
 
 use super::script::tag_env_name;
+use crate::agent::members::name_of;
 use crate::api::types;
 
 /// The names of Serf's events of members, and the kinds of events here.
@@ -25,6 +26,23 @@ pub(super) fn kinds() -> impl Iterator<Item = &'static str> {
 /// Returns the kind of an event that has this name in Serf.
 pub(super) fn kind(name: &str) -> Option<&'static str> {
     EVENTS.into_iter().find(|(serf, _)| *serf == name).map(|(_, kind)| kind)
+}
+
+/// Returns whether an event is about a departed member whose name another live member has. Serf identifies members by
+/// name, so a script would remove a machine that is up.
+pub(super) fn is_superseded(gossip: &Gossip, event: &types::Event) -> bool {
+    let departed = match event.kind.as_str() {
+        "member-failed" | "member-left" => &event.member,
+        _ => &event.forgotten,
+    };
+    departed.as_ref().is_some_and(|departed| {
+        let is_successor = |member: &Member| {
+            member.status().is_live()
+                && name_of(member) == departed.name
+                && member.id().to_string() != departed.id
+        };
+        gossip.read(|node| node.members().any(is_successor))
+    })
 }
 
 /// Returns the variables that Serf sets for a trigger, if it knows such ones.

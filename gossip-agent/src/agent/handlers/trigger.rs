@@ -31,8 +31,10 @@ pub(super) fn events(
     agent: &Agent,
     handler: &Handler,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    let wanted = handler.clone();
-    let events = agent.events.subscribe_filtered(move |event| wanted.matches(event));
+    let (wanted, gossip) = (handler.clone(), agent.gossip.clone());
+    let events = agent.events.subscribe_filtered(move |event| {
+        wanted.matches(event) && !(wanted.is_serf && serf::is_superseded(&gossip, event))
+    });
     let handler = handler.triggers.clone();
     stream::unfold((events, handler), async |(mut events, handler)| {
         loop {
