@@ -117,11 +117,24 @@ impl<A: Address> Membership<A> {
     }
 }
 
+impl Config {
+    /// Returns the largest metadata of a node that does not sign its records: [`MAX_META`] bytes, or fewer with a small
+    /// [`datagram_budget`](Self::datagram_budget).
+    #[must_use]
+    pub fn max_meta(&self) -> usize {
+        max_meta(self, false)
+    }
+}
+
 /// Returns the number of bytes of metadata that fit into a datagram with the rest of a record.
 pub(crate) fn max_meta(config: &Config, is_signed: bool) -> usize {
     use crate::wire::{ENVELOPE, HEADER, SEAL};
     // The largest record without address and metadata.
     const REST: usize = 78;
     let proof = if is_signed { RECORD_PROOF } else { 0 };
-    MAX_META.min(config.datagram_budget - SEAL - ENVELOPE - HEADER - REST - MAX_ADDRESS - proof)
+    MAX_META.min(
+        config
+            .datagram_budget
+            .saturating_sub(SEAL + ENVELOPE + HEADER + REST + MAX_ADDRESS + proof),
+    )
 }

@@ -5,7 +5,6 @@ use alloc::sync::Arc;
 
 use super::*;
 use crate::member::{Annotation, Claim, Meta, Phase};
-use crate::membership::command::max_meta;
 use crate::membership::effect::Effect;
 use crate::{
     CommandError, Config, Delivery, Epoch, Event, Incarnation, Member, MemberEvent, Order, Scope,
@@ -123,7 +122,7 @@ fn tags_change_one_by_one() {
     assert!(own.tags().eq([("port", "2"), ("version", "2.0")]));
     assert_eq!((own.tag("port"), own.tag("zone")), (Some("2"), None));
 
-    let limit = max_meta(node.config(), false);
+    let limit = node.config().max_meta();
     let room = limit - own.meta().len() - 3;
     let too_large = Err(CommandError::TooLarge { limit });
     assert_eq!(node.set_tag(at(1), "x", &"y".repeat(room + 1)), too_large);
