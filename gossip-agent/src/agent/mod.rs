@@ -3,6 +3,7 @@
 mod error;
 mod file_limit;
 mod handlers;
+mod health;
 pub(crate) mod leases;
 mod logs;
 pub(crate) mod members;
@@ -11,6 +12,7 @@ mod reload;
 mod reload_requests;
 mod settings;
 pub(crate) mod state;
+mod tags;
 #[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
 mod tls;
 
@@ -37,6 +39,7 @@ use crate::command::print_stderr;
 use crate::dns;
 use error::AgentError;
 use handlers::Handlers;
+use health::Health;
 use leases::Leases;
 use logs::{Log, LogLevel};
 use members::{diagnostics, watcher};
@@ -128,8 +131,12 @@ async fn serve(
     let mut handlers = Handlers::default();
     handlers.replace(&agent, &settings.handlers);
     spawn_background_tasks(&agent);
+    let mut health = Health::default();
+    health.start(&agent, &settings.health);
+    // The node has started without the tags that have checks.
+    agent.update_tags(|tags| tags.all = settings.tags.iter().collect());
     let options = options.clone();
-    let reloader = Reloader { agent, options, settings, level, handlers, certificates };
+    let reloader = Reloader { agent, options, settings, level, handlers, health, certificates };
     let result = until_stopped(reloader).await;
     servers.join_all().await;
     result

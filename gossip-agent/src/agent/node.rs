@@ -6,8 +6,9 @@ use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use gossip_tokio::config::ConfigError;
 use gossip_tokio::lease::LeaseError;
-use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tcp, UdpMode};
+use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tags, Tcp, UdpMode};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use tokio::runtime::Handle;
@@ -24,9 +25,10 @@ pub(super) async fn start(
     certificates: Option<&Certificates>,
     runtime: &Handle,
 ) -> Result<Gossip, AgentError> {
-    let mut seeds = settings.join.clone();
+    let (mut seeds, tags) = (settings.join.clone(), first_tags(settings)?);
     loop {
-        let mut builder = configure(gossip_tokio::bind(&settings.bind), settings).seeds(&seeds);
+        let builder = gossip_tokio::bind(&settings.bind).tags(tags.iter());
+        let mut builder = configure(builder, settings).seeds(&seeds);
         if let Some(Transport { behind_proxy, .. }) = settings.transport {
             builder = match certificates {
                 Some(certificates) => certificates.install(builder, behind_proxy),
@@ -42,6 +44,15 @@ pub(super) async fn start(
             result => return result.map_err(|error| attribute_to_setting(settings, error)),
         }
     }
+}
+
+/// Returns the tags that need no health check. The others count towards the limit as well.
+fn first_tags(settings: &Settings) -> Result<Tags, AgentError> {
+    let limit = settings.config().max_meta();
+    if Tags::from_iter(&settings.tags).to_meta().len() > limit {
+        return Err(attribute_to_setting(settings, ConfigError::Meta { limit }.into()));
+    }
+    Ok(settings.tags.iter().filter(|(key, _)| !settings.health.probes.contains_key(*key)).collect())
 }
 
 /// Leaves out a wrong seed if others remain.
@@ -61,7 +72,8 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
         None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
     };
     let prepare_at = |address: &str| {
-        configure(Builder::new(address, prepare), settings).seeds(&settings.join).start()
+        let builder = Builder::new(address, prepare).tags(&settings.tags);
+        configure(builder, settings).seeds(&settings.join).start()
     };
     let result = match prepare_at(&settings.bind).await {
         // An agent is likely to run there.
@@ -73,10 +85,9 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
     result.map(drop).map_err(|error| attribute_to_setting(settings, error))
 }
 
-/// Sets all options but the seeds, the streams and the files of the node.
+/// Sets all options but the tags, the seeds, the streams and the files of the node.
 fn configure(builder: Builder, settings: &Settings) -> Builder {
-    let mut builder =
-        builder.cluster(&settings.cluster).tags(settings.tags.clone()).config(settings.config());
+    let mut builder = builder.cluster(&settings.cluster).config(settings.config());
     if let Some(address) = &settings.advertise {
         builder = builder.advertise(address);
     } else if settings.join.is_empty() && is_wildcard(&settings.bind) {

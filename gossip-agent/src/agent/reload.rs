@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossip_tokio::{Error, KeyRing, Report, SealMode};
+use humantime::format_duration;
 
 use super::handlers::Handlers;
+use super::health::Health;
 use super::logs::LogLevel;
 use super::node;
 use super::reload_requests::ReloadResult;
 use super::settings::Settings;
+use super::settings::health::HealthSettings;
 use super::settings::transport::TlsSettings;
 use super::state::Agent;
 use super::tls::Certificates;
@@ -23,6 +26,7 @@ pub(super) struct Reloader {
     pub(super) settings: Settings,
     pub(super) level: LogLevel,
     pub(super) handlers: Handlers,
+    pub(super) health: Health,
     pub(super) certificates: Option<Certificates>,
 }
 
@@ -57,7 +61,14 @@ impl Reloader {
     fn apply(&mut self, new: Settings) -> Vec<Outcome> {
         let mut outcomes = needing_restart(&self.settings, &new);
         outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
+        // In this order, a tag that comes or goes together with its check is never advertised unchecked.
+        if self.settings.health != new.health {
+            self.health.start(&self.agent, &new.health);
+        }
         outcomes.extend(self.change_tags(new.tags));
+        self.health.retain(&self.agent, &new.health);
+        outcomes.extend(health_changes(&self.settings.health, &new.health).into_iter().map(Ok));
+        self.settings.health = new.health;
         self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
@@ -161,6 +172,18 @@ impl Reloader {
             Err(error) => Err(format!("seal stays {old}: {error}")),
         })
     }
+}
+
+/// Names the changes of the health checks.
+fn health_changes(old: &HealthSettings, new: &HealthSettings) -> Vec<String> {
+    let gone = old.probes.keys().filter(|tag| !new.probes.contains_key(*tag));
+    let gone = gone.map(|tag| format!("health check of {tag} is gone"));
+    let set = new.probes.iter().filter(|(tag, probe)| old.probes.get(*tag) != Some(probe));
+    let set = set.map(|(tag, probe)| format!("health check of {tag} is set ({})", probe.kind()));
+    let times = [("interval", old.interval, new.interval), ("timeout", old.timeout, new.timeout)];
+    let times = times.into_iter().filter(|(_, old, new)| old != new);
+    let times = times.map(|(name, _, new)| format!("health {name} is {}", format_duration(new)));
+    gone.chain(set).chain(times).collect()
 }
 
 /// Names the changes that a running agent does not follow.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
+use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending};
 use tokio::sync::Semaphore;
 
 use super::leases::Leases;
@@ -13,6 +13,7 @@ use super::members::cache::{MemberCache, fingerprint};
 use super::members::events::{Events, event};
 use super::members::name_of;
 use super::reload_requests::ReloadRequests;
+use super::tags::OwnTags;
 use crate::api::types;
 
 /// Number of streams that readers may follow at a time.
@@ -35,6 +36,7 @@ pub(crate) struct Agent {
     pub(crate) streams: Arc<Semaphore>,
     /// Held while the agent measures the propagation time of an update.
     pub(super) measuring: tokio::sync::Mutex<()>,
+    tags: Mutex<OwnTags>,
     cache: Mutex<MemberCache>,
     /// Whether somebody asked the agent to end.
     is_stopping: AtomicBool,
@@ -55,6 +57,7 @@ impl Agent {
     ) -> Arc<Self> {
         // Handlers may run in another directory.
         let socket = std::path::absolute(&socket).unwrap_or(socket);
+        let tags = Mutex::new(OwnTags::new(gossip.local().tags().collect()));
         Arc::new(Self {
             gossip,
             cluster,
@@ -66,6 +69,7 @@ impl Agent {
             reloads: ReloadRequests::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             measuring: tokio::sync::Mutex::default(),
+            tags,
             cache: Mutex::default(),
             is_stopping: AtomicBool::new(false),
             was_listed: AtomicBool::new(false),
@@ -111,17 +115,42 @@ impl Agent {
         removed: impl IntoIterator<Item = &'a String>,
         set: impl IntoIterator<Item = (&'a String, &'a String)>,
     ) -> Result<(), CommandError> {
-        let local = self.gossip.local();
-        let mut tags: Tags = local.tags().collect();
+        let mut tags = self.own_tags().all.clone();
         for key in removed {
             tags.remove(key);
         }
         for (key, value) in set {
             tags.insert(key, value);
         }
-        self.gossip.set_meta(&tags.to_meta())?;
-        self.events.publish(self.member_event("member-updated", &self.gossip.local()));
+        // Withheld tags count, so that they fit when they return.
+        let (limit, is_stopped) =
+            self.gossip.read(|node| (node.config().max_meta(), node.is_stopped()));
+        if tags.to_meta().len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        if is_stopped {
+            return Err(CommandError::Stopped);
+        }
+        self.update_tags(|own| own.all = tags);
         Ok(())
+    }
+
+    /// Changes the agent's tags or their checks, and tells the members if that changes what they should see.
+    pub(super) fn update_tags<T>(&self, change: impl FnOnce(&mut OwnTags) -> T) -> T {
+        let mut tags = self.own_tags();
+        let before = tags.advertised();
+        let result = change(&mut tags);
+        let after = tags.advertised();
+        drop(tags);
+        // Only a node that has stopped refuses tags that fit.
+        if before != after && self.gossip.set_meta(&after.to_meta()).is_ok() {
+            self.events.publish(self.member_event("member-updated", &self.gossip.local()));
+        }
+        result
+    }
+
+    pub(crate) fn own_tags(&self) -> MutexGuard<'_, OwnTags> {
+        self.tags.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns all known members: this node first, then by name.

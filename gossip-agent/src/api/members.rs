@@ -41,6 +41,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
     let clocks = clocks
         .into_iter()
         .map(|(id, ahead)| types::Clock { name: agent.name(&id), ahead_s: ahead as f64 / 1_000.0 });
+    let checks = agent.own_tags().checks();
     Json(Info {
         version: env!("CARGO_PKG_VERSION").into(),
         id: gossip.id().to_string(),
@@ -61,6 +62,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         transport: agent.transport().clone(),
         seat: agent.leases.seat.map(|seat| seat.to_string()),
         clocks: clocks.collect(),
+        checks,
     })
 }
 
@@ -154,10 +156,11 @@ pub(super) async fn join(
 }
 
 /// List the tags of this node
+///
+/// The list includes those that a failing health check withholds from the members.
 #[utoipa::path(get, path = "/v1/tags", responses((status = 200, body = Tags)))]
 pub(super) async fn tags(State(agent): State<Arc<Agent>>) -> Json<Tags> {
-    let local = agent.gossip.local();
-    Json(Tags(local.tags().map(|(key, value)| (key.into(), value.into())).collect()))
+    Json(Tags(agent.own_tags().all.iter().map(|(key, value)| (key.into(), value.into())).collect()))
 }
 
 /// Change the tags of this node

@@ -4,6 +4,7 @@
 //! A stream is sent as server-sent events: each has one line `data:` with a JSON object.
 
 mod diagnostics;
+mod health;
 mod keys;
 pub(crate) mod lease;
 mod lifecycle;
@@ -16,6 +17,7 @@ use utoipa::openapi::schema::{Object, ObjectBuilder, SchemaType};
 use utoipa::{ToResponse, ToSchema};
 
 pub(crate) use self::diagnostics::*;
+pub(crate) use self::health::{CheckStatus, HealthCheck};
 pub(crate) use self::keys::*;
 pub(crate) use self::lifecycle::{Ready, Reloaded};
 pub(crate) use self::transport::Transport;
@@ -88,6 +90,9 @@ pub(crate) struct Info {
     /// The members with clocks that differ from that of this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) clocks: Vec<Clock>,
+    /// The agent's health checks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) checks: Vec<HealthCheck>,
 }
 
 /// A clock that differs from that of the agent's machine.

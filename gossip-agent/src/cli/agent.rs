@@ -39,6 +39,15 @@ pub(crate) struct AgentOptions {
     /// Tag of this node, visible to all members. Repeatable, or a list: `zone=a,roles=web,db` is two tags
     #[arg(long = "tag", env = "GOSSIP_TAGS", value_name = "KEY=VALUE")]
     pub(crate) tags: Vec<String>,
+    /// Withdraw a tag while its check fails: `api=tcp:127.0.0.1:8080`, `api=http://…` or `api=exec:COMMAND`. Repeatable
+    #[arg(long, env = "GOSSIP_HEALTH", hide_env_values = true, value_name = "TAG=CHECK")]
+    pub(crate) health: Vec<String>,
+    /// Time between two runs of a health check. Two results in a row change its status [default: 1s]
+    #[arg(long, env = "GOSSIP_HEALTH_INTERVAL", value_name = "TIME")]
+    pub(crate) health_interval: Option<humantime::Duration>,
+    /// Time after which a run of a health check fails [default: 2s]
+    #[arg(long, env = "GOSSIP_HEALTH_TIMEOUT", value_name = "TIME")]
+    pub(crate) health_timeout: Option<humantime::Duration>,
     /// Timeouts to suit the network [default: lan]
     #[arg(long, env = "GOSSIP_PROFILE")]
     pub(crate) profile: Option<Profile>,

@@ -10,7 +10,9 @@ use super::text::{
     sanitize, status,
 };
 use super::{CliError, Client, ClientOptions};
-use crate::api::types::{Clock, Info, Join, Joined, Member, STATUSES, TagChange, Why};
+use crate::api::types::{
+    CheckStatus, Clock, HealthCheck, Info, Join, Joined, Member, STATUSES, TagChange, Why,
+};
 use crate::cli::{OneMember, Seeds, Tags};
 use crate::client::{Body, url_encode};
 
@@ -54,8 +56,20 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];
-    let mut known = lines.iter().filter(|(_, value)| !value.is_empty());
+    let checks = info.checks.iter().map(|it| ("check", check(it)));
+    let mut known = lines.into_iter().chain(checks).filter(|(_, value)| !value.is_empty());
     known.try_for_each(|(name, value)| print_line(format_args!("{name:<8} {value}")))
+}
+
+/// Describes a health check.
+fn check(check: &HealthCheck) -> String {
+    let (tag, age) = (&check.tag, age(check.since_s));
+    let reason = check.reason.as_deref().unwrap_or_default();
+    sanitize(&match check.status {
+        CheckStatus::Pending => format!("{tag} has no result yet"),
+        CheckStatus::Passing => format!("{tag} is passing, for {age}"),
+        CheckStatus::Failing => format!("{tag} is failing, for {age}: {reason}"),
+    })
 }
 
 /// Describes a certificate by its expiry.
@@ -171,5 +185,11 @@ pub(super) async fn tags(tags: Tags) -> Result<(), CliError> {
     if tags.ask.json {
         return print_json(&all);
     }
-    all.iter().try_for_each(|(key, value)| print_line(sanitize(&format!("{key}={value}"))))
+    all.iter().try_for_each(|(key, value)| print_line(sanitize(&format!("{key}={value}"))))?;
+    let info: Info = client.get("/v1/info").await?;
+    for check in info.checks.iter().filter(|it| it.reason.is_some() && all.contains_key(&it.tag)) {
+        let tag = sanitize(&check.tag);
+        print_stderr(format_args!("note: members do not see {tag} while its health check fails"));
+    }
+    Ok(())
 }

@@ -4,6 +4,7 @@ import { Failure, ask, follow, hasToken, setToken } from "./api.js";
 import { Cluster } from "./cluster.js";
 import { attention, find, pause, say } from "./dom.js";
 import { nameSubjects, showEvent } from "./events.js";
+import { refreshChecks, showChecks } from "./health.js";
 import { refreshKeys } from "./keys.js";
 import { Chart } from "./map.js";
 import { prepareReachability } from "./reachability.js";
@@ -28,6 +29,7 @@ let haveKeysChanged = true;
 function show() {
   chart.show();
   showVerdicts(cluster, open);
+  showChecks(cluster, open);
   nameSubjects(cluster);
   summary.show();
 }
@@ -124,7 +126,7 @@ const refreshVerdicts = quietly(() => cluster.learnVerdicts());
 async function refreshChangedKeys() {
   if (!haveKeysChanged) return;
   haveKeysChanged = false;
-  await refreshKeys(cluster).catch((error) => {
+  await Promise.all([refreshKeys(cluster), refreshChecks(cluster, open)]).catch((error) => {
     haveKeysChanged = true;
     throw error;
   });

@@ -21,6 +21,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("cluster.js", JS, include_str!("cluster.js")),
     ("dom.js", JS, include_str!("dom.js")),
     ("events.js", JS, include_str!("events.js")),
+    ("health.js", JS, include_str!("health.js")),
     ("map.js", JS, include_str!("map.js")),
     ("keys.js", JS, include_str!("keys.js")),
     ("reachability.js", JS, include_str!("reachability.js")),

@@ -4,6 +4,7 @@ mod access;
 mod api;
 mod dns;
 mod handlers;
+mod health;
 mod leased_commands;
 mod leases;
 mod lifecycle;

@@ -40,6 +40,8 @@ def check_trouble(browser, pictures):
     members = cluster()
     stage = Stage(members, [past("member-up", members[0], 200_000), past("member-failed", members[2], 60)])
     stage.keys = [{"key": {"text": "k" * 250}, "value": {"text": "<b>" * 500}, "owner": members[0]["id"]}]
+    failure = {"key": {"text": "gossip/health/api"}, "value": {"text": "<b>refused"}}
+    stage.checks = [failure | {"owner": members[place]["id"]} for place in (2, 4)]
     browser.open(stage.address)
     expect(browser, f"{STATE} === 'live'", "the page is live")
     expect(browser, f"{text('#events li[data-kind=member-failed]')}?.includes('web-4 (')", "past events have names")
@@ -51,6 +53,8 @@ def check_trouble(browser, pictures):
     expect(browser, f"{text('#agreement')}.startsWith('A suspect')", "nobody agrees on a suspect")
     expect(browser, f"{text('#seal-notes')}.includes('read and forge')", "open traffic is a risk")
     expect(browser, f"{text('#keys td')}?.startsWith('<b>')", "values stay text")
+    expect(browser, f"{text('#checks .why')} === '<b>refused' && {text('#checks h2')} === 'api on web-5'", "a check says why")
+    expect(browser, f"{number('#checks article')} === 1", "a dead member has no failing check")
     expect(browser, "!document.getElementById('finder').hidden", "many members can be searched")
     for width in (390, 900, 1440):
         browser.look(width, 900, "light")
@@ -75,7 +79,9 @@ def check_changes(browser, stage):
     if stage.asked.count("/v1/members") > before + 1:
         raise AssertionError("a forgotten member costs a list of all")
     stage.keys = [{"key": {"text": "greeting"}, "value": {"text": "hello"}}]
+    stage.checks = []
     stage.tell("key", "greeting is set")
+    expect(browser, "document.getElementById('checks').hidden", "a check that passes goes")
     expect(browser, f"{text('#keys td')} === 'hello'", "a changed key appears")
 
 

@@ -25,7 +25,7 @@ class Stage(ThreadingHTTPServer):
 
     def __init__(self, members, events=(), port=0):
         super().__init__(("127.0.0.1", port), Request)
-        self.members, self.events, self.keys = members, list(events), []
+        self.members, self.events, self.keys, self.checks = members, list(events), [], []
         self.seal = {"mode": "plain", "keys": []}
         self.refusal = None
         self.streams = []
@@ -75,6 +75,8 @@ class Request(BaseHTTPRequestHandler):
             self.send(status, json.dumps({"error": reason}).encode())
         elif path == "/v1/events":
             self.stream()
+        elif self.path == "/v1/kv?prefix=gossip/health/":
+            self.send(200, json.dumps(self.server.checks).encode())
         elif path == "/metrics":
             self.send(200, b"gossip_traffic_datagrams_sent_total 3\n", "text/plain")
         elif (answer := self.server.answer(path)) is not None:

@@ -31,6 +31,8 @@ pub(crate) async fn check_dns(address: &str, cluster: &str) -> Result<Vec<Socket
 
 fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
     let tags = settings.tags.iter().map(|(key, value)| format!("{key}={value}"));
+    let checks =
+        settings.health.probes.iter().map(|(tag, probe)| format!("{tag} ({})", probe.kind()));
     let seal = settings.keys.as_ref().map(|_| settings.seal.to_string());
     let handlers = settings.handlers.iter().map(|handler| handler.triggers.clone());
     let path = |path: &std::path::PathBuf| path.display().to_string();
@@ -40,6 +42,7 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
     let lines = [
         ("cluster", settings.cluster.clone()),
         ("tags", list(tags)),
+        ("health", list(checks)),
         ("bind", settings.bind.clone()),
         ("advertise", settings.advertise.clone().unwrap_or_default()),
         ("join", settings.join.join(", ")),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use gossip_tokio::{ParseKeyRingError, ParseSealModeError};
 
 use crate::agent::handlers::handler::ParseHandlerError;
+use crate::agent::health::check::ParseCheckError;
 
 /// An error in the settings.
 #[derive(Debug, thiserror::Error)]
@@ -22,6 +23,12 @@ pub(crate) enum SettingsError {
     Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("wrong handler")]
     Handler(#[from] ParseHandlerError),
+    #[error("wrong `health`")]
+    Check(#[from] ParseCheckError),
+    #[error("wrong `health`: the tag `{0}` has two checks; combine them in one exec: check")]
+    DuplicateCheck(String),
+    #[error("wrong `health`: an agent runs at most {limit} checks")]
+    TooManyChecks { limit: usize },
     #[error("wrong key file {}", file.display())]
     Keys { file: PathBuf, source: ParseKeyRingError },
     #[error("wrong `seal`")]

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, de::Error as _};
 use toml::Spanned;
 
 use super::error::SettingsError;
+use super::health::FileChecks;
 use crate::agent::handlers::handler::Handler;
 use crate::cli::{AgentOptions, LogFormat, Profile, Udp};
 use crate::command::into_text;
@@ -26,6 +27,11 @@ pub(super) struct File {
     pub(super) join: Vec<String>,
     pub(super) cluster: Option<String>,
     pub(super) tags: BTreeMap<Spanned<String>, String>,
+    pub(super) health: FileChecks,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) health_interval: Option<humantime::Duration>,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) health_timeout: Option<humantime::Duration>,
     pub(super) profile: Option<Profile>,
     #[serde(deserialize_with = "parse_some")]
     pub(super) max_pause: Option<humantime::Duration>,
@@ -104,7 +110,7 @@ fn explain_toml_error(text: &str, line: usize, error: &toml::de::Error) -> Strin
         message => format!("{field}: {}", without_value(message)),
     };
     if message.ends_with("expected a map") {
-        // The tags are the only table. On the command line they are a list.
+        // Only the tags must be a table. On the command line they are a list.
         message += "; write a table, as in tags = { zone = \"a\" }";
     } else if message.ends_with("expected a sequence") {
         message += "; write a list, as in join = [\"10.0.0.1\"]";

@@ -3,6 +3,7 @@
 pub(super) mod check;
 pub(super) mod error;
 mod file;
+pub(super) mod health;
 pub(super) mod http;
 pub(super) mod transport;
 mod warnings;
@@ -18,6 +19,7 @@ use gossip_tokio::{Config, KeyRing, SealMode};
 
 use self::error::SettingsError;
 use self::file::{File, read_text};
+use self::health::HealthSettings;
 use self::transport::{TlsSettings, Transport};
 use super::handlers::handler::Handler;
 use crate::api::socket;
@@ -39,6 +41,7 @@ pub(crate) struct Settings {
     pub(crate) tags: BTreeMap<String, String>,
     /// The keys of tags in the file that are named like a setting.
     pub(crate) ambiguous_tags: Vec<String>,
+    pub(crate) health: HealthSettings,
     pub(crate) profile: Profile,
     pub(crate) max_pause: Option<Duration>,
     pub(crate) datagram_budget: usize,
@@ -100,6 +103,12 @@ impl Settings {
             cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
             ambiguous_tags,
+            health: HealthSettings::read(
+                &options.health,
+                file.health,
+                options.health_interval.or(file.health_interval),
+                options.health_timeout.or(file.health_timeout),
+            )?,
             profile,
             max_pause: read_duration("max-pause", options.max_pause.or(file.max_pause), MAX_PAUSE)?,
             datagram_budget: read_datagram_budget(profile, datagram_budget)?,
@@ -276,6 +285,27 @@ mod tests {
         assert_eq!(budget(&[], ""), 1_200);
         assert_eq!(budget(&[], "datagram-budget = 256"), 256);
         assert_eq!(budget(&["--datagram-budget", "65000"], "datagram-budget = 256"), 65_000);
+    }
+
+    #[test]
+    fn health_checks_are_a_list_or_a_table_and_flags_win() {
+        let kinds = |arguments, file| {
+            let probes = read(arguments, file).map_err(|error| error.to_string())?.health.probes;
+            Ok::<Vec<_>, String>(probes.values().map(|probe| probe.kind()).collect())
+        };
+        let (list, table) =
+            ("health = [\"a=tcp:a:1\", \"b=tcp:b:1\"]", "[health]\na = \"http://a\"");
+        assert_eq!(kinds(&["--health", "b=exec:true"], list).unwrap(), ["tcp", "exec"]);
+        assert_eq!(kinds(&[], table).unwrap(), ["http"]);
+        for (arguments, file, problem) in [
+            (&["--health", "a=exec:a", "--health", "a=exec:b"][..], "", "`a` has two checks"),
+            (&["--health-interval", "0s"], "", "choose 10ms to 1h"),
+            (&[], "health = \"a=tcp:a:1\"", "expected a list, as in health = ["),
+            (&[], "[health]\na = \"udp:a:1\"", "the check of `a` must begin with"),
+        ] {
+            let error = kinds(arguments, file).unwrap_err();
+            assert!(error.contains(problem), "{error}");
+        }
     }
 
     #[test]

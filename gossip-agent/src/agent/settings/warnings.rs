@@ -89,7 +89,12 @@ impl Settings {
             let when = &handler.triggers;
             format!("`{when}` is not a wildcard and matches only the name `*`: add a handler for each name")
         });
-        warnings.map(|(_, text)| text.into()).chain(tags).chain(queries).chain(stars).collect()
+        let checks = self.health.probes.keys().filter(|tag| !self.tags.contains_key(*tag));
+        let checks = checks.map(|tag| {
+            format!("the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT")
+        });
+        let others = tags.chain(checks).chain(queries).chain(stars);
+        warnings.map(|(_, text)| text.into()).chain(others).collect()
     }
 }
 

@@ -1,0 +1,114 @@
+//! Health checks of local services.
+//!
+//! A failing check withdraws its tag from the member, so the service disappears wherever tags are read, in any version
+//! of the agent. The reason travels in a key that the member owns.
+
+pub(super) mod check;
+mod probe;
+pub(super) mod state;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use gossip_tokio::{CommandError, Scope};
+use tokio::task::AbortHandle;
+use tokio::time::sleep;
+
+use self::check::Probe;
+use self::state::CheckState;
+use super::members::events::event;
+use super::settings::health::HealthSettings;
+use super::state::Agent;
+
+/// Prefix of the keys that hold the reasons of failing checks. The tag follows.
+const KEY_PREFIX: &str = "gossip/health/";
+
+/// Shortest time between two writes of a reason while a check keeps failing. Its text may differ in every run.
+const REASON_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The tasks that run the checks, by their tags.
+#[derive(Default)]
+pub(super) struct Health(BTreeMap<String, AbortHandle>);
+
+impl Health {
+    /// Starts or restarts these checks. Every tag stays advertised or withheld until the first new result.
+    pub(super) fn start(&mut self, agent: &Arc<Agent>, settings: &HealthSettings) {
+        for (tag, probe) in &settings.probes {
+            agent.update_tags(|tags| tags.add_check(tag));
+            let (interval, timeout) = (settings.interval, settings.timeout);
+            let task = run(Arc::clone(agent), tag.clone(), probe.clone(), interval, timeout);
+            if let Some(old) = self.0.insert(tag.clone(), tokio::spawn(task).abort_handle()) {
+                old.abort();
+            }
+        }
+    }
+
+    /// Stops all checks but these, and advertises the tags that they withheld.
+    pub(super) fn retain(&mut self, agent: &Agent, settings: &HealthSettings) {
+        self.0.retain(|tag, task| {
+            let stays = settings.probes.contains_key(tag);
+            if !stays {
+                task.abort();
+                agent.update_tags(|tags| tags.remove_check(tag));
+                publish_reason(agent, tag, None);
+            }
+            stays
+        });
+    }
+}
+
+impl Drop for Health {
+    fn drop(&mut self) {
+        self.0.values().for_each(AbortHandle::abort);
+    }
+}
+
+/// Runs a check until the agent leaves.
+async fn run(agent: Arc<Agent>, tag: String, probe: Probe, interval: Duration, timeout: Duration) {
+    let mut published: Option<Instant> = None;
+    loop {
+        let result = probe::run(&probe, timeout).await;
+        if agent.is_stopping() {
+            return;
+        }
+        let record =
+            |state: &mut CheckState| (state.record(result), state.failure().map(String::from));
+        let Some((has_changed, failure)) = agent.update_tags(|tags| tags.check(&tag).map(record))
+        else {
+            return;
+        };
+        if has_changed {
+            report(&agent, &tag, failure.as_deref());
+        }
+        if has_changed || published.is_none_or(|at| at.elapsed() >= REASON_INTERVAL) {
+            publish_reason(&agent, &tag, failure.as_deref());
+            published = Some(Instant::now());
+        }
+        sleep(interval).await;
+    }
+}
+
+/// Logs the new status of a check. A failure is also an event.
+fn report(agent: &Agent, tag: &str, failure: Option<&str>) {
+    let Some(reason) = failure else {
+        return tracing::info!("the health check of `{tag}` passes");
+    };
+    let text = format!("the health check of `{tag}` fails, so the tag is withdrawn: {reason}");
+    tracing::warn!("{text}");
+    agent.events.publish(event("warning", text));
+}
+
+/// Makes the key of a check hold the reason of its failure, or removes the key.
+fn publish_reason(agent: &Agent, tag: &str, reason: Option<&str>) {
+    let (keys, key) = (agent.gossip.keys(), format!("{KEY_PREFIX}{tag}"));
+    let held = keys.get(&agent.gossip.id(), &key);
+    let result = match reason {
+        _ if held.as_ref().map(|held| &*held.value) == reason.map(str::as_bytes) => Ok(()),
+        Some(reason) => keys.set(Scope::Own, &key, reason),
+        None => keys.remove(Scope::Own, &key).map(drop),
+    };
+    if let Some(error) = result.err().filter(|error| *error != CommandError::Stopped) {
+        tracing::debug!("cannot write the key {key}: {error}");
+    }
+}

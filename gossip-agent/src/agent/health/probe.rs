@@ -1,0 +1,79 @@
+//! One run of a health check.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossip_tokio::Report;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::client::conn::http1;
+use hyper::header::{ACCEPT, CONNECTION, HOST, USER_AGENT};
+use hyper::{Request, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+
+use super::check::Probe;
+use crate::agent::handlers::script::Script;
+
+/// Bytes of a response body that a check reads before it closes the connection.
+const MAX_BODY: usize = 64 << 10;
+
+/// Characters of the reason for a failure. Every member stores it.
+const MAX_REASON: usize = 200;
+
+/// Probes a service, and returns the reason if it fails.
+pub(super) async fn run(probe: &Probe, timeout: Duration) -> Result<(), String> {
+    let no_answer = |address| Err(format!("{address} did not answer within {timeout:?}"));
+    let result = match probe {
+        Probe::Tcp(address) => match tokio::time::timeout(timeout, connect(address)).await {
+            Ok(stream) => stream.map(drop),
+            Err(_) => no_answer(address),
+        },
+        Probe::Http { address, url } => {
+            let result = tokio::time::timeout(timeout, get(address, url)).await;
+            result.unwrap_or_else(|_| no_answer(address))
+        }
+        Probe::Exec(command) => {
+            let script = Script { command, env: &[], input: &[], timeout, merge_stderr: true };
+            let result = script.run().await;
+            result.map(drop).map_err(|error| format!("the command failed: {}", Report(&error)))
+        }
+    };
+    result.map_err(|reason| reason.chars().take(MAX_REASON).collect())
+}
+
+async fn connect(address: &str) -> Result<TcpStream, String> {
+    let stream = TcpStream::connect(address).await;
+    stream.map_err(|error| format!("cannot connect to {address}: {error}"))
+}
+
+async fn get(address: &str, url: &Uri) -> Result<(), String> {
+    match status_of(connect(address).await?, url).await {
+        Ok(status) if status.is_success() || status.is_redirection() => Ok(()),
+        // The query may hold a secret.
+        Ok(status) => Err(format!("http://{address}{} returned {status}", url.path())),
+        Err(error) => Err(format!("{address} sent no HTTP response: {}", Report(&error))),
+    }
+}
+
+async fn status_of(stream: TcpStream, url: &Uri) -> hyper::Result<StatusCode> {
+    let target = url.query().map_or(url.path().into(), |query| format!("{}?{query}", url.path()));
+    let request = Request::get(target)
+        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+        .header(USER_AGENT, "gossip-health-check")
+        .header(ACCEPT, "*/*")
+        .header(CONNECTION, "close")
+        .body(Empty::<Bytes>::new())
+        .expect("the parts come from a valid URL");
+    let mut options = http1::Builder::new();
+    let (mut sender, connection) =
+        options.title_case_headers(true).handshake(TokioIo::new(stream)).await?;
+    let exchange = async move {
+        let response = sender.send_request(request).await?;
+        let status = response.status();
+        // Closing with unread data would reset the connection, which many servers log. Only the status counts.
+        drop(Limited::new(response.into_body(), MAX_BODY).collect().await);
+        Ok(status)
+    };
+    // The connection ends with the exchange, which also reports its errors.
+    tokio::join!(exchange, connection).0
+}

@@ -1,0 +1,46 @@
+//! The agent's own tags, of which the members see those that no health check withholds.
+
+use std::collections::BTreeMap;
+
+use gossip_tokio::Tags;
+
+use super::health::state::CheckState;
+use crate::api::types::HealthCheck;
+
+/// The tags from the settings and the API, and the states of their checks.
+#[derive(Debug)]
+pub(crate) struct OwnTags {
+    pub(crate) all: Tags,
+    checks: BTreeMap<String, CheckState>,
+}
+
+impl OwnTags {
+    pub(super) fn new(all: Tags) -> Self {
+        Self { all, checks: BTreeMap::new() }
+    }
+
+    /// Returns the tags that the members should see.
+    pub(super) fn advertised(&self) -> Tags {
+        let is_withheld = |key| self.checks.get(key).is_some_and(CheckState::withholds_tag);
+        self.all.iter().filter(|(key, _)| !is_withheld(*key)).collect()
+    }
+
+    /// Adds a check, unless the tag has one. A tag that is not advertised yet waits for the first result.
+    pub(super) fn add_check(&mut self, tag: &str) {
+        let is_new = self.all.get(tag).is_none();
+        self.checks.entry(tag.into()).or_insert_with(|| CheckState::pending(is_new));
+    }
+
+    pub(super) fn remove_check(&mut self, tag: &str) {
+        self.checks.remove(tag);
+    }
+
+    pub(super) fn check(&mut self, tag: &str) -> Option<&mut CheckState> {
+        self.checks.get_mut(tag)
+    }
+
+    /// Describes the checks for the API.
+    pub(crate) fn checks(&self) -> Vec<HealthCheck> {
+        self.checks.iter().map(|(tag, state)| state.describe(tag)).collect()
+    }
+}

@@ -1,0 +1,27 @@
+//! The JSON of health checks.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A health check of the agent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct HealthCheck {
+    /// The tag that the agent withdraws while the check fails.
+    pub(crate) tag: String,
+    pub(crate) status: CheckStatus,
+    /// Seconds since the check has had this status.
+    pub(crate) since_s: f64,
+    /// The latest reason of a failing check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) reason: Option<String>,
+}
+
+/// The status of a health check. It is pending until the first result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum CheckStatus {
+    Pending,
+    Passing,
+    Failing,
+}
