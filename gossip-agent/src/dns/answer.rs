@@ -18,8 +18,11 @@ use super::zone::{Service, Zone};
 /// Time for which others may keep an answer, in seconds. A dead member should not live on there.
 const TTL: u32 = 1;
 
-/// Largest answer in one datagram: a longer one may be lost on its way.
+/// Largest datagram to another machine. A longer one may be fragmented, and would amplify spoofed queries further.
 const MAX_UDP_LEN: u16 = 1_232;
+
+/// Largest datagram to this machine. macOS and FreeBSD send at most 9,216 bytes by default.
+const MAX_LOCAL_UDP_LEN: u16 = if cfg!(target_os = "linux") { 65_507 } else { 8_192 };
 
 /// Length of the record with which EDNS extends a message.
 const EDNS_LEN: usize = 11;
@@ -31,7 +34,27 @@ const MIN_RECORD_LEN: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Transport {
     Udp,
+    /// UDP from this machine.
+    LocalUdp,
     Tcp,
+}
+
+impl Transport {
+    /// Returns the transport of a datagram from a client to the server.
+    pub(super) fn udp(client: IpAddr, server: IpAddr) -> Self {
+        let is_local = client.to_canonical().is_loopback() || client == server;
+        if is_local { Self::LocalUdp } else { Self::Udp }
+    }
+
+    /// Returns the size limit of an answer to a client that offers this EDNS payload size.
+    fn limit(self, offered: Option<u16>) -> u16 {
+        let offered = offered.unwrap_or_default().max(512);
+        match self {
+            Self::Udp => offered.min(MAX_UDP_LEN),
+            Self::LocalUdp => offered.min(MAX_LOCAL_UDP_LEN),
+            Self::Tcp => u16::MAX,
+        }
+    }
 }
 
 type Target = StaticCompressor<Vec<u8>>;
@@ -46,11 +69,8 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
         Err(_) => Err(OptRcode::FORMERR),
     };
     let code = question.as_ref().err().copied().unwrap_or(OptRcode::NOERROR);
-    let size = match (transport, &edns) {
-        (Transport::Tcp, _) => u16::MAX,
-        (Transport::Udp, Ok(Some(edns))) => edns.udp_payload_size().clamp(512, MAX_UDP_LEN),
-        (Transport::Udp, _) => 512,
-    };
+    let edns = edns.ok().flatten();
+    let size = transport.limit(edns.as_ref().map(OptRecord::udp_payload_size));
     let Ok(mut builder) = MessageBuilder::from_target(Target::new(Vec::new()));
     builder.set_push_limit(usize::from(size) - EDNS_LEN + 1);
     let answer = builder.start_answer(query, code.rcode()).ok()?;
@@ -58,7 +78,7 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
         Ok(question) => question.answer(answer, transport).ok()?,
         Err(_) => answer.additional(),
     };
-    if let Ok(Some(_)) = edns {
+    if edns.is_some() {
         answer.clear_push_limit();
         let written = answer.opt(|opt| {
             opt.set_udp_payload_size(MAX_UDP_LEN);
@@ -151,7 +171,7 @@ impl<'a> Question<'a> {
         for record in &records {
             is_whole &= self.push(&mut answer, *record).is_ok();
         }
-        answer.header_mut().set_tc(!is_whole && transport == Transport::Udp);
+        answer.header_mut().set_tc(!is_whole && transport != Transport::Tcp);
         let mut additional = answer.additional();
         let hosts: HashSet<_> = records.iter().filter_map(Data::host).collect();
         // They only spare the client a question, so some may be missing.

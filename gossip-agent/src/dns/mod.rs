@@ -113,10 +113,12 @@ async fn bind(addresses: &[SocketAddr]) -> io::Result<(UdpSocket, TcpListener)> 
 }
 
 async fn answer_datagrams(udp: &UdpSocket, zone: &Mutex<Zone>) {
+    let Ok(server) = udp.local_addr() else { return };
     let mut question = [0; MAX_QUERY_LEN];
     loop {
         let Ok((len, client)) = udp.recv_from(&mut question).await else { continue };
-        let answer = answer(&lock(zone), &question[..len], Transport::Udp);
+        let transport = Transport::udp(client.ip(), server.ip());
+        let answer = answer(&lock(zone), &question[..len], transport);
         if let Some(answer) = answer {
             // A client that is gone asks no more.
             let _ = udp.send_to(&answer, client).await;

@@ -135,17 +135,33 @@ fn long_answers_are_whole_by_tcp() {
         (answer.as_slice().len(), answer.header().tc(), lines(&answer))
     };
     for kind in [Rtype::A, Rtype::SRV] {
-        for (size, limit) in
-            [(None, 512), (Some(100), 512), (Some(1_000), 1_000), (Some(4_096), 1_232)]
-        {
-            let (len, is_cut, records) = ask(size, kind, Transport::Udp);
+        for (way, size, limit) in [
+            (Transport::Udp, None, 512),
+            (Transport::Udp, Some(100), 512),
+            (Transport::Udp, Some(1_000), 1_000),
+            (Transport::Udp, Some(4_096), 1_232),
+            (Transport::LocalUdp, None, 512),
+            (Transport::LocalUdp, Some(3_000), 3_000),
+        ] {
+            let (len, is_cut, records) = ask(size, kind, way);
             assert!(is_cut && len <= limit && len > limit - 60, "{len} of {limit}");
-            assert_ne!(records, ask(size, kind, Transport::Udp).2, "the order changes");
+            assert_ne!(records, ask(size, kind, way).2, "the order changes");
         }
     }
-    let (_, is_cut, records) = ask(None, Rtype::A, Transport::Tcp);
-    assert_eq!((is_cut, records.len()), (false, 200));
+    for (size, way) in [(None, Transport::Tcp), (Some(8_192), Transport::LocalUdp)] {
+        let (_, is_cut, records) = ask(size, Rtype::A, way);
+        assert_eq!((is_cut, records.len()), (false, 200));
+    }
     assert_eq!(ask(None, Rtype::SRV, Transport::Tcp).2.len(), 400);
+}
+
+#[test]
+fn only_clients_on_this_machine_are_local() {
+    let transport = |client: &str| Transport::udp(client.parse().unwrap(), [10, 0, 0, 1].into());
+    for client in ["127.0.0.53", "::1", "::ffff:127.0.0.1", "10.0.0.1"] {
+        assert_eq!(transport(client), Transport::LocalUdp, "{client}");
+    }
+    assert_eq!(transport("10.0.0.2"), Transport::Udp);
 }
 
 #[test]
