@@ -1,6 +1,6 @@
 //! Answers to DNS questions, as whole messages.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
 use domain::base::iana::{Class, Opcode, OptRcode, Rcode, Rtype};
@@ -10,10 +10,10 @@ use domain::base::message_builder::{
 use domain::base::opt::{Opt, OptRecord};
 use domain::base::wire::ParseError;
 use domain::base::{Message, MessageBuilder, Name, Serial, StaticCompressor, ToName, Ttl};
-use domain::rdata::{A, Aaaa, Soa, Srv};
-use rand::seq::SliceRandom;
+use domain::rdata::{A, Aaaa, Ns, Soa, Srv};
 
-use super::zone::{Service, Zone};
+use super::records::{Record, Service};
+use super::zone::Zone;
 
 /// Time for which others may keep an answer, in seconds. A dead member should not live on there.
 const TTL: u32 = 1;
@@ -57,7 +57,7 @@ impl Transport {
     }
 }
 
-type Target = StaticCompressor<Vec<u8>>;
+type Buffer = StaticCompressor<Vec<u8>>;
 
 /// Returns the answer to a message, if the message is a question.
 pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
@@ -71,17 +71,19 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
     let code = question.as_ref().err().copied().unwrap_or(OptRcode::NOERROR);
     let edns = edns.ok().flatten();
     let size = transport.limit(edns.as_ref().map(OptRecord::udp_payload_size));
-    let Ok(mut builder) = MessageBuilder::from_target(Target::new(Vec::new()));
+    let Ok(mut builder) = MessageBuilder::from_target(Buffer::new(Vec::new()));
     builder.set_push_limit(usize::from(size) - EDNS_LEN + 1);
+    builder.header_mut().set_cd(query.header().cd());
     let answer = builder.start_answer(query, code.rcode()).ok()?;
     let mut answer = match question {
         Ok(question) => question.answer(answer, transport).ok()?,
         Err(_) => answer.additional(),
     };
-    if edns.is_some() {
+    if let Some(edns) = edns {
         answer.clear_push_limit();
         let written = answer.opt(|opt| {
             opt.set_udp_payload_size(MAX_UDP_LEN);
+            opt.set_dnssec_ok(edns.dnssec_ok());
             opt.set_rcode(OptRcode::from_parts(opt.rcode().rcode(), code.ext()));
             Ok(())
         });
@@ -97,36 +99,6 @@ fn edns(query: &Message<[u8]>) -> Result<Option<OptRecord<&[u8]>>, ParseError> {
     match records.next() {
         None => Ok(first.map(OptRecord::from_record)),
         Some(_) => Err(ParseError::form_error("a second OPT record")),
-    }
-}
-
-/// The contents of a record.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Data<'a> {
-    Address(IpAddr),
-    Service { port: u16, host: &'a str },
-}
-
-impl<'a> Data<'a> {
-    /// Returns the record of this type for a service, if it has one.
-    fn new(service: &'a Service, kind: Rtype) -> Option<Self> {
-        let address = service.address;
-        let is_wanted = match kind {
-            Rtype::SRV => {
-                return Some(Self::Service { port: address.port(), host: &service.host });
-            }
-            Rtype::A => address.is_ipv4(),
-            Rtype::AAAA => address.is_ipv6(),
-            kind => kind == Rtype::ANY,
-        };
-        is_wanted.then(|| Self::Address(address.ip()))
-    }
-
-    fn host(&self) -> Option<&'a str> {
-        match self {
-            Self::Service { host, .. } => Some(host),
-            Self::Address(_) => None,
-        }
     }
 }
 
@@ -147,7 +119,8 @@ impl<'a> Question<'a> {
             return Err(OptRcode::NOTIMP);
         }
         let question = query.sole_question().map_err(|_| OptRcode::FORMERR)?;
-        if ![Class::IN, Class::ANY].contains(&question.qclass()) {
+        let is_transfer = [Rtype::AXFR, Rtype::IXFR].contains(&question.qtype());
+        if is_transfer || ![Class::IN, Class::ANY].contains(&question.qclass()) {
             return Err(OptRcode::REFUSED);
         }
         let asked: Name<Vec<u8>> = question.qname().to_name();
@@ -159,87 +132,88 @@ impl<'a> Question<'a> {
     /// Writes the records at the name, or that there are none.
     fn answer(
         &self,
-        mut answer: AnswerBuilder<Target>,
+        mut answer: AnswerBuilder<Buffer>,
         transport: Transport,
-    ) -> Result<AdditionalBuilder<Target>, PushError> {
+    ) -> Result<AdditionalBuilder<Buffer>, PushError> {
         answer.header_mut().set_aa(true);
-        let room = answer.push_limit().unwrap_or_default() / MIN_RECORD_LEN;
-        let (records, mut is_whole) = self.choose(room);
-        if records.is_empty() {
+        let mut targets = Targets::default();
+        let records = self.records(answer.push_limit().unwrap_or_default());
+        let written = records.into_iter().try_for_each(|record| match record {
+            Record::Address(ip) => push_address(&mut answer, &self.asked, *ip),
+            Record::Service(service) => self.push_service(&mut answer, service, &mut targets),
+            Record::NameServer => answer.push((&self.asked, TTL, Ns::new(&self.zone.origin))),
+            Record::Soa => push_soa(&mut answer, &self.zone.origin),
+        });
+        if written.is_ok() && answer.counts().ancount() == 0 {
             return self.push_negative(answer);
         }
-        for record in &records {
-            is_whole &= self.push(&mut answer, *record).is_ok();
-        }
-        answer.header_mut().set_tc(!is_whole && transport != Transport::Tcp);
+        answer.header_mut().set_tc(written.is_err() && transport != Transport::Tcp);
         let mut additional = answer.additional();
-        let hosts: HashSet<_> = records.iter().filter_map(Data::host).collect();
-        // They only spare the client a question, so some may be missing.
-        let _ = hosts.into_iter().try_for_each(|host| self.push_host(&mut additional, host));
+        // They only spare the client a query, so some may be missing.
+        let mut addresses = targets.addresses.iter();
+        let _ = addresses.try_for_each(|(name, ip)| push_address(&mut additional, name, *ip));
         Ok(additional)
     }
 
-    /// Returns up to `count` records in another order each time, so that clients spread, and whether these are
-    /// all. It looks at no more services than it needs, from anywhere on.
-    fn choose(&self, count: usize) -> (Vec<Data<'a>>, bool) {
-        let Some(services) = self.zone.get(&self.name) else { return (Vec::new(), true) };
-        let start = rand::random_range(0..=services.len());
-        let services = services.clone().skip(start).chain(services.take(start));
-        let records = services.filter_map(|service| Data::new(service, self.kind));
-        let mut chosen: Vec<_> = records.take(count + 1).collect();
-        let is_whole = chosen.len() <= count;
-        chosen.truncate(count);
-        // Members on one machine have the same address.
-        let mut seen = HashSet::new();
-        chosen.retain(|record| seen.insert(*record));
-        chosen.shuffle(&mut rand::rng());
-        (chosen, is_whole)
+    /// Returns all records that match, or more of them than fit into `size` bytes.
+    fn records(&self, size: usize) -> Vec<&'a Record> {
+        let kinds: &[Rtype] = match self.kind {
+            Rtype::ANY => &[Rtype::A, Rtype::AAAA, Rtype::SOA, Rtype::NS],
+            kind => &[kind],
+        };
+        let sample = |&kind| self.zone.sample(&self.name, kind, size.div_ceil(MIN_RECORD_LEN));
+        kinds.iter().flat_map(sample).collect()
     }
 
-    fn push(&self, answer: &mut AnswerBuilder<Target>, record: Data<'_>) -> Result<(), PushError> {
-        match record {
-            Data::Address(ip) => push_address(answer, &self.asked, ip),
-            Data::Service { port, host } => match self.zone.absolute(host) {
-                Some(host) => answer.push((&self.asked, TTL, Srv::new(0, 1, port, host))),
-                None => Ok(()),
-            },
-        }
-    }
-
-    /// Writes the addresses of a host.
-    fn push_host(
+    /// Writes an SRV record, and notes its target.
+    fn push_service(
         &self,
-        additional: &mut AdditionalBuilder<Target>,
-        host: &str,
+        answer: &mut AnswerBuilder<Buffer>,
+        service: &Service,
+        targets: &mut Targets,
     ) -> Result<(), PushError> {
-        let Some(name) = self.zone.absolute(host) else { return Ok(()) };
-        let services = self.zone.get(host).into_iter().flatten();
-        let addresses: HashSet<_> = services.map(|service| service.address.ip()).collect();
-        addresses.into_iter().try_for_each(|ip| push_address(additional, &name, ip))
+        let Some(target) = self.zone.target(service) else { return Ok(()) };
+        let port = service.address.port();
+        // Members with different names may fall back to the same address name.
+        if targets.services.insert((target.clone(), port)) {
+            answer.push((&self.asked, TTL, Srv::new(0, 1, port, &target)))?;
+            targets.addresses.insert(target, service.address.ip());
+        }
+        Ok(())
     }
 
     /// Writes that the name has no such record, or does not exist.
     fn push_negative(
         &self,
-        mut answer: AnswerBuilder<Target>,
-    ) -> Result<AdditionalBuilder<Target>, PushError> {
-        if !self.name.is_empty() && self.zone.get(&self.name).is_none() {
+        mut answer: AnswerBuilder<Buffer>,
+    ) -> Result<AdditionalBuilder<Buffer>, PushError> {
+        if !self.zone.contains(&self.name) {
             answer.header_mut().set_rcode(Rcode::NXDOMAIN);
         }
-        let (origin, ttl) = (&self.zone.origin, Ttl::from_secs(TTL));
-        let soa = (origin, TTL, Soa::new(origin, origin, Serial(1), ttl, ttl, ttl, ttl));
-        if self.name.is_empty() && self.kind == Rtype::SOA {
-            answer.push(soa)?;
-            return Ok(answer.additional());
-        }
         let mut authority = answer.authority();
-        authority.push(soa)?;
+        push_soa(&mut authority, &self.zone.origin)?;
         Ok(authority.additional())
     }
 }
 
+/// The SRV targets of an answer.
+#[derive(Default)]
+struct Targets {
+    /// Each with the port of a record.
+    services: HashSet<(Name<Vec<u8>>, u16)>,
+    addresses: HashMap<Name<Vec<u8>>, IpAddr>,
+}
+
+fn push_soa(
+    section: &mut impl RecordSectionBuilder<Buffer>,
+    origin: &Name<Vec<u8>>,
+) -> Result<(), PushError> {
+    let ttl = Ttl::from_secs(TTL);
+    section.push((origin, TTL, Soa::new(origin, origin, Serial(1), ttl, ttl, ttl, ttl)))
+}
+
 fn push_address(
-    section: &mut impl RecordSectionBuilder<Target>,
+    section: &mut impl RecordSectionBuilder<Buffer>,
     name: &Name<Vec<u8>>,
     ip: IpAddr,
 ) -> Result<(), PushError> {

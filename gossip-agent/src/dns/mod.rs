@@ -1,6 +1,7 @@
 //! The DNS server of an agent: the names of the live members of its cluster.
 
 mod answer;
+mod records;
 #[cfg(test)]
 mod tests;
 mod zone;

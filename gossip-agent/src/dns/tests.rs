@@ -5,16 +5,17 @@ use std::net::SocketAddr;
 use domain::base::iana::{Class, Opcode, OptRcode, Rcode, Rtype};
 use domain::base::message_builder::{AdditionalBuilder, OptBuilder};
 use domain::base::{Message, MessageBuilder, Name, ParsedName};
-use domain::rdata::AllRecordData;
+use domain::rdata::{AllRecordData, Srv};
 use gossip_tokio::{NodeId, Tags};
 
 use super::answer::{Transport, answer};
-use super::zone::{Zone, services};
+use super::records::Source;
+use super::zone::Zone;
 
 fn add(zone: &mut Zone, number: u128, name: &str, address: &str, tags: &[(&str, &str)]) {
     let address: SocketAddr = address.parse().unwrap();
     let tags = Tags::from_iter(tags.iter().copied());
-    zone.insert(NodeId::from_u128(number), services(name, address, &tags));
+    zone.insert(NodeId::from_u128(number), Source { name: name.into(), address, tags });
 }
 
 /// Returns the zone of a small shop.
@@ -54,6 +55,24 @@ fn lines(answer: &Message<Vec<u8>>) -> Vec<String> {
         record.to_any_record::<AllRecordData<_, ParsedName<_>>>().unwrap().to_string()
     };
     records.map(line).collect()
+}
+
+/// Returns the SRV records of a name as `target:port`, sorted. Checks that each target has exactly one address, which
+/// the answer includes.
+fn targets(zone: &Zone, name: &str) -> Vec<String> {
+    let answer = send(zone, question(name, Rtype::SRV), Transport::Tcp);
+    let lines = lines(&answer);
+    let records =
+        answer.answer().unwrap().limit_to_in::<Srv<_>>().map(|it| it.unwrap().into_data());
+    let checked = |record: Srv<ParsedName<_>>| {
+        let target = record.target().to_string();
+        let (_, addresses) = ask(zone, &target, Rtype::ANY);
+        assert!(matches!(&addresses[..], [one] if lines.contains(one)), "{addresses:?}");
+        format!("{}:{}", target.strip_suffix(".orders.gossip").unwrap(), record.port())
+    };
+    let mut targets: Vec<_> = records.map(checked).collect();
+    targets.sort();
+    targets
 }
 
 const SOA: &str = "orders.gossip. 1 IN SOA orders.gossip. orders.gossip. 1 1 1 1 1";
@@ -115,6 +134,87 @@ fn port_of_a_member_may_be_a_tag() {
 }
 
 #[test]
+fn services_have_the_names_of_rfc_2782() {
+    let mut zone = orders();
+    add(&mut zone, 3, "eve", "10.0.0.1:7947", &[("API", "8081"), ("port", "80"), ("gossip", "1")]);
+    for protocol in ["_tcp", "_udp"] {
+        let targets = |service| targets(&zone, &format!("{service}.{protocol}.orders.gossip"));
+        let api = ["10-0-0-1-8080.addr:8080", "10-0-0-1-8081.addr:8081", "10-0-0-9-81.addr:81"];
+        assert_eq!(targets("_api"), api);
+        let six = "fd00-0-0-0-0-0-0-2-7946.addr:7946";
+        assert_eq!(targets("_gossip"), ["10-0-0-1-7946.addr:7946", "10-0-0-1-7947.addr:7947", six]);
+    }
+    let code = |name| ask(&zone, name, Rtype::SRV).0;
+    assert_eq!(code("_tcp.orders.gossip"), Rcode::NOERROR);
+    assert_eq!(code("_zone._tcp.orders.gossip"), Rcode::NXDOMAIN, "the tag has no port");
+}
+
+#[test]
+fn target_is_a_valid_host_name() {
+    let long = "x".repeat(64);
+    for name in ["Émile", "東京", "web1.example.org.", "a.-b", "web_1", "", &long] {
+        let mut zone = Zone::new("orders").unwrap();
+        add(&mut zone, 1, name, "10.0.0.1:7946", &[("api", "80"), ("db", "[fd00::9]:81")]);
+        assert_eq!(targets(&zone, "api.tag.orders.gossip"), ["10-0-0-1-80.addr:80"], "{name}");
+        assert_eq!(targets(&zone, "db.tag.orders.gossip"), ["fd00-0-0-0-0-0-0-9-81.addr:81"]);
+    }
+}
+
+#[test]
+fn target_leads_only_to_its_service() {
+    let mut zone = Zone::new("orders").unwrap();
+    let api = |zone: &Zone| targets(zone, "api.tag.orders.gossip");
+    add(&mut zone, 1, "app 1", "10.0.0.1:7946", &[("api", "80")]);
+    for namesake in ["10.0.0.2:7946", "[fd00::2]:7946"] {
+        add(&mut zone, 2, "App-1", namesake, &[]);
+        assert_eq!(api(&zone), ["10-0-0-1-80.addr:80"]);
+        assert_eq!(ask(&zone, "app-1.member.orders.gossip", Rtype::ANY).1.len(), 2);
+        zone.remove(&NodeId::from_u128(2));
+        assert_eq!(api(&zone), ["app-1.member:80"]);
+    }
+    for (number, name) in [(1, "app 1"), (2, "app 2")] {
+        add(&mut zone, number, name, "10.0.0.1:7946", &[("api", "80"), ("port", "10.0.0.9:81")]);
+    }
+    assert_eq!(api(&zone), ["10-0-0-1-80.addr:80"], "the members' names have another address");
+}
+
+#[test]
+fn equal_records_count_once_and_last_until_their_last_member() {
+    let mut zone = Zone::new("orders").unwrap();
+    for number in 0..40 {
+        add(&mut zone, number, "web", &format!("10.0.0.1:{}", 7_000 + number), &[("api", "80")]);
+    }
+    let name = "api.tag.orders.gossip";
+    for number in 0..40 {
+        for kind in [Rtype::A, Rtype::SRV] {
+            let answer = send(&zone, question(name, kind), Transport::Udp);
+            assert_eq!((answer.header().tc(), answer.header_counts().ancount()), (false, 1));
+        }
+        zone.remove(&NodeId::from_u128(number));
+    }
+    for name in [name, "tag.orders.gossip", "addr.orders.gossip", "_tcp.orders.gossip"] {
+        assert_eq!(ask(&zone, name, Rtype::A), (Rcode::NXDOMAIN, vec![SOA.to_owned()]));
+    }
+    let server = "orders.gossip. 1 IN NS orders.gossip.".to_owned();
+    assert_eq!(ask(&zone, "orders.gossip", Rtype::NS), (Rcode::NOERROR, vec![server]));
+}
+
+#[test]
+fn dnssec_bits_are_copied() {
+    for is_set in [false, true] {
+        let mut query = question("ben.member.orders.gossip", Rtype::A);
+        query.header_mut().set_cd(is_set);
+        let write = |opt: &mut OptBuilder<'_, _>| {
+            opt.set_dnssec_ok(is_set);
+            Ok(())
+        };
+        query.opt(write).unwrap();
+        let answer = send(&orders(), query, Transport::Udp);
+        assert_eq!((answer.header().cd(), answer.opt().unwrap().dnssec_ok()), (is_set, is_set));
+    }
+}
+
+#[test]
 fn long_answers_are_whole_by_tcp() {
     let mut zone = Zone::new("orders").unwrap();
     for number in 0..200 {
@@ -172,6 +272,9 @@ fn wrong_messages_are_refused() {
     let mut update = question(name, Rtype::A);
     update.header_mut().set_opcode(Opcode::UPDATE);
     assert_eq!(code(update), OptRcode::NOTIMP);
+    for transfer in [Rtype::AXFR, Rtype::IXFR] {
+        assert_eq!(code(question("orders.gossip", transfer)), OptRcode::REFUSED);
+    }
     let mut chaos = MessageBuilder::new_vec().question();
     chaos.header_mut().set_id(7);
     chaos.push((Name::vec_from_str(name).unwrap(), Rtype::TXT, Class::CH)).unwrap();

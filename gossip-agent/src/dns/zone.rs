@@ -1,42 +1,29 @@
-//! The names of the members, and what is there.
+//! The records of a cluster, indexed by name and type.
 
 use std::collections::HashMap;
 use std::iter::successors;
-use std::net::SocketAddr;
 
 use domain::base::Name;
+use domain::base::iana::Rtype;
 use domain::base::name::FromStrError;
-use gossip_tokio::{Event, Member, MemberEvent, NodeId, Tags, Update};
+use gossip_tokio::{Event, Member, MemberEvent, NodeId, Update};
 use indexmap::IndexMap;
-use indexmap::map::Values;
+use rand::seq::index;
 
+use super::records::{Record, Service, Source, normalize};
 use crate::agent::members::name_of;
 use crate::service;
 
-/// The names of a cluster. A change costs the names of one member, and a question one look.
+/// The names of a cluster. A change costs the records of one member, and a query those of its answer.
 #[derive(Debug)]
 pub(super) struct Zone {
     /// The name above all others, as in `orders.gossip`.
     pub(super) origin: Name<Vec<u8>>,
-    /// The names below it, as in `ben.member`.
-    names: HashMap<String, Place>,
-    /// The names of each member.
-    members: HashMap<NodeId, Vec<String>>,
-}
-
-#[derive(Debug, Default)]
-struct Place {
-    services: IndexMap<NodeId, Service>,
-    /// Number of services here and at the names below, which exist as long as there is one.
-    uses: usize,
-}
-
-/// An address at which a member serves.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Service {
-    pub(super) address: SocketAddr,
-    /// A name that has this IP address.
-    pub(super) host: String,
+    /// The records by relative name, as in `ben.member`, and type. Each is counted, because members share records.
+    rrsets: HashMap<(String, Rtype), IndexMap<Record, usize>>,
+    /// The number of records at each name and below it. A name exists as long as it has any.
+    names: HashMap<String, usize>,
+    members: HashMap<NodeId, Source>,
 }
 
 impl Zone {
@@ -46,17 +33,24 @@ impl Zone {
     ///
     /// The name of the cluster is too long for the DNS, or has an empty part.
     pub(super) fn new(cluster: &str) -> Result<Self, FromStrError> {
-        let origin = format!("{}.gossip", host_name(cluster));
-        let origin = Name::vec_from_str(origin.trim_start_matches('.'))?;
-        Ok(Self { origin, names: HashMap::new(), members: HashMap::new() })
+        let origin = format!("{}.gossip", normalize(cluster));
+        let mut zone = Self {
+            origin: Name::vec_from_str(origin.trim_start_matches('.'))?,
+            rrsets: HashMap::new(),
+            names: HashMap::new(),
+            members: HashMap::new(),
+        };
+        zone.add_record(String::new(), Record::Soa);
+        zone.add_record(String::new(), Record::NameServer);
+        Ok(zone)
     }
 
     /// Follows what happens to the members.
     pub(super) fn follow(&mut self, update: &Update) {
         match update {
             Update::Snapshot(members) => {
-                self.names.clear();
-                self.members.clear();
+                let known: Vec<_> = self.members.keys().copied().collect();
+                known.iter().for_each(|id| self.remove(id));
                 members.iter().for_each(|member| self.update_member(member));
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(id),
@@ -69,79 +63,96 @@ impl Zone {
 
     /// Follows the present state of a member.
     pub(super) fn update_member(&mut self, member: &Member) {
-        self.remove(&member.id());
         if service::is_serving(member.status()) {
-            let tags = member.tags().collect();
-            self.insert(member.id(), services(&name_of(member), *member.address(), &tags));
+            let (address, tags) = (*member.address(), member.tags().collect());
+            self.insert(member.id(), Source { name: name_of(member), address, tags });
+        } else {
+            self.remove(&member.id());
         }
     }
 
-    pub(super) fn insert(&mut self, id: NodeId, services: Vec<(String, Service)>) {
-        let mut names = Vec::new();
-        for (name, service) in services {
-            // A name that is too long or has an empty part is in no question.
-            if self.absolute(&name).is_none() {
-                continue;
-            }
-            for part in with_parents(&name) {
-                self.names.entry(part.into()).or_default().uses += 1;
-            }
-            self.names.entry(name.clone()).or_default().services.insert(id, service);
-            names.push(name);
+    /// Sets the records of a member.
+    pub(super) fn insert(&mut self, id: NodeId, source: Source) {
+        if self.members.get(&id) == Some(&source) {
+            return;
         }
-        self.members.insert(id, names);
+        self.remove(&id);
+        for (name, record) in self.valid_records(&source) {
+            self.add_record(name, record);
+        }
+        self.members.insert(id, source);
     }
 
     pub(super) fn remove(&mut self, id: &NodeId) {
-        let names = self.members.remove(id).unwrap_or_default();
-        for part in names.iter().flat_map(|name| with_parents(name)) {
-            let Some(place) = self.names.get_mut(part) else { continue };
-            place.services.swap_remove(id);
-            place.uses -= 1;
-            if place.uses == 0 {
-                self.names.remove(part);
-            }
+        let Some(source) = self.members.remove(id) else { return };
+        for (name, record) in self.valid_records(&source) {
+            self.remove_record(name, &record);
         }
     }
 
-    /// Returns what is at a name in lower case: `None` if neither it nor a name below exists.
-    pub(super) fn get(&self, name: &str) -> Option<Values<'_, NodeId, Service>> {
-        self.names.get(name).map(|place| place.services.values())
+    /// Returns whether a name in lower case has records, or a name below it has.
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.names.contains_key(name)
     }
 
-    /// Returns a name with that of the cluster, if it is not too long.
-    pub(super) fn absolute(&self, name: &str) -> Option<Name<Vec<u8>>> {
+    /// Returns up to `count` distinct records in random order, so that clients spread.
+    pub(super) fn sample(&self, name: &str, kind: Rtype, count: usize) -> Vec<&Record> {
+        let Some(rrset) = self.rrsets.get(&(name.into(), kind)) else { return Vec::new() };
+        let chosen = index::sample(&mut rand::rng(), rrset.len(), count.min(rrset.len()));
+        chosen.into_iter().filter_map(|index| Some(rrset.get_index(index)?.0)).collect()
+    }
+
+    /// Returns the SRV target of a service: a name that has the address of the service and no other.
+    pub(super) fn target(&self, service: &Service) -> Option<Name<Vec<u8>>> {
+        let is_unambiguous = |host: &&str| {
+            let addresses = [Rtype::A, Rtype::AAAA].map(|kind| self.sample(host, kind, 2));
+            addresses.concat() == [&Record::Address(service.address.ip())]
+        };
+        match service.host.as_deref().filter(is_unambiguous) {
+            Some(host) => self.absolute(host),
+            None => self.absolute(&service.address_name()),
+        }
+    }
+
+    /// Returns the records of a member, except those whose name is too long or has an empty label.
+    fn valid_records(&self, source: &Source) -> Vec<(String, Record)> {
+        source.records().filter(|(name, _)| self.absolute(name).is_some()).collect()
+    }
+
+    fn absolute(&self, name: &str) -> Option<Name<Vec<u8>>> {
         Name::vec_from_str(&format!("{name}.{}", self.origin)).ok()
     }
-}
 
-/// Returns the names of a member: its own, and two for each tag.
-pub(super) fn services(name: &str, address: SocketAddr, tags: &Tags) -> Vec<(String, Service)> {
-    let host = format!("{}.member", host_name(name));
-    let at = |value| service::address(value, address.ip());
-    let own = Service { address: tags.get("port").and_then(at).unwrap_or(address), host };
-    let mut services = vec![(own.host.clone(), own.clone())];
-    for (key, value) in tags.iter() {
-        let kind = format!("{}.tag", host_name(key));
-        let exact = format!("{}.{kind}", host_name(value));
-        let service = match at(value) {
-            Some(elsewhere) if elsewhere.ip() != address.ip() => {
-                Service { address: elsewhere, host: exact.clone() }
-            }
-            Some(address) => Service { address, ..own.clone() },
-            None => own.clone(),
-        };
-        // A name with the value asks for a property, as in `3.shard`, and not for a port.
-        let property = if service.host == exact { service.clone() } else { own.clone() };
-        services.extend([(kind, service), (exact, property)]);
+    fn add_record(&mut self, name: String, record: Record) {
+        for part in with_parents(&name) {
+            *self.names.entry(part.into()).or_default() += 1;
+        }
+        // Most names have one record of a type.
+        let rrset = self.rrsets.entry((name, record.kind()));
+        *rrset.or_insert_with(|| IndexMap::with_capacity(1)).entry(record).or_default() += 1;
     }
-    services
+
+    fn remove_record(&mut self, name: String, record: &Record) {
+        for part in with_parents(&name) {
+            if self.names.get_mut(part).is_some_and(count_down) {
+                self.names.remove(part);
+            }
+        }
+        let key = (name, record.kind());
+        let Some(rrset) = self.rrsets.get_mut(&key) else { return };
+        if rrset.get_mut(record).is_some_and(count_down) {
+            rrset.swap_remove(record);
+        }
+        if rrset.is_empty() {
+            self.rrsets.remove(&key);
+        }
+    }
 }
 
-/// Returns a text as a name of hosts: in lower case, and with hyphens for all that they do not have.
-pub(super) fn host_name(text: &str) -> String {
-    let is_usual = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    text.chars().map(|c| if is_usual(c) { c.to_ascii_lowercase() } else { '-' }).collect()
+/// Decrements a count, and returns whether it has reached zero.
+fn count_down(count: &mut usize) -> bool {
+    *count -= 1;
+    *count == 0
 }
 
 /// Iterates over a name and those above it: `a.b`, `b` and the empty one.
