@@ -126,6 +126,9 @@ impl<'a> Question<'a> {
         let asked: Name<Vec<u8>> = question.qname().to_name();
         let name = asked.clone().strip_suffix(&zone.origin).map_err(|_| OptRcode::REFUSED)?;
         let name = name.to_string().to_ascii_lowercase();
+        if !zone.can_answer(&name) {
+            return Err(OptRcode::SERVFAIL);
+        }
         Ok(Self { zone, asked, name, kind: question.qtype() })
     }
 

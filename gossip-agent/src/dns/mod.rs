@@ -1,6 +1,7 @@
 //! The DNS server of an agent: the names of the live members of its cluster.
 
 mod answer;
+mod follow;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -8,21 +9,20 @@ mod zone;
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::serve::Listener;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
-use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use answer::{Transport, answer};
-use zone::Zone;
+use follow::follow;
+use zone::{Zone, lock};
 
 use crate::agent::state::Agent;
-use crate::api::types::Event;
 
 /// The port of the server where the settings name none.
 pub(crate) const PORT: u16 = 8600;
@@ -61,11 +61,10 @@ impl Server {
 
     /// Answers questions until the node has stopped.
     pub(crate) async fn serve(mut self, agent: Arc<Agent>) {
-        let follow = follow(agent, Arc::clone(&self.zone));
         tokio::select! {
             // The members are known before the first answer.
             biased;
-            () = follow => {}
+            () = follow(&agent, &self.zone) => {}
             () = answer_datagrams(&self.udp, &self.zone) => {}
             () = accept(&mut self.tcp, &self.zone) => {}
         }
@@ -81,23 +80,6 @@ pub(crate) fn check(cluster: &str) -> io::Result<()> {
 fn zone(cluster: &str) -> io::Result<Zone> {
     let error = "the name of the cluster cannot be a DNS name";
     Zone::new(cluster).map_err(|_| io::Error::other(error))
-}
-
-/// Keeps the names up to date until the node has stopped. A node reports no updates about itself, but its agent does.
-async fn follow(agent: Arc<Agent>, zone: Arc<Mutex<Zone>>) {
-    let mut others = agent.gossip.events();
-    let is_own = |event: &Event| event.member.as_ref().is_some_and(|member| member.is_self);
-    let mut own = agent.events.subscribe_filtered(is_own);
-    loop {
-        tokio::select! {
-            update = others.next() => match update {
-                Some(update) => lock(&zone).follow(&update),
-                None => return,
-            },
-            Ok(_) | Err(RecvError::Lagged(_)) = own.recv() => {}
-        }
-        lock(&zone).update_member(&agent.gossip.local());
-    }
 }
 
 /// Binds UDP and TCP to one port. With port 0, UDP may get a port that is taken in TCP; then it tries another.
@@ -151,8 +133,4 @@ async fn exchange(stream: &mut TcpStream, zone: &Mutex<Zone>) -> io::Result<()> 
     let answer = answer.ok_or(io::ErrorKind::InvalidData)?;
     let len = u16::try_from(answer.len()).map_err(io::Error::other)?;
     stream.write_all(&[&len.to_be_bytes()[..], &answer].concat()).await
-}
-
-fn lock(zone: &Mutex<Zone>) -> MutexGuard<'_, Zone> {
-    zone.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -10,7 +10,13 @@ use gossip_tokio::{NodeId, Tags};
 
 use super::answer::{Transport, answer};
 use super::records::Source;
-use super::zone::Zone;
+use super::zone::{Stage, Zone};
+
+fn joined(cluster: &str) -> Zone {
+    let mut zone = Zone::new(cluster).unwrap();
+    zone.stage = Stage::Joined;
+    zone
+}
 
 fn add(zone: &mut Zone, number: u128, name: &str, address: &str, tags: &[(&str, &str)]) {
     let address: SocketAddr = address.parse().unwrap();
@@ -20,7 +26,7 @@ fn add(zone: &mut Zone, number: u128, name: &str, address: &str, tags: &[(&str, 
 
 /// Returns the zone of a small shop.
 fn orders() -> Zone {
-    let mut zone = Zone::new("Orders").unwrap();
+    let mut zone = joined("Orders");
     add(&mut zone, 1, "ben", "10.0.0.1:7946", &[("api", "8080"), ("zone", "eu.1")]);
     add(&mut zone, 2, "Web 2", "[fd00::2]:7946", &[("api", "10.0.0.9:81"), ("zone", "eu.1")]);
     zone
@@ -127,7 +133,7 @@ fn tags_lead_to_services() {
 
 #[test]
 fn port_of_a_member_may_be_a_tag() {
-    let mut zone = Zone::new("").unwrap();
+    let mut zone = joined("");
     add(&mut zone, 1, "ben", "10.0.0.1:7946", &[("port", "80"), ("role", "api")]);
     let found = ask(&zone, "api.role.tag.gossip", Rtype::SRV).1;
     assert_eq!(found[0], "api.role.tag.gossip. 1 IN SRV 0 1 80 ben.member.gossip");
@@ -153,7 +159,7 @@ fn services_have_the_names_of_rfc_2782() {
 fn target_is_a_valid_host_name() {
     let long = "x".repeat(64);
     for name in ["Émile", "東京", "web1.example.org.", "a.-b", "web_1", "", &long] {
-        let mut zone = Zone::new("orders").unwrap();
+        let mut zone = joined("orders");
         add(&mut zone, 1, name, "10.0.0.1:7946", &[("api", "80"), ("db", "[fd00::9]:81")]);
         assert_eq!(targets(&zone, "api.tag.orders.gossip"), ["10-0-0-1-80.addr:80"], "{name}");
         assert_eq!(targets(&zone, "db.tag.orders.gossip"), ["fd00-0-0-0-0-0-0-9-81.addr:81"]);
@@ -162,7 +168,7 @@ fn target_is_a_valid_host_name() {
 
 #[test]
 fn target_leads_only_to_its_service() {
-    let mut zone = Zone::new("orders").unwrap();
+    let mut zone = joined("orders");
     let api = |zone: &Zone| targets(zone, "api.tag.orders.gossip");
     add(&mut zone, 1, "app 1", "10.0.0.1:7946", &[("api", "80")]);
     for namesake in ["10.0.0.2:7946", "[fd00::2]:7946"] {
@@ -180,7 +186,7 @@ fn target_leads_only_to_its_service() {
 
 #[test]
 fn equal_records_count_once_and_last_until_their_last_member() {
-    let mut zone = Zone::new("orders").unwrap();
+    let mut zone = joined("orders");
     for number in 0..40 {
         add(&mut zone, number, "web", &format!("10.0.0.1:{}", 7_000 + number), &[("api", "80")]);
     }
@@ -200,6 +206,20 @@ fn equal_records_count_once_and_last_until_their_last_member() {
 }
 
 #[test]
+fn incomplete_zone_fails_instead_of_denying() {
+    let mut zone = orders();
+    let names = ["api.tag.orders.gossip", "db.tag.orders.gossip", "example.org"];
+    for (stage, codes) in [
+        (Stage::Joining, [Rcode::SERVFAIL, Rcode::SERVFAIL, Rcode::REFUSED]),
+        (Stage::Alone, [Rcode::NOERROR, Rcode::SERVFAIL, Rcode::REFUSED]),
+        (Stage::Joined, [Rcode::NOERROR, Rcode::NXDOMAIN, Rcode::REFUSED]),
+    ] {
+        zone.stage = stage;
+        assert_eq!(names.map(|name| ask(&zone, name, Rtype::A).0), codes, "{stage:?}");
+    }
+}
+
+#[test]
 fn dnssec_bits_are_copied() {
     for is_set in [false, true] {
         let mut query = question("ben.member.orders.gossip", Rtype::A);
@@ -216,7 +236,7 @@ fn dnssec_bits_are_copied() {
 
 #[test]
 fn long_answers_are_whole_by_tcp() {
-    let mut zone = Zone::new("orders").unwrap();
+    let mut zone = joined("orders");
     for number in 0..200 {
         let address = format!("10.0.0.{number}:7946");
         add(&mut zone, number, &format!("m{number}"), &address, &[("api", "80")]);

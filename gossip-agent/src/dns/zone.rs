@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::iter::successors;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain::base::Name;
 use domain::base::iana::Rtype;
@@ -19,11 +20,23 @@ use crate::service;
 pub(super) struct Zone {
     /// The name above all others, as in `orders.gossip`.
     pub(super) origin: Name<Vec<u8>>,
+    pub(super) stage: Stage,
     /// The records by relative name, as in `ben.member`, and type. Each is counted, because members share records.
     rrsets: HashMap<(String, Rtype), IndexMap<Record, usize>>,
     /// The number of records at each name and below it. A name exists as long as it has any.
     names: HashMap<String, usize>,
     members: HashMap<NodeId, Source>,
+}
+
+/// How complete the zone is. Clients take a partial list or NXDOMAIN as final, but retry after SERVFAIL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The agent is in its first join attempt, and answers for no name.
+    Joining,
+    /// No seed has answered that attempt. The agent answers for the names that it knows.
+    Alone,
+    /// The agent has joined at least once, or has no seeds. It answers for all names.
+    Joined,
 }
 
 impl Zone {
@@ -36,6 +49,7 @@ impl Zone {
         let origin = format!("{}.gossip", normalize(cluster));
         let mut zone = Self {
             origin: Name::vec_from_str(origin.trim_start_matches('.'))?,
+            stage: Stage::Joining,
             rrsets: HashMap::new(),
             names: HashMap::new(),
             members: HashMap::new(),
@@ -95,6 +109,15 @@ impl Zone {
         self.names.contains_key(name)
     }
 
+    /// Returns whether the agent knows enough of the cluster to answer for a name.
+    pub(super) fn can_answer(&self, name: &str) -> bool {
+        match self.stage {
+            Stage::Joining => false,
+            Stage::Alone => self.contains(name),
+            Stage::Joined => true,
+        }
+    }
+
     /// Returns up to `count` distinct records in random order, so that clients spread.
     pub(super) fn sample(&self, name: &str, kind: Rtype, count: usize) -> Vec<&Record> {
         let Some(rrset) = self.rrsets.get(&(name.into(), kind)) else { return Vec::new() };
@@ -147,6 +170,10 @@ impl Zone {
             self.rrsets.remove(&key);
         }
     }
+}
+
+pub(super) fn lock(zone: &Mutex<Zone>) -> MutexGuard<'_, Zone> {
+    zone.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Decrements a count, and returns whether it has reached zero.

@@ -47,14 +47,18 @@ fn ask_by_tcp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
     read(answer)
 }
 
+fn dns_address(agent: &Agent) -> String {
+    wait_for("the line in the log", || {
+        let log = agent.log();
+        let (_, address) = log.split_once("DNS server answers at ")?;
+        Some(address.split_once('\n')?.0.to_owned())
+    })
+}
+
 #[test]
 fn names_and_targets_lead_to_live_members() {
     let first = Agent::start("first", &["--dns", "127.0.0.1:0", "--tag", "metrics=9100,zone=a"]);
-    let server = wait_for("the line in the log", || {
-        let log = first.log();
-        let (_, address) = log.split_once("DNS server answers at ")?;
-        Some(address.split_once('\n')?.0.to_owned())
-    });
+    let server = dns_address(&first);
     let arguments = ["--join", &first.address(), "--tag", "metrics=10.0.0.2:9100"];
     let second = Agent::start("second", &arguments);
     first.until("up", 2);
@@ -87,4 +91,36 @@ fn names_and_targets_lead_to_live_members() {
     let name = "second.member.test.gossip";
     wait_for("the end of the name", || (ask_by_udp(&server, name) == gone).then_some(()));
     assert_eq!(targets(), ["127.0.0.1:9100"]);
+}
+
+#[test]
+fn agent_denies_no_name_until_it_has_joined() {
+    let seed = Agent::start("seed", &[]);
+    let address = seed.address();
+    seed.signal(Signal::STOP);
+    let agent = Agent::start("new", &["--dns", "127.0.0.1:0", "--join", &address]);
+    let server = dns_address(&agent);
+    let code = |member: &str| ask_by_udp(&server, &format!("{member}.member.test.gossip")).0;
+    let next_code = |member| {
+        wait_for("an answer", || Some(code(member)).filter(|code| *code != Rcode::SERVFAIL))
+    };
+    assert_eq!(next_code("new"), Rcode::NOERROR);
+    assert_eq!(agent.get("/v1/info")["settled"], true, "the first join attempt is over");
+    assert_eq!(code("seed"), Rcode::SERVFAIL);
+
+    seed.signal(Signal::CONT);
+    assert_eq!(next_code("nobody"), Rcode::NXDOMAIN);
+    assert_eq!(code("seed"), Rcode::NOERROR);
+
+    seed.signal(Signal::KILL);
+    agent.until("dead", 1);
+    assert_eq!([code("new"), code("nobody")], [Rcode::NOERROR, Rcode::NXDOMAIN]);
+}
+
+#[test]
+fn agent_without_seeds_answers_at_once() {
+    let agent = Agent::start("only", &["--dns", "127.0.0.1:0"]);
+    let server = dns_address(&agent);
+    assert_eq!(ask_by_udp(&server, "only.member.test.gossip").0, Rcode::NOERROR);
+    assert_eq!(ask_by_udp(&server, "nobody.member.test.gossip").0, Rcode::NXDOMAIN);
 }

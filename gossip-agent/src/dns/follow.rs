@@ -1,0 +1,65 @@
+//! Keeps the zone up to date with the members, and with the progress of the join.
+
+use std::future::pending;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use gossip_tokio::Gossip;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::time::timeout;
+
+use super::zone::{Stage, Zone, lock};
+use crate::agent::state::Agent;
+use crate::api::types::Event;
+
+/// Longest wait for convergence after the first peer has appeared. Under constant churn the members never converge.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Updates the zone until the node has stopped.
+pub(super) async fn follow(agent: &Agent, zone: &Mutex<Zone>) {
+    tokio::select! {
+        // The zone has the members before its stage says so.
+        biased;
+        () = follow_members(agent, zone) => {}
+        () = follow_join(&agent.gossip, zone) => {}
+    }
+}
+
+/// A node reports no updates about itself, but its agent does.
+async fn follow_members(agent: &Agent, zone: &Mutex<Zone>) {
+    let mut others = agent.gossip.events();
+    let is_own = |event: &Event| event.member.as_ref().is_some_and(|member| member.is_self);
+    let mut own = agent.events.subscribe_filtered(is_own);
+    loop {
+        tokio::select! {
+            update = others.next() => match update {
+                Some(update) => lock(zone).follow(&update),
+                None => return,
+            },
+            Ok(_) | Err(RecvError::Lagged(_)) = own.recv() => {}
+        }
+        lock(zone).update_member(&agent.gossip.local());
+    }
+}
+
+/// Advances the stage of the zone, which never goes back. Never completes.
+async fn follow_join(gossip: &Gossip, zone: &Mutex<Zone>) {
+    let first_attempt = async {
+        if gossip.settled().await && gossip.live_peer_count() == 0 {
+            lock(zone).stage = Stage::Alone;
+        }
+        pending().await
+    };
+    // Readiness also waits for the keys, which names do not need and a full store never gets.
+    let has_members = async {
+        gossip.until(|node| node.live_peer_count() > 0).await
+            && timeout(CONVERGENCE_TIMEOUT, gossip.settled()).await.unwrap_or(true)
+    };
+    tokio::select! {
+        Ok(()) = gossip.ready(Duration::MAX) => {}
+        true = has_members => {}
+        () = first_attempt => {}
+    }
+    lock(zone).stage = Stage::Joined;
+    pending().await
+}
