@@ -48,7 +48,7 @@ async fn follow_join(gossip: &Gossip, zone: &Mutex<Zone>) {
         if gossip.settled().await && gossip.live_peer_count() == 0 {
             lock(zone).stage = Stage::Alone;
         }
-        pending().await
+        pending::<()>().await;
     };
     // Readiness also waits for the keys, which names do not need and a full store never gets.
     let has_members = async {
@@ -61,5 +61,5 @@ async fn follow_join(gossip: &Gossip, zone: &Mutex<Zone>) {
         () = first_attempt => {}
     }
     lock(zone).stage = Stage::Joined;
-    pending().await
+    pending::<()>().await;
 }

@@ -45,8 +45,8 @@ impl Service {
         Self { address, host: is_host_name(host).then(|| host.into()) }
     }
 
-    /// Returns a host name that depends on nothing but the address, as in `10-0-0-1-8080.addr`. It has the port, because
-    /// HAProxy gives the additional record of a target to only one server.
+    /// Returns a host name that depends on nothing but the address, as in `10-0-0-1-8080.addr`. It has the port,
+    /// because HAProxy gives the additional record of a target to only one server.
     pub(super) fn address_name(&self) -> String {
         let ip = match self.address.ip() {
             IpAddr::V4(ip) => ip.octets().map(|octet| octet.to_string()).join("-"),
