@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
@@ -110,6 +111,16 @@ class Agent:
         """Returns the peak resident set size in bytes."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return int(status.partition("VmHWM:")[2].split()[0]) * 1024
+
+    def memory(self, field: str) -> int:
+        """Returns a field of `smaps_rollup`, such as `Rss` or `Pss`, in bytes."""
+        rollup = Path(f"/proc/{self.process.pid}/smaps_rollup").read_text()
+        return int(rollup.partition(f"\n{field}:")[2].split()[0]) * 1024
+
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of all threads. The ticks in /proc are too coarse for an idle agent."""
+        # The value of clock_getcpuclockid(3), which Python lacks.
+        return time.clock_gettime(~self.process.pid << 3 | 2)
 
     def open_files(self) -> int:
         return len(list(Path(f"/proc/{self.process.pid}/fd").iterdir()))

@@ -2,6 +2,7 @@
 
 import re
 import socket
+from pathlib import Path
 
 from testbed.agent import PORT, Agent
 from testbed.system import wait_for
@@ -37,14 +38,17 @@ class Sidecar:
         """Closes the connections of this age in seconds, which must be less than a minute.
 
         HAProxy has no setting for the lifetime of a busy connection, so this uses its runtime API."""
-        sessions = re.findall(r"^(0x\w+): proto=tcp.* age=(\d+m)?(\d+)s", self._command("show sess"), re.MULTILINE)
+        listing = runtime_command(self.socket, "show sess")
+        sessions = re.findall(r"^(0x\w+): proto=tcp.* age=(\d+m)?(\d+)s", listing, re.MULTILINE)
         for session, minutes, seconds in sessions:
             if minutes or int(seconds) >= max_age:
-                error = self._command(f"shutdown session {session}").strip()
+                error = runtime_command(self.socket, f"shutdown session {session}").strip()
                 self.cuts += not error
 
-    def _command(self, command: str) -> str:
-        with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as reply:
-            connection.connect(str(self.socket))
-            connection.sendall(f"{command}\n".encode())
-            return reply.read()
+
+def runtime_command(path: Path, command: str) -> str:
+    """Sends a command to HAProxy's runtime API and returns the reply."""
+    with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as reply:
+        connection.connect(str(path))
+        connection.sendall(f"{command}\n".encode())
+        return reply.read()

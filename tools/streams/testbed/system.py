@@ -20,7 +20,7 @@ def run(*command: str | Path, stdin: str = "") -> str:
     """Runs a command to its end and returns its output."""
     ended = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
     if ended.returncode:
-        raise Failure(f"`{' '.join(map(str, command))}` failed: {ended.stderr.strip()}")
+        raise Failure(f"`{' '.join(map(str, command))}` failed: {(ended.stderr or ended.stdout).strip()}")
     return ended.stdout
 
 
