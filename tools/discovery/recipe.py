@@ -1,0 +1,18 @@
+"""The configurations in the recipe, so that the scenarios check what its readers copy."""
+
+import re
+from pathlib import Path
+
+from testbed.system import Failure
+
+PAGE = Path(__file__).resolve().parents[2] / "docs/recipes/dns.md"
+CLUSTER = "--cluster=orders"
+
+
+def code_block(containing: str) -> str:
+    """Returns the only code block that contains a text."""
+    blocks: list[str] = re.findall(r"^```\w+\n(.*?)^```", PAGE.read_text(), re.DOTALL | re.MULTILINE)
+    found = [block for block in blocks if containing in block]
+    if len(found) != 1:
+        raise Failure(f"{PAGE} has {len(found)} code blocks with `{containing}` instead of one")
+    return found[0]

@@ -1,0 +1,1 @@
+"""The checks. Each scenario is a function whose docstring states its target."""
