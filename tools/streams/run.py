@@ -5,14 +5,10 @@ It needs Linux, root, and the programs ip, ss, tc, nft, nsenter, openssl, haprox
 the agents and runs all rows. The logs of a row that fails are kept."""
 
 import argparse
-import shutil
 import signal
 import sys
 from collections.abc import Callable
-from http.client import HTTPException
 from pathlib import Path
-from subprocess import TimeoutExpired
-from tempfile import mkdtemp
 
 from report import Report
 from rows.certificates import certificates
@@ -23,9 +19,8 @@ from rows.migration import migration
 from rows.overload import silent, stall
 from rows.proxy import proxy
 from testbed.cluster import TRANSPORTS, Setup
-from testbed.system import Failure
+from testbed.run import TARGET, reporting
 
-TARGET = Path(__file__).resolve().parents[2] / "target"
 # The quick ones first.
 ROWS: dict[str, Callable[[Setup, Report], None]] = {
     row.__name__: row
@@ -54,16 +49,8 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def passes(name: str, options: argparse.Namespace) -> bool:
-    folder = Path(mkdtemp(prefix=f"gossip-{name}-"))
-    report = Report(name)
-    try:
+    with reporting(name) as (report, folder):
         ROWS[name](Setup(options.agent, options.released_agent, options.reliable, options.over, folder), report)
-    except (Failure, HTTPException, OSError, TimeoutExpired) as error:
-        report.check(False, f"aborted: {error}")
-    if report.misses:
-        report.note(f"logs: {folder}")
-    else:
-        shutil.rmtree(folder)
     return not report.misses
 
 
