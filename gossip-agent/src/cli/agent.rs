@@ -133,7 +133,7 @@ pub(crate) struct AgentOptions {
     /// Token that HTTP requests must carry
     #[arg(long, env = "GOSSIP_TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
-    /// Address at which to answer DNS questions about the members, off by default: `ben.member.CLUSTER.gossip`
+    /// Address of the DNS server, off by default. It serves `NAME.member.CLUSTER.gossip` and `_TAG._tcp.CLUSTER.gossip`
     #[arg(long, env = "GOSSIP_DNS", value_name = "HOST:PORT")]
     pub(crate) dns: Option<String>,
     /// Command to run on an event or a query: `member-failed=./page.sh`, `query:uptime=uptime`. Repeatable
