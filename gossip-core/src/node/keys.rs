@@ -84,6 +84,15 @@ impl<'a, A: Address> Keys<'a, A> {
         })
     }
 
+    /// Returns when a key of this owner, or else a shared key, expires. It is `None` if the key has no TTL or does not
+    /// exist.
+    #[must_use]
+    pub fn expires_at(self, owner: Option<NodeId>, key: &[u8]) -> Option<Instant> {
+        ensure_key(key).ok()?;
+        let store = self.store()?;
+        store.expires_at(owner.map_or(store.writer_id(Scope::Shared), WriterId::Owner), key)
+    }
+
     /// Returns the number of records: keys, tombstones, and records that ended a short time ago.
     #[must_use]
     pub fn records(self) -> usize {
@@ -375,6 +384,21 @@ mod tests {
             .map(|prefix| node.keys().with_prefix(prefix.as_bytes()).count());
         assert_eq!(counts, [9, 5, 1, 0, 0]);
         assert!(node.keys().with_prefix(b"").eq(node.keys().iter()));
+    }
+
+    #[test]
+    fn expiry_follows_the_last_write() {
+        let mut node = node(Config::lan());
+        for (scope, owner) in [(Scope::Own, Some(node.local().id())), (Scope::Shared, None)] {
+            for days in [None, Some(1), Some(90)] {
+                let ttl = days.map(|days| Duration::from_secs(days * 86_400));
+                node.set_key(NOW, scope, b"a", b"", ttl).unwrap();
+                assert_eq!(node.keys().expires_at(owner, b"a"), ttl.map(|ttl| NOW + ttl));
+            }
+            node.remove_key(NOW, scope, b"a").unwrap();
+            assert_eq!(node.keys().expires_at(owner, b"a"), None, "a tombstone is no key");
+        }
+        assert_eq!(node.keys().expires_at(None, &[0; 999]), None);
     }
 
     /// Writes values of this length until one is refused. Returns the text of the limit.

@@ -30,6 +30,11 @@ impl Store {
         self.writers.keys(writer).chain(self.writers.removed(writer)).next()
     }
 
+    /// Returns when a key expires, if it is set and has a TTL.
+    pub(crate) fn expires_at(&self, writer_id: WriterId, key: &[u8]) -> Option<Instant> {
+        self.expiring.entry(&self.find(writer_id, key)?).map(|(end, _)| end)
+    }
+
     /// Returns the time of the next expiry.
     pub(crate) fn next_expiry(&self) -> Option<Instant> {
         crate::time::earliest([self.expiring.next(), self.tombstones.next()])
