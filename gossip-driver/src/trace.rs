@@ -100,7 +100,8 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
 fn accused(node: NodeId, advertised: SocketAddr, dead: bool, is_new: bool) {
     if is_new {
         let verdict = if dead { "dead" } else { "suspect" };
-        warn!(%node, %advertised, "other members hold us {verdict}: they get no answers from this address");
+        let hint = "expected after a partition or a pause; otherwise check that they can reach the advertised address";
+        warn!(%node, %advertised, hint, "other members had marked us as {verdict}");
     } else {
         debug!(%node, %advertised, dead, "accused again");
     }

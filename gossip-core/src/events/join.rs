@@ -59,6 +59,8 @@ impl<A> Display for JoinEvent<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self::Finished { outcomes, .. } = self;
         let joined = outcomes.iter().filter(|(_, result)| result.is_ok()).count();
-        write!(f, "{joined} of {} seeds answered", outcomes.len())
+        // Not "seeds": a driver also joins through each address of a name, and through the members in its snapshot.
+        let noun = if outcomes.len() == 1 { "address" } else { "addresses" };
+        write!(f, "join finished: admitted at {joined} of {} {noun}", outcomes.len())
     }
 }

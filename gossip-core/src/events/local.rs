@@ -15,14 +15,14 @@ pub enum LocalEvent<A> {
         /// surpass a claim because it is at the last incarnation.
         address: A,
     },
-    /// Other members hold this node suspect or dead. It refutes that, unless it leaves or waits
+    /// Other members have marked this node as suspect or dead. It refutes that, unless it leaves or waits
     /// before it returns from death. Reported at most once per
     /// [`DetectorConfig::probe_interval`](crate::DetectorConfig::probe_interval).
     ///
-    /// One event may follow a lost packet. Repeated ones show that others do not reach this node: its
-    /// advertised address is wrong, its network loses packets, or it was suspended.
+    /// One event may follow a lost packet, or the end of a partition. Repeated ones show that others do not reach this
+    /// node: its advertised address is wrong, its network loses packets, or it was suspended.
     Accused {
-        /// Whether they hold it dead, and not just suspect.
+        /// Whether they marked it as dead, and not just as suspect.
         dead: bool,
     },
     /// This node left: enough members acknowledged it, or the timeout passed. It has stopped.
@@ -35,8 +35,8 @@ impl<A: Debug> Display for LocalEvent<A> {
             Self::Conflict { address } => {
                 write!(f, "another node has our id and the better claim to it, at {address:?}")
             }
-            Self::Accused { dead: true } => f.write_str("other members hold us dead"),
-            Self::Accused { dead: false } => f.write_str("other members suspect us"),
+            Self::Accused { dead: true } => f.write_str("other members had marked us as dead"),
+            Self::Accused { dead: false } => f.write_str("other members had marked us as suspect"),
             Self::Left => f.write_str("we have left"),
         }
     }

@@ -90,7 +90,11 @@ impl<A: Debug> Display for MemberEvent<A> {
             Self::Failed { member, why } => {
                 member.write_line(f, format_args!(" failed and"))?;
                 why.accusers.iter().enumerate().try_for_each(|(index, accuser)| {
-                    let before = if index == 0 { ", accused by" } else { " and" };
+                    let before = match index {
+                        0 => ", suspected by",
+                        _ if index + 1 == why.accusers.len() => " and",
+                        _ => ",",
+                    };
                     write!(f, "{before} {accuser:.8}")
                 })
             }

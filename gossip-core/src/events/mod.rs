@@ -30,6 +30,7 @@ use crate::NodeId;
 use crate::journal::kept::KEPT_OVERHEAD;
 use crate::journal::origin::CompleteMessage;
 use crate::util::event_queue::Queued;
+use crate::util::text::Count;
 
 /// Something that happened, reported by [`Node::poll_event`](crate::Node::poll_event).
 ///
@@ -65,7 +66,7 @@ pub enum Event<A> {
     },
 }
 
-/// Writes one line in plain words, as in `2f02fd80 failed and is dead, at 127.0.0.1:7946, accused by
+/// Writes one line in plain words, as in `2f02fd80 failed and is dead, at 127.0.0.1:7946, suspected by
 /// 9c1e55aa`. "We" is this node.
 impl<A: Debug> Display for Event<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -79,7 +80,7 @@ impl<A: Debug> Display for Event<A> {
             Self::Key(event) => Display::fmt(event, f),
             Self::Seal(event) => Display::fmt(event, f),
             Self::Local(event) => Display::fmt(event, f),
-            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+            Self::Lagged { lost } => write!(f, "{} lost", Count(*lost, "event")),
         }
     }
 }
@@ -133,10 +134,12 @@ impl<A> Queued for Report<A> {
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::ToString;
     use alloc::vec::Vec;
 
     use super::*;
     use crate::util::event_queue::EventQueue;
+    use crate::{Config, Epoch, Instant, Local, Node, Topic};
 
     /// The queue of a node, as its application sees it.
     struct Queue(EventQueue<Report<u16>>);
@@ -194,5 +197,40 @@ mod tests {
         let expected = [message(), message()].into_iter().chain(others);
         assert_eq!(drained, expected.chain([Event::Lagged { lost: 8 }]).collect::<Vec<_>>());
         assert!(queue.push(message()) && queue.push(forgotten(0)));
+    }
+
+    #[test]
+    fn single_things_are_singular() {
+        let (topic, origin) = (Topic::new("deploy"), NodeId::from_u128(7 << 96));
+        let gap = TopicEvent::Gap { topic, origin, first: 3, last: 3 };
+        assert!(gap.to_string().starts_with("message 3 of 00000007 is missing"), "{gap}");
+        let lagged = [1, 2].map(|lost| Event::<u32>::Lagged { lost }.to_string());
+        assert_eq!(lagged, ["1 event lost", "2 events lost"]);
+    }
+
+    #[test]
+    fn join_counts_addresses() {
+        let finished = |count| {
+            let outcomes = (0..count).map(|address| (address, Err(JoinError::NoAnswer))).collect();
+            JoinEvent::Finished { id: JoinId(0), outcomes }.to_string()
+        };
+        assert_eq!(finished(1), "join finished: admitted at 0 of 1 address");
+        assert_eq!(finished(6), "join finished: admitted at 0 of 6 addresses");
+    }
+
+    #[test]
+    fn failure_lists_the_suspecting_members() {
+        let local = Local::new(NodeId::from_u128(9), Epoch::default(), 1_u32);
+        let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
+        for (count, end) in [
+            (1, ", suspected by 00000001"),
+            (2, ", suspected by 00000001 and 00000002"),
+            (3, ", suspected by 00000001, 00000002 and 00000003"),
+        ] {
+            let accusers = (1..=count).map(|id| NodeId::from_u128(id << 96)).collect();
+            let why = Verdict { accusers, suspected: Instant::ORIGIN, declared: None, probe: None };
+            let failed = MemberEvent::Failed { member: node.local().clone(), why };
+            assert!(failed.to_string().ends_with(end), "{failed}");
+        }
     }
 }

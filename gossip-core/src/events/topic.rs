@@ -75,6 +75,9 @@ impl Display for TopicEvent {
             Self::Gap { topic, last: 0, .. } => {
                 write!(f, "messages of forgotten publishers may be missing on topic {topic}")
             }
+            Self::Gap { topic, origin, first, last } if first == last => {
+                write!(f, "message {first} of {origin:.8} is missing on topic {topic}")
+            }
             Self::Gap { topic, origin, first, last } => {
                 write!(f, "messages {first} to {last} of {origin:.8} are missing on topic {topic}")
             }

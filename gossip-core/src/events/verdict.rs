@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 use core::fmt::{self, Display};
 use core::time::Duration;
 
+use crate::util::text::Count;
 use crate::{Instant, NodeId};
 
 /// The evidence for a suspicion or a death, as far as this node knows; see
@@ -90,9 +91,10 @@ impl Display for FailedProbe {
         if pings == 0 {
             return f.write_str("another member answers at its address");
         }
-        let plural = |count| if count == 1 { "" } else { "s" };
-        write!(f, "{pings} ping{}, {relays} relay{} asked, ", plural(pings), plural(relays))?;
-        write!(f, "{nacks} nack{}", plural(nacks))?;
+        let count = |number: u8, noun| Count(number.into(), noun);
+        let [pings, relays, nacks] =
+            [count(pings, "ping"), count(relays, "relay"), count(nacks, "nack")];
+        write!(f, "{pings}, {relays} asked, {nacks}")?;
         f.write_str(if self.by_request { ", a request tried" } else { ", no request tried" })?;
         f.write_str(match self.zone_answered {
             Some(true) => "; its zone answers",

@@ -237,16 +237,18 @@ impl Display for SealError {
             Self::Primary => f.write_str("this is the primary key: promote another first"),
             Self::LastCommonKey { members, first } => write!(
                 f,
-                "this may be the only key of {members} live members, {first:.8} among them: add another there first"
+                "this may be the only key of {}: add another there first",
+                LiveMembers(*members, *first)
             ),
             Self::NotAccepted { members, first } => write!(
                 f,
-                "{members} live members do not accept the key yet, {first:.8} among them: add it there first"
+                "the key is not yet accepted by {}: add it there first",
+                LiveMembers(*members, *first)
             ),
             Self::NotSealing { members, first } => write!(
                 f,
-                "{members} live members do not seal yet, or with other keys, {first:.8} among them: set them to \
-                 `prefer`, and wait a moment"
+                "encryption is still off, or uses other keys, on {}: set the mode to `prefer` there, and wait a moment",
+                LiveMembers(*members, *first)
             ),
             Self::NotAttached => {
                 f.write_str("this node was built without encryption: add `.seal()` to its builder")
@@ -258,6 +260,18 @@ impl Display for SealError {
 
 impl core::error::Error for SealError {}
 
+/// A number of members, and the id of one of them.
+struct LiveMembers(usize, NodeId);
+
+impl Display for LiveMembers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self(1, only) => write!(f, "the live member {only:.8}"),
+            Self(count, first) => write!(f, "{count} live members, including {first:.8}"),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::format;
@@ -267,6 +281,18 @@ mod tests {
 
     fn key(byte: u8) -> SealKey {
         SealKey::new(Suite::default(), [byte; 32])
+    }
+
+    #[test]
+    fn refusal_names_one_of_its_members() {
+        let first = NodeId::from_u128(7 << 96);
+        assert_eq!(
+            [1, 2].map(|members| format!("{}", SealError::NotAccepted { members, first })),
+            [
+                "the key is not yet accepted by the live member 00000007: add it there first",
+                "the key is not yet accepted by 2 live members, including 00000007: add it there first",
+            ]
+        );
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::token::AddressHash;
 use crate::NodeId;
 use crate::journal::kept::KEPT_OVERHEAD;
 use crate::util::event_queue::Queued;
-use crate::util::text::Bytes;
+use crate::util::text::{Bytes, Count};
 
 /// Something that happened, reported by [`Swarm::poll_event`](super::Swarm::poll_event).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -184,7 +184,7 @@ impl<A: Debug> Display for Event<A> {
             Self::Isolated => f.write_str("we have lost the last contact"),
             Self::Reconnected => f.write_str("we have a contact again"),
             Self::Left => f.write_str("we have left"),
-            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+            Self::Lagged { lost } => write!(f, "{} lost", Count(*lost, "event")),
         }
     }
 }

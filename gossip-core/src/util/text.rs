@@ -1,4 +1,4 @@
-//! Bytes as text.
+//! Bytes and counts as text.
 
 use core::fmt::{self, Debug, Display};
 
@@ -20,5 +20,15 @@ impl Display for Bytes<'_> {
 impl Debug for Bytes<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Display::fmt(self, f)
+    }
+}
+
+/// A number with a noun whose plural ends in "s": `1 event`, `2 events`.
+pub(crate) struct Count(pub(crate) u64, pub(crate) &'static str);
+
+impl Display for Count {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(number, noun) = self;
+        write!(f, "{number} {noun}{}", if *number == 1 { "" } else { "s" })
     }
 }

@@ -40,7 +40,7 @@ impl Display for Update {
                 })
             }
             Self::Event(event) => Display::fmt(event, f),
-            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+            &Self::Lagged { lost } => Display::fmt(&Event::Lagged { lost }, f),
             Self::Warning(warning) => Display::fmt(warning, f),
         }
     }

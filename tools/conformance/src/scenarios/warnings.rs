@@ -54,7 +54,7 @@ pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
     // The first accusation is a warning, and so is a graver one.
     for dead in [heard[0], heard.contains(&true)] {
         let verdict = if dead { "dead" } else { "suspect" };
-        let line = log.has_once(Level::WARN, &format!("other members hold us {verdict}"));
+        let line = log.has_once(Level::WARN, &format!("other members had marked us as {verdict}"));
         assert!(line.contains(&format!("advertised={elsewhere}")), "{line}");
     }
 }
