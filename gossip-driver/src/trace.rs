@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use gossip_core::{Epoch, KeyEvent, KeyLimit, NodeId, Reject, Topic};
@@ -34,6 +34,8 @@ pub(crate) enum Entry {
     Unresolved(String, String),
     /// A limit has begun to refuse writes of the application.
     KeyLimit(KeyLimit),
+    /// A file was written after a failure.
+    FileWritten(PathBuf),
 }
 
 impl Entry {
@@ -62,6 +64,9 @@ impl Entry {
                 debug!(%node, seed, error, "seed cannot be resolved");
             }
             Self::KeyLimit(limit) => warn!(%node, "a write was refused: {limit}"),
+            Self::FileWritten(path) => {
+                info!(%node, file = %path.display(), "the file was written again");
+            }
         }
     }
 }
@@ -177,6 +182,11 @@ fn key_changed(node: NodeId, owner: Option<NodeId>, key: &[u8], change: &'static
 pub(crate) fn epoch_reduced(node: NodeId, stored: Epoch, to: Epoch) {
     let (stored, to) = (stored.get(), to.get());
     warn!(%node, stored, to, "the epoch in the snapshot is years ahead of the wall clock");
+}
+
+pub(crate) fn epoch_not_stored(node: NodeId) {
+    let hint = "free some disk space, or correct the clock";
+    error!(%node, hint, "the wall clock is behind the stored epoch, so the node cannot start on a full disk");
 }
 
 pub(crate) fn unnamed_cluster(node: NodeId) {

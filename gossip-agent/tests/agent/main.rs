@@ -2,6 +2,8 @@
 
 mod access;
 mod api;
+#[cfg(target_os = "linux")]
+mod disk;
 mod dns;
 mod handlers;
 mod health;

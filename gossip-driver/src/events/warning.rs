@@ -55,6 +55,9 @@ pub enum Warning {
     },
     /// The [snapshot](crate::Builder::snapshot) or the [keys file](crate::Builder::keys_file) cannot be written: the
     /// disk is full, for instance. The node retries every few seconds, and a restart meanwhile finds older contents.
+    /// [`Gossip::write_failures`](crate::Gossip::write_failures) lists the warning until a write succeeds.
+    ///
+    /// A disk that is full at the start is logged at once. Subscribers get the warning five seconds later.
     FileNotWritten {
         /// The file, as configured.
         path: PathBuf,

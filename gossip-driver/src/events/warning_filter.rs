@@ -114,6 +114,11 @@ impl WarningFilter {
         is_new.then(|| Warning::FileNotWritten { path: path.to_owned(), reason })
     }
 
+    /// Iterates over the files whose last write failed, with the reason.
+    pub(crate) fn write_failures(&self) -> impl Iterator<Item = &(PathBuf, String)> {
+        self.files.0.iter()
+    }
+
     /// Returns the warning about a datagram that was refused, if it is foreign and its source is new
     /// with this reason.
     pub(crate) fn on_rejected(

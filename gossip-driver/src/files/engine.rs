@@ -6,9 +6,12 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::keys_writer::KeysWriter;
+use super::snapshot_writer::SnapshotWriter;
 use crate::node::engine::{Engine, State};
 use crate::seeds::resolve::spawn_thread;
-use crate::{Report, Snapshot, Warning};
+use crate::trace::{self, Entry};
+use crate::{Report, Snapshot, Update, Warning};
 
 /// Time between two pages of keys, for the driver.
 const PAGE_PAUSE: Duration = Duration::from_micros(100);
@@ -76,18 +79,67 @@ impl Engine {
 }
 
 impl State {
-    /// Warns of a file that cannot be written, once for each reason.
-    fn report_write(&mut self, path: &Path, error: Option<&(impl Error + 'static)>) {
-        let failure = error.map(|error| Report(error).to_string());
-        self.warnings.extend(self.warning_filter.on_file_write(path, failure));
+    /// Takes over the writers after their first write. Subscribers get the warnings of the start one period later,
+    /// because nobody could subscribe before.
+    pub(crate) fn attach_files(
+        &mut self,
+        now: gossip_core::Instant,
+        snapshot: Option<SnapshotWriter>,
+        keys: Option<KeysWriter>,
+    ) {
+        let mut warnings = Vec::new();
+        if let Some(writer) = &snapshot {
+            warnings.extend(self.warn_at_start(
+                &writer.path,
+                writer.was_damaged,
+                writer.write_error(),
+            ));
+        }
+        if let Some(writer) = &keys {
+            warnings.extend(self.warn_at_start(
+                writer.file.path(),
+                writer.was_damaged,
+                writer.write_error(),
+            ));
+        }
+        self.start_warnings = (!warnings.is_empty()).then_some((now + Snapshot::PERIOD, warnings));
+        (self.snapshot_writer, self.keys_writer) = (snapshot, keys);
     }
 
-    /// Warns of the files that were damaged at the start, when their first check is due. Nobody could subscribe before
-    /// the start.
-    pub(crate) fn report_damaged_files(&mut self, now: gossip_core::Instant) {
-        let snapshot = self.snapshot_writer.as_mut().and_then(|writer| writer.take_damaged(now));
-        let keys = self.keys_writer.as_mut().and_then(|writer| writer.take_damaged(now));
-        let damaged = snapshot.into_iter().chain(keys);
-        self.warnings.extend(damaged.map(|path| Warning::FileDamaged { path }));
+    /// Logs a failed first write, and returns the warnings about a file.
+    fn warn_at_start(
+        &mut self,
+        path: &Path,
+        was_damaged: bool,
+        error: Option<&(impl Error + 'static)>,
+    ) -> impl Iterator<Item = Warning> {
+        let failure = error.map(|error| Report(error).to_string());
+        let not_written = self.warning_filter.on_file_write(path, failure);
+        if let Some(warning) = &not_written {
+            trace::warning(self.node.local().id(), warning);
+        }
+        let damaged = was_damaged.then(|| Warning::FileDamaged { path: path.to_owned() });
+        damaged.into_iter().chain(not_written)
+    }
+
+    /// Passes the warnings of the start to the subscribers, if it is time. The log has them already.
+    pub(crate) fn publish_start_warnings(&mut self, now: gossip_core::Instant) {
+        let Some((_, warnings)) = self.start_warnings.take_if(|(due, _)| *due <= now) else {
+            return;
+        };
+        for warning in warnings {
+            self.subscribers.publish(&Arc::new(Update::Warning(warning)));
+        }
+        self.has_published = true;
+    }
+
+    /// Warns of a file that cannot be written, once for each reason, and logs its recovery.
+    fn report_write(&mut self, path: &Path, error: Option<&(impl Error + 'static)>) {
+        if error.is_none() && self.warning_filter.write_failures().any(|(failed, _)| failed == path)
+        {
+            self.log.push(Entry::FileWritten(path.to_owned()));
+        }
+        let failure = error.map(|error| Report(error).to_string());
+        self.warnings.extend(self.warning_filter.on_file_write(path, failure));
     }
 }

@@ -1,13 +1,12 @@
 //! The schedule on which a running node writes its shared keys, and their return at the start.
 
-use std::mem::take;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::Instant;
 
 use crate::clock::Clock;
+use crate::files::is_disk_full;
 use crate::{KeysFile, KeysFileError, Node, SavedKeys, trace};
 
 /// Time between two checks whether the file is out of date.
@@ -24,14 +23,16 @@ const REWRITES_PER_GRACE: u32 = 8;
 #[derive(Debug)]
 pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
-    /// The fingerprint of the keys in the file, and when it was written.
+    /// The fingerprint of the keys in the file, and when it was written; `None` if the last write has failed.
     written: Option<(u64, Instant)>,
     /// Whether a copy of an old file waits for the end of the quarantine of its keys.
     has_quarantined_file: bool,
+    /// The content of that copy, until it is written.
+    unwritten_copy: Option<Arc<SavedKeys>>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     deadline: Option<Instant>,
-    /// Whether the file was damaged at the start, until subscribers are told.
-    was_damaged: bool,
+    /// Whether the file was damaged at the start.
+    pub(crate) was_damaged: bool,
     /// The last error.
     pub(crate) error: Option<Arc<KeysFileError>>,
 }
@@ -40,6 +41,8 @@ pub(crate) struct KeysWriter {
 #[derive(Debug)]
 pub(crate) struct Export {
     saved: SavedKeys,
+    /// The old file, to be copied before it is replaced.
+    copy: Option<Arc<SavedKeys>>,
     fingerprint: u64,
     at: Instant,
     /// Whether these are the first keys after the end of a quarantine.
@@ -57,6 +60,9 @@ impl Export {
     }
 
     pub(crate) fn save(self, file: &KeysFile) -> Result<Self, KeysFileError> {
+        if let Some(copy) = &self.copy {
+            file.quarantined().save(copy)?;
+        }
         file.save(&self.saved)?;
         if self.ends_quarantine {
             file.end_quarantine()?;
@@ -70,7 +76,7 @@ impl KeysWriter {
     ///
     /// # Errors
     ///
-    /// The file can be neither read nor written.
+    /// The file cannot be read, or cannot be written for another reason than a full disk.
     pub(crate) fn start(
         clock: &Clock,
         node: &mut Node,
@@ -81,6 +87,7 @@ impl KeysWriter {
             file,
             written: None,
             has_quarantined_file: false,
+            unwritten_copy: None,
             deadline: Some(now + CHECK_INTERVAL),
             was_damaged: false,
             error: None,
@@ -104,8 +111,10 @@ impl KeysWriter {
         while node.poll_event().is_some() {}
         let mut export = writer.export(node, now, clock.wall());
         while export.read(node, now) {}
-        let saved = export.save(&writer.file)?;
-        writer.finish_write(clock.now(), Duration::ZERO, Ok(saved));
+        match export.save(&writer.file) {
+            Err(error) if !is_disk_full(&error) => return Err(error),
+            result => writer.finish_write(clock.now(), Duration::ZERO, result),
+        }
         Ok(writer)
     }
 
@@ -115,7 +124,7 @@ impl KeysWriter {
         let away = saved.age(clock.wall()).unwrap_or_default();
         let restored = node.restore_shared_keys(clock.now(), &saved.bytes, away);
         let restored = restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))?;
-        self.quarantine(clock, node, &saved)?;
+        self.quarantine(clock, node, saved)?;
         Ok(restored)
     }
 
@@ -125,14 +134,14 @@ impl KeysWriter {
         &mut self,
         clock: &Clock,
         node: &mut Node,
-        saved: &SavedKeys,
+        saved: SavedKeys,
     ) -> Result<(), KeysFileError> {
         let (copy, id) = (self.file.quarantined(), node.local().id());
         let is_fresh = saved.age(clock.wall()).is_some_and(|age| age <= node.config().keys.grace);
         let mut begin =
             |old: &SavedKeys| node.quarantine_shared_keys(clock.now(), &old.bytes, old.written_at);
-        if !is_fresh && begin(saved) {
-            copy.save(saved)?;
+        if !is_fresh && begin(&saved) {
+            self.unwritten_copy = Some(Arc::new(saved));
         } else {
             match copy.load() {
                 Ok(Some(old)) => _ = begin(&old),
@@ -163,6 +172,7 @@ impl KeysWriter {
         }
         Export {
             saved: SavedKeys::new(wall.unwrap_or(0), Vec::new()),
+            copy: self.unwritten_copy.clone(),
             fingerprint: node.keys().shared_fingerprint(),
             at: now,
             ends_quarantine,
@@ -175,10 +185,9 @@ impl KeysWriter {
         self.deadline
     }
 
-    /// Returns the file if it was damaged at the start: once, when the first check is due.
-    pub(crate) fn take_damaged(&mut self, now: Instant) -> Option<PathBuf> {
-        let is_due = self.deadline.is_some_and(|deadline| deadline <= now);
-        (is_due && take(&mut self.was_damaged)).then(|| self.file.path().to_owned())
+    /// Returns the error of the last write, if it failed.
+    pub(crate) fn write_error(&self) -> Option<&KeysFileError> {
+        self.error.as_deref().filter(|_| self.written.is_none())
     }
 
     /// Returns whether to write the file now.
@@ -208,8 +217,9 @@ impl KeysWriter {
             Ok(Export { fingerprint, at, ends_quarantine, .. }) => {
                 self.written = Some((fingerprint, at));
                 self.has_quarantined_file &= !ends_quarantine;
+                self.unwritten_copy = None;
             }
-            Err(error) => self.error = Some(Arc::new(error)),
+            Err(error) => (self.written, self.error) = (None, Some(Arc::new(error))),
         }
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod keys_writer;
 pub(crate) mod snapshot;
 pub(crate) mod snapshot_writer;
 
+use std::error::Error;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 #[cfg(unix)]
@@ -29,10 +30,8 @@ pub(crate) fn read(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Replaces a file atomically: even after a crash it holds either the old or the new content, given in
-/// parts. They are
-/// first written to a file of the same name with `.new` added. On Unix only the owner may read and
-/// write the file.
+/// Replaces a file atomically: even after a crash it holds either the old or the new content, given in parts. They are
+/// first written to a file of the same name with `.new` added. On Unix only the owner may read and write the file.
 pub(crate) fn replace(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
     let new = with_suffix(path, ".new");
     // A process that was killed may have left a file with other permissions.
@@ -40,20 +39,27 @@ pub(crate) fn replace(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = create(&new)?;
-    parts.iter().try_for_each(|part| file.write_all(part))?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
+    let written = write(&new, parts).and_then(|()| fs::rename(&new, path));
+    // A partial file would take the last free space of the disk.
+    written.inspect_err(|_| drop(fs::remove_file(&new)))?;
     sync_folder(path)
 }
 
-/// Creates a file that only its owner may read and write.
-fn create(path: &Path) -> io::Result<File> {
+/// Returns whether a file was not written for lack of space, which can pass without a change of the configuration.
+pub(crate) fn is_disk_full(error: &dyn Error) -> bool {
+    let kind = error.source().and_then(|source| source.downcast_ref()).map(io::Error::kind);
+    matches!(kind, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+}
+
+/// Writes a new file to the disk. Only its owner may read and write it.
+fn write(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]
     options.mode(0o600);
-    options.open(path)
+    let mut file = options.open(path)?;
+    parts.iter().try_for_each(|part| file.write_all(part))?;
+    file.sync_all()
 }
 
 /// Writes the new name to the disk, which on Unix takes a sync of the folder. Some file systems, such as shared

@@ -1,42 +1,69 @@
 //! The schedule on which a running node writes its snapshot.
 
-use std::mem::take;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use gossip_core::Instant;
 
-use crate::{Node, Snapshot, SnapshotError};
+use crate::files::is_disk_full;
+use crate::{Node, Snapshot, SnapshotError, trace};
 
 /// The snapshot file of a node, and its content.
 #[derive(Debug)]
 pub(crate) struct SnapshotWriter {
     pub(crate) path: PathBuf,
+    /// The content of the file, unless the last write has failed.
     written: Snapshot,
+    has_failed: bool,
     /// The fingerprint of the members, and the number of restored ones, when the file was found up to date. A
     /// large table takes long to visit.
     checked: Option<(u64, usize)>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     deadline: Option<Instant>,
-    /// Whether the file was damaged at the start, until subscribers are told.
-    was_damaged: bool,
+    /// Whether the file was damaged at the start.
+    pub(crate) was_damaged: bool,
     /// The last error.
     pub(crate) error: Option<Arc<SnapshotError>>,
 }
 
 impl SnapshotWriter {
-    /// Creates the schedule of a file that holds `written`.
-    pub(crate) fn new(
+    /// Writes the snapshot of a new generation, before any other node hears of it.
+    ///
+    /// # Errors
+    ///
+    /// The file cannot be written. A full disk is an error only if the next start would otherwise choose the same
+    /// epoch, as `may_reuse_epoch` says.
+    pub(crate) fn start(
         now: Instant,
         path: PathBuf,
-        written: Snapshot,
-        error: Option<SnapshotError>,
-    ) -> Self {
+        snapshot: Snapshot,
+        damaged: Option<SnapshotError>,
+        may_reuse_epoch: bool,
+    ) -> Result<Self, SnapshotError> {
+        if let Some(error) = &damaged {
+            trace::snapshot(snapshot.id, error);
+        }
+        let result = match snapshot.save(&path) {
+            Err(error) if !is_disk_full(&error) => return Err(error),
+            Err(error) if may_reuse_epoch => {
+                trace::epoch_not_stored(snapshot.id);
+                return Err(error);
+            }
+            result => result,
+        };
+        let mut writer = Self::new(now, path, snapshot.clone(), damaged);
+        writer.finish_write(now, snapshot, result);
+        Ok(writer)
+    }
+
+    /// Creates the schedule of a file that holds `written`.
+    fn new(now: Instant, path: PathBuf, written: Snapshot, error: Option<SnapshotError>) -> Self {
         let deadline = Some(now + Snapshot::PERIOD);
         Self {
             path,
             written,
+            has_failed: false,
             checked: None,
             deadline,
             was_damaged: error.is_some(),
@@ -49,10 +76,9 @@ impl SnapshotWriter {
         self.deadline
     }
 
-    /// Returns the file if it was damaged at the start: once, when the first check is due.
-    pub(crate) fn take_damaged(&mut self, now: Instant) -> Option<PathBuf> {
-        let is_due = self.deadline.is_some_and(|deadline| deadline <= now);
-        (is_due && take(&mut self.was_damaged)).then(|| self.path.clone())
+    /// Returns the error of the last write, if it failed.
+    pub(crate) fn write_error(&self) -> Option<&SnapshotError> {
+        self.error.as_deref().filter(|_| self.has_failed)
     }
 
     /// Returns whether to write the file now.
@@ -61,7 +87,8 @@ impl SnapshotWriter {
             return false;
         }
         let state = Some((node.fingerprint(), restored.len()));
-        let stale = self.checked != state && self.next(node, restored) != self.written;
+        let stale =
+            self.has_failed || self.checked != state && self.next(node, restored) != self.written;
         self.checked = state.filter(|_| !stale);
         self.deadline = (!stale).then_some(now + Snapshot::PERIOD);
         stale
@@ -84,6 +111,7 @@ impl SnapshotWriter {
         result: Result<(), SnapshotError>,
     ) {
         self.deadline = Some(now + Snapshot::PERIOD);
+        self.has_failed = result.is_err();
         match result {
             Ok(()) => self.written = written,
             Err(error) => self.error = Some(Arc::new(error)),
@@ -120,11 +148,16 @@ mod tests {
         assert_eq!(snapshot_writer.deadline(), None, "not again while it is being done");
         let full = SnapshotError::Damaged("snapshot".into());
         snapshot_writer.finish_write(deadline, current.clone(), Err(full));
-        assert!(snapshot_writer.error.is_some());
+        assert!(snapshot_writer.write_error().is_some());
+        snapshot_writer.written = current.clone();
         let deadline = snapshot_writer.deadline().unwrap();
-        assert!(snapshot_writer.is_stale(deadline, &node, &restored), "it has not been written");
+        assert!(
+            snapshot_writer.is_stale(deadline, &node, &restored),
+            "only a write ends a failure"
+        );
         snapshot_writer.finish_write(deadline, current.clone(), Ok(()));
-        assert_eq!(snapshot_writer.written, current);
+        assert!(snapshot_writer.write_error().is_none());
+        assert!(!snapshot_writer.is_stale(snapshot_writer.deadline().unwrap(), &node, &restored));
     }
 
     #[test]

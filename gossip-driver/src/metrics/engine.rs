@@ -15,6 +15,7 @@ impl Engine {
             MetricsSnapshot::new(
                 &state.node,
                 state.is_settled(),
+                state.warning_filter.write_failures().count(),
                 &connections,
                 &self.link.sockets,
                 &streams,

@@ -34,6 +34,7 @@ impl Exporter {
         let snapshot = MetricsSnapshot::new(
             node,
             false,
+            0,
             &Default::default(),
             &Default::default(),
             &Default::default(),
@@ -116,6 +117,7 @@ mod tests {
         let snapshot = MetricsSnapshot::new(
             &node,
             true,
+            0,
             &connections,
             &SocketStats::default(),
             &Default::default(),
@@ -145,6 +147,7 @@ mod tests {
             &MetricsSnapshot::new(
                 &node,
                 node.is_settled(),
+                0,
                 &connections,
                 &sockets,
                 &Default::default(),

@@ -30,6 +30,7 @@
 //! | `gossip_keys` | replicated keys, tombstones included |
 //! | `gossip_keys_settled` | 1 if peers also have the last write of this node |
 //! | `gossip_clocks_differing` | members whose clocks differ from that of this machine |
+//! | `gossip_files_unwritten` | files whose last write failed, as on a full disk: the snapshot and the keys file |
 //! | `gossip_streams_outgoing`, `gossip_streams_incoming` | open datagram streams |
 //! | `gossip_streams_queued_bytes` | bytes in the queues of all outgoing streams |
 //!
@@ -66,6 +67,7 @@ impl MetricsSnapshot {
     pub(crate) fn new(
         node: &Node,
         is_settled: bool,
+        unwritten_files: usize,
         connections: &ConnectionStats,
         sockets: &SocketStats,
         streams: &StreamStats,
@@ -86,6 +88,7 @@ impl MetricsSnapshot {
                 "Members whose clocks differ from that of this machine.",
                 node.clock_differences().count(),
             ),
+            ("gossip_files_unwritten", "Files whose last write failed.", unwritten_files),
             (
                 "gossip_streams_outgoing",
                 "Open datagram streams that this node has dialed.",
@@ -209,6 +212,7 @@ mod tests {
         let snapshot = MetricsSnapshot::new(
             &node,
             true,
+            0,
             &Default::default(),
             &Default::default(),
             &Default::default(),

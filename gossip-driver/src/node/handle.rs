@@ -13,7 +13,7 @@ use crate::node::engine::{State, members};
 use crate::{
     CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, Member, Node, Owners,
     Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError, SnapshotError,
-    TopicHandle, Watch,
+    TopicHandle, Warning, Watch,
 };
 
 /// The handle of a running node. Threads and tasks share it by cloning.
@@ -497,6 +497,16 @@ impl Gossip {
     #[must_use]
     pub fn snapshot_error(&self) -> Option<Arc<SnapshotError>> {
         self.engine().shared.view(|state| state.snapshot_writer.as_ref()?.error.clone())
+    }
+
+    /// Returns a [`Warning::FileNotWritten`] for each file whose last write failed: the snapshot, the keys file, or
+    /// both. The node retries every few seconds, and the list is empty again once it has succeeded.
+    #[must_use]
+    pub fn write_failures(&self) -> Vec<Warning> {
+        self.engine().shared.view(|state| {
+            let failures = state.warning_filter.write_failures().cloned();
+            failures.map(|(path, reason)| Warning::FileNotWritten { path, reason }).collect()
+        })
     }
 
     /// Returns the time of this node, in which a [`Verdict`] tells when something happened.

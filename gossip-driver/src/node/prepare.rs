@@ -3,7 +3,6 @@
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip_core::lease::{Clocks, Leases, Seat};
@@ -24,7 +23,7 @@ use crate::seeds::resolve::{
 };
 use crate::wait::notifier::Notifier;
 use crate::{
-    AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot, SnapshotError,
+    AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot,
     TransportError, clock, sockets, trace,
 };
 
@@ -202,7 +201,8 @@ impl Options {
         };
         let id = self.chosen_id().or(before.as_ref().map(|before| before.id));
         let id = id.map_or_else(random_id, Ok)?;
-        let epoch = next_epoch(id, self.epoch, before.as_ref().map(|before| before.epoch));
+        let stored = before.as_ref().map(|before| before.epoch);
+        let epoch = next_epoch(id, self.epoch, stored);
         if self.cluster.is_empty() && !seeds.is_empty() {
             trace::unnamed_cluster(id);
         }
@@ -228,15 +228,20 @@ impl Options {
         }
         trace::started(&node, local_addr, &self.cluster, &seeds);
         let restored = Snapshot::new(id, epoch, members);
+        // A later start exceeds an epoch that is given or from the wall clock, even if the file still has the old one.
+        let may_reuse_epoch = self.epoch != Some(epoch)
+            && stored.is_some_and(|stored| stored.get() + 1 == epoch.get());
         let snapshot_writer = self
             .snapshot
-            .map(|path| write_initial_snapshot(&clock, path, &restored, error))
+            .map(|path| {
+                SnapshotWriter::start(clock.now(), path, restored.clone(), error, may_reuse_epoch)
+            })
             .transpose()?;
         let keys_file = self.keys_file.map(|path| KeysFile::new(path, self.cluster, node.config()));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
         let mut state = State::new(&clock, node, leases, local_address, seeds, restored.members);
-        (state.snapshot_writer, state.keys_writer) = (snapshot_writer, keys_writer);
+        state.attach_files(clock.now(), snapshot_writer, keys_writer);
         let engine = Arc::new(Engine::new(clock, state));
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
@@ -277,20 +282,6 @@ fn next_epoch(id: NodeId, given: Option<Epoch>, before: Option<Epoch>) -> Epoch 
         None => stored,
     };
     clock::choose_epoch(wall, given, before.map(plausible))
-}
-
-/// Writes the snapshot of this life before any other node hears of it.
-fn write_initial_snapshot(
-    clock: &Clock,
-    path: PathBuf,
-    snapshot: &Snapshot,
-    damaged: Option<SnapshotError>,
-) -> Result<SnapshotWriter, SnapshotError> {
-    if let Some(error) = &damaged {
-        trace::snapshot(snapshot.id, error);
-    }
-    snapshot.save(&path)?;
-    Ok(SnapshotWriter::new(clock.now(), path, snapshot.clone(), damaged))
 }
 
 pub(crate) fn resolve_named(name: &str, default_port: u16) -> Result<Vec<SocketAddr>, Error> {

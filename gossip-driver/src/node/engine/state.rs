@@ -52,6 +52,8 @@ pub(crate) struct State {
     pub(crate) warning_filter: WarningFilter,
     /// Warnings that the subscribers have not received yet.
     pub(crate) warnings: Vec<Warning>,
+    /// The warnings about the files at the start, and when the subscribers receive them.
+    pub(crate) start_warnings: Option<(Instant, Vec<Warning>)>,
     /// The log lines to write once the state is unlocked.
     pub(crate) log: Vec<Entry>,
     /// Whether subscribers to events have something new to read, and the readers of queries.
@@ -94,6 +96,7 @@ impl State {
             ),
             warning_filter: WarningFilter::default(),
             warnings: Vec::new(),
+            start_warnings: None,
             log: Vec::new(),
             has_published: false,
             has_delivered: false,

@@ -37,8 +37,10 @@ fn failed_writes_are_reported_once_until_one_succeeds() {
         fs::remove_dir_all(&folder).unwrap();
         assert_eq!(save(), files);
         assert!(save().is_empty(), "the reason is the same");
+        assert_eq!(node.handle.write_failures().len(), 2);
         fs::create_dir(&folder).unwrap();
         assert!(save().is_empty());
+        assert_eq!(node.handle.write_failures(), []);
     }
 }
 
