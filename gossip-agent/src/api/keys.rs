@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::header::{IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::StreamExt;
-use gossip_tokio::{CommandError, KeyChange, Scope};
+use gossip_core::Instant;
+use gossip_tokio::{CommandError, KeyChange, Node, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -67,7 +69,7 @@ pub(super) struct Write {
     /// A key that this node owns, instead of a shared one.
     #[serde(default)]
     own: bool,
-    /// Time after which the key ends by itself. A removal ignores it.
+    /// The TTL, after which the key expires. A removal ignores it.
     ttl_ms: Option<u64>,
 }
 
@@ -83,13 +85,13 @@ pub(super) async fn list(
     State(agent): State<Arc<Agent>>,
     Options(Part { prefix, limit }): Options<Part>,
 ) -> Json<Vec<KeyValue>> {
-    let keys: Vec<gossip_tokio::KeyValue> = agent.gossip.read(|node| {
+    let keys: Vec<_> = agent.gossip.read(|node| {
         let mut keys: Vec<_> = node.keys().with_prefix(prefix.as_bytes()).collect();
         if let Some(limit) = limit.filter(|limit| *limit < keys.len()) {
             keys.select_nth_unstable_by_key(limit, |key| (key.key, key.owner));
             keys.truncate(limit);
         }
-        keys.into_iter().map(Into::into).collect()
+        keys.into_iter().map(|key| with_expiry(node, key.into())).collect()
     });
     let mut keys: Vec<_> = keys.into_iter().map(|key| describe(&agent, key)).collect();
     keys.sort_by(|a, b| (&a.key, &a.owner).cmp(&(&b.key, &b.owner)));
@@ -109,11 +111,18 @@ pub(super) async fn get(
     Options(Owner { owner }): Options<Owner>,
 ) -> ApiResult<Json<KeyValue>> {
     let gossip = &agent.gossip;
-    let value = match owner.as_deref() {
-        None => gossip.keys().get_shared(&key),
-        Some("") => gossip.keys().get(&gossip.id(), &key),
-        Some(owner) => gossip.keys().get(&find_live(gossip, owner)?.id(), &key),
+    let owner = match owner.as_deref() {
+        None => None,
+        Some("") => Some(gossip.id()),
+        Some(owner) => Some(find_live(gossip, owner)?.id()),
     };
+    let value = gossip.read(|node| {
+        let value = match &owner {
+            None => node.keys().get_shared(key.as_bytes()),
+            Some(owner) => node.keys().get(owner, key.as_bytes()),
+        };
+        value.map(|value| with_expiry(node, value.into()))
+    });
     value.map(|value| Json(describe(&agent, value))).ok_or_else(|| unknown(&key, owner.is_some()))
 }
 
@@ -129,8 +138,10 @@ pub(super) async fn set(
     State(agent): State<Arc<Agent>>,
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
+    headers: HeaderMap,
     Payload(value): Payload,
 ) -> ApiResult<StatusCode> {
+    refuse_conditions(&headers)?;
     let keys = agent.gossip.keys();
     let written = match write.ttl_ms {
         Some(0) => return Err(ApiError::bad_request("ttl_ms must be at least 1")),
@@ -152,7 +163,9 @@ pub(super) async fn remove(
     State(agent): State<Arc<Agent>>,
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
+    headers: HeaderMap,
 ) -> ApiResult<StatusCode> {
+    refuse_conditions(&headers)?;
     let removed = agent.gossip.keys().remove(write.scope(), &key)?;
     if removed { Ok(StatusCode::NO_CONTENT) } else { Err(unknown(&key, write.own)) }
 }
@@ -174,6 +187,19 @@ pub(super) async fn watch(
     Ok(serve(permit, changes))
 }
 
+/// Refuses a conditional write, which no agent can decide for the whole cluster. The status is not 412, after which a
+/// client would read the key and retry indefinitely.
+fn refuse_conditions(headers: &HeaderMap) -> ApiResult<()> {
+    let conditions = [IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE];
+    match conditions.iter().find(|name| headers.contains_key(*name)) {
+        Some(name) => Err(ApiError::bad_request(format!(
+            "conditional writes are not supported, because the last write wins: remove the header `{name}`, and use a \
+             lease for mutual exclusion"
+        ))),
+        None => Ok(()),
+    }
+}
+
 fn unknown(key: &str, is_own: bool) -> ApiError {
     let text = if is_own {
         format!("this member owns no key {key}: `gossip kv ls` lists all keys with their owners")
@@ -183,20 +209,33 @@ fn unknown(key: &str, is_own: bool) -> ApiError {
     ApiError::new(StatusCode::NOT_FOUND, text)
 }
 
-fn describe(agent: &Agent, key: gossip_tokio::KeyValue) -> KeyValue {
+/// A key, and when it expires.
+type Entry = (gossip_tokio::KeyValue, Option<Instant>);
+
+fn with_expiry(node: &Node, key: gossip_tokio::KeyValue) -> Entry {
+    let expiry = node.keys().expires_at(key.owner, &key.key);
+    (key, expiry)
+}
+
+fn describe(agent: &Agent, (key, expiry): Entry) -> KeyValue {
+    let ttl = expiry.map(|at| at.saturating_duration_since(agent.gossip.now()));
     KeyValue {
         key: key.key.as_slice().into(),
         value: key.value.as_slice().into(),
         owner: key.owner.map(|owner| owner.to_string()),
         owner_name: key.owner.map(|owner| agent.name(&owner)),
+        owner_status: key.owner_status.map(|status| status.to_string()),
+        ttl_ms: ttl.map(|ttl| (ttl.as_millis() as u64).max(1)),
     }
 }
 
 fn describe_change(agent: &Agent, change: KeyChange) -> Option<types::KeyChange> {
     match change {
         KeyChange::Set(key) => {
-            let KeyValue { key, value, owner, owner_name } = describe(agent, key);
-            Some(types::KeyChange::Set { key, value, owner, owner_name })
+            let key = agent.gossip.read(|node| with_expiry(node, key));
+            let KeyValue { key, value, owner, owner_name, owner_status, ttl_ms } =
+                describe(agent, key);
+            Some(types::KeyChange::Set { key, value, owner, owner_name, owner_status, ttl_ms })
         }
         KeyChange::Removed { owner, key } => Some(types::KeyChange::Removed {
             key: key.as_slice().into(),

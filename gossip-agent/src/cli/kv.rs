@@ -11,12 +11,16 @@ use super::{ClientOptions, read};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Kv {
     /// Print the value of a key
+    ///
+    /// If its owner is dead, a note on standard error says so.
     Get(KeyName),
     /// Set a key
     Set(SetKey),
     /// Remove a key
     Rm(RemoveKey),
     /// List keys with their values
+    ///
+    /// A dead owner is marked as in `web-1(dead)`. The remaining TTLs appear on a terminal, and with --json.
     Ls(Prefix),
     /// Print keys, and then their changes as they happen
     Watch(Prefix),
@@ -56,7 +60,7 @@ pub(crate) struct SetKey {
     pub(crate) key: String,
     /// The value, or `-` to read it from standard input
     pub(crate) value: String,
-    /// Set a key of this node instead of a shared one. It disappears when the agent stops
+    /// Set a key of this node instead of a shared one. It disappears when the agent leaves or restarts
     #[arg(long)]
     pub(crate) own: bool,
     /// Remove the key by itself after this time, as in 30s or 5m

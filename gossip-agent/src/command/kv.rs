@@ -6,7 +6,10 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::cluster::done;
-use super::text::{Table, argument, member, payload, print_json, print_json_list, print_line, raw};
+use super::text::{
+    self, Table, age, argument, member, payload, print_json, print_json_list, print_line,
+    print_stderr, raw,
+};
 use super::{CliError, Client};
 use crate::api::types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
@@ -27,6 +30,11 @@ async fn get(name: &KeyName) -> Result<(), CliError> {
     let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
     let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
     let value: KeyValue = Client::new(&name.ask)?.get(&path).await?;
+    if let Some((owner, status)) = owner_of(&value).zip(departed_status(&value)) {
+        print_stderr(format_args!(
+            "note: the owner of this key, {owner}, is not live: its status is {status}"
+        ));
+    }
     if name.ask.json {
         return print_json(&value);
     }
@@ -64,13 +72,38 @@ async fn list(prefix: &Prefix) -> Result<(), CliError> {
     if keys.is_empty() {
         return print_line("there is no key");
     }
+    // Scripts take all that follows the second column for the value, so only a terminal gets a further one.
+    if Term::stdout().is_term() && keys.iter().any(|key| key.ttl_ms.is_some()) {
+        let mut table = Table::new(["KEY", "OWNER", "TTL", "VALUE"]);
+        for key in &keys {
+            let ttl = key.ttl_ms.map_or_else(|| "-".to_owned(), |ms| age(ms as f64 / 1e3));
+            table.row([payload(&key.key), owner_cell(key), ttl, payload(&key.value)]);
+        }
+        return table.print();
+    }
     let mut table = Table::new(["KEY", "OWNER", "VALUE"]);
     for key in &keys {
-        let owner = key.owner.as_deref().map(|id| member(key.owner_name.as_deref(), id));
-        let owner = owner.unwrap_or_else(|| "(shared)".to_owned());
-        table.row([payload(&key.key), owner, payload(&key.value)]);
+        table.row([payload(&key.key), owner_cell(key), payload(&key.value)]);
     }
     table.print()
+}
+
+/// Returns the owner for a table. The mark of a dead one adds no space, at which a script would split the line.
+fn owner_cell(key: &KeyValue) -> String {
+    match (owner_of(key), departed_status(key)) {
+        (None, _) => "(shared)".to_owned(),
+        (Some(owner), None) => owner,
+        (Some(owner), Some(status)) => format!("{owner}({})", text::status(status)),
+    }
+}
+
+fn owner_of(key: &KeyValue) -> Option<String> {
+    key.owner.as_deref().map(|id| member(key.owner_name.as_deref(), id))
+}
+
+/// Returns the status of an owner that is not live.
+fn departed_status(key: &KeyValue) -> Option<&str> {
+    key.owner_status.as_deref().filter(|status| matches!(*status, "dead" | "left"))
 }
 
 /// Prints the keys, and then their changes.
@@ -85,7 +118,7 @@ async fn watch(prefix: &Prefix) -> Result<(), CliError> {
             continue;
         }
         let (key, owner, name, change) = match change {
-            KeyChange::Set { key, value, owner, owner_name } => {
+            KeyChange::Set { key, value, owner, owner_name, .. } => {
                 (key, owner, owner_name, format!("= {}", payload(&value)))
             }
             KeyChange::Removed { key, owner, owner_name } => {

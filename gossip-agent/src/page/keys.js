@@ -1,27 +1,35 @@
 // The first replicated keys.
 
 import { ask } from "./api.js";
-import { brief, command, el, fill, find, text } from "./dom.js";
+import { brief, command, duration, el, fill, find, text } from "./dom.js";
 
 const SHOWN = 12;
 /** Longest part of a key or value that a line shows. */
 const LONGEST = 60;
 
+/** Shows the keys. Returns whether one has a TTL, which runs down and is renewed without an event. */
 export async function refreshKeys(cluster) {
   const keys = await ask(`/v1/kv?limit=${SHOWN + 1}`);
-  const name = (id) => (cluster.members.has(id) ? cluster.title(cluster.members.get(id)) : id.slice(0, 8));
-  const rows = keys.map(({ key, value, owner }) => [text(key), text(value), owner && `owned by ${name(owner)}`]);
+  const rows = keys.map((entry) => [text(entry.key), text(entry.value), note(cluster, entry)]);
   fill(find("keys"), rows, () => {
     if (!rows.length) return ["No key is set. Try: ", command("kv set", "greeting", "hello")];
     const more = rows.length > SHOWN ? [el("p", {}, "And more: ", command("kv ls"))] : [];
     return [table(rows.slice(0, SHOWN)), ...more];
   });
+  return keys.some((entry) => entry.ttl_ms);
+}
+
+/** Returns the owner of a key, its status unless it is up, and the remaining TTL. */
+function note(cluster, { owner, owner_status: status = "up", ttl_ms: ttl }) {
+  const name = (id) => (cluster.members.has(id) ? cluster.title(cluster.members.get(id)) : id.slice(0, 8));
+  const owned = owner && `owned by ${name(owner)}${status === "up" ? "" : `, which is ${status}`}`;
+  return [owned, ttl && `expires in ${duration(ttl / 1000)}`].filter(Boolean).join("; ") || undefined;
 }
 
 function table(rows) {
   const titles = ["Key", "Value"].map((title) => el("th", { scope: "col" }, title));
-  const lines = rows.map(([key, value, owner]) => el("tr", {},
-    el("th", { scope: "row" }, brief(key, LONGEST), owner && el("p", { class: "note" }, owner)),
+  const lines = rows.map(([key, value, remark]) => el("tr", {},
+    el("th", { scope: "row" }, brief(key, LONGEST), remark && el("p", { class: "note" }, remark)),
     el("td", {}, brief(value, LONGEST))));
   return el("table", {}, el("thead", {}, el("tr", {}, ...titles)), el("tbody", {}, ...lines));
 }

@@ -31,13 +31,13 @@ fn agents_share_members_tags_and_keys() {
         (members[1]["tags"] == tags).then_some(())
     });
     assert_eq!(first.request("PUT", "/v1/kv/service/web", "10.0.0.1").status, 204);
-    assert_eq!(first.request("PUT", "/v1/kv/port?own=true&ttl_ms=60000", "80").status, 204);
+    assert_eq!(first.request("PUT", "/v1/kv/port?own=true", "80").status, 204);
     let keys = wait_for("the news of the keys", || {
         let keys = second.get("/v1/kv");
         (keys.as_array().unwrap().len() == 2).then_some(keys)
     });
     let (key, value) = (json!({"text": "port"}), json!({"text": "80"}));
-    let port = json!({"key": key, "value": value, "owner": info["id"], "owner_name": "first"});
+    let port = json!({"key": key, "value": value, "owner": info["id"], "owner_name": "first", "owner_status": "up"});
     assert_eq!(keys[0], port);
     assert_eq!(second.get("/v1/kv?limit=1"), json!([port]));
     assert_eq!(second.get("/v1/kv/port?owner=first"), port);

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Bytes;
+use super::{Bytes, status};
 
 /// A replicated key. Without an owner it is a shared key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -17,6 +17,14 @@ pub(crate) struct KeyValue {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) owner_name: Option<String>,
+    /// The owner's status. The keys of a dead owner stay until it is forgotten.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = status)]
+    pub(crate) owner_status: Option<String>,
+    /// Milliseconds until the key expires, at least 1; absent for a key without a TTL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) ttl_ms: Option<u64>,
 }
 
 /// A change of a key.
@@ -32,6 +40,14 @@ pub(crate) enum KeyChange {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         owner_name: Option<String>,
+        /// The owner's status at the time of this message. A later change of it causes none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schema(schema_with = status)]
+        owner_status: Option<String>,
+        /// Milliseconds until the key expires. A renewal with the same value causes no message.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schema(nullable = false)]
+        ttl_ms: Option<u64>,
     },
     Removed {
         key: Bytes,
