@@ -101,7 +101,7 @@ async function followEvents(signal) {
     if (event.time < begun) return;
     cluster.hear(event);
     summary.hear(event);
-    if (["lagged", "key"].includes(event.kind)) haveKeysChanged = true;
+    if (["lagged", "key"].includes(event.kind) || event.kind.startsWith("member-")) haveKeysChanged = true;
     if (event.kind === "lagged") refreshMembers();
     if (["member-suspected", "member-failed"].includes(event.kind)) refreshVerdicts();
   };
@@ -122,14 +122,15 @@ async function followEvents(signal) {
 const refreshMembers = quietly(() => cluster.refresh());
 const refreshVerdicts = quietly(() => cluster.learnVerdicts());
 
-/** Asks for the keys if an event has told of a change. */
+/** Asks for the keys if they or their owners have changed, or while one has a TTL. */
 async function refreshChangedKeys() {
   if (!haveKeysChanged) return;
   haveKeysChanged = false;
-  await Promise.all([refreshKeys(cluster), refreshChecks(cluster, open)]).catch((error) => {
+  const [hasTtl] = await Promise.all([refreshKeys(cluster), refreshChecks(cluster, open)]).catch((error) => {
     haveKeysChanged = true;
     throw error;
   });
+  haveKeysChanged ||= hasTtl;
 }
 
 /** Returns a task that leaves the page as it is if the agent fails it: the link tells about a lost agent. */

@@ -83,6 +83,12 @@ def check_changes(browser, stage):
     stage.tell("key", "greeting is set")
     expect(browser, "document.getElementById('checks').hidden", "a check that passes goes")
     expect(browser, f"{text('#keys td')} === 'hello'", "a changed key appears")
+    owner = stage.members[3]
+    stage.keys[0] |= {"owner": owner["id"], "owner_status": "dead", "ttl_ms": 90_000}
+    stage.tell("member-updated", "an owner has changed", member=owner)
+    expect(browser, f"/which is dead; expires in 1.min$/.test({text('#keys .note')})", "a key shows its dead owner")
+    stage.keys[0]["ttl_ms"] = 30_000
+    expect(browser, f"/expires in 30.s$/.test({text('#keys .note')})", "a TTL runs down without an event")
 
 
 def check_keyboard(browser):
