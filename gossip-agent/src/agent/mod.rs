@@ -159,7 +159,7 @@ fn log_transport(settings: &Settings, certificates: Option<&Certificates>) {
     }
 }
 
-fn lock_data_dir(path: &Path) -> Result<File, AgentError> {
+fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
     node::lock(path).map_err(|source| AgentError::DataDir { path: path.into(), source })
 }
 

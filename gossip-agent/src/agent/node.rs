@@ -133,10 +133,24 @@ fn is_wildcard(bind: &str) -> bool {
     bind.is_ok_and(|bind| bind.ip().is_unspecified() && bind.port() == 0)
 }
 
-/// Opens the data directory for this agent alone, until the returned file is closed.
-pub(super) fn lock(path: &Path) -> io::Result<File> {
+/// Opens the data directory for this agent alone, until the returned files are closed.
+///
+/// It locks the file `lock`, which all versions and file systems can, and the directory itself, since a full disk may
+/// have no room for that file.
+pub(super) fn lock(path: &Path) -> io::Result<Vec<File>> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
-    let file = File::create(path.join("lock"))?;
+    let is_full = |error: &io::Error| {
+        matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
+    };
+    let directory = File::open(path).and_then(lock_exclusively);
+    match (directory, File::create(path.join("lock")).and_then(lock_exclusively)) {
+        (Err(error), _) if error.kind() == ErrorKind::ResourceBusy => Err(error),
+        (Ok(directory), Err(error)) if is_full(&error) => Ok(vec![directory]),
+        (directory, file) => Ok(directory.into_iter().chain([file?]).collect()),
+    }
+}
+
+fn lock_exclusively(file: File) -> io::Result<File> {
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(file),
         Err(Errno::WOULDBLOCK) => {

@@ -184,6 +184,18 @@ fn agent_does_not_start_in_an_epoch_that_the_next_start_would_reuse() {
 }
 
 #[test]
+fn data_directory_is_locked_without_room_for_a_file() {
+    let Some(disk) = Disk::mount() else { return };
+    disk.fill();
+    let create = |number| fs::write(disk.path.join(format!("filler{number}")), "");
+    assert!((0..32).any(|number| create(number).is_err()), "the inodes run out");
+    let _agent = disk.start_agent();
+    disk.free();
+    let text = refusal(&disk.path);
+    assert!(text.contains("another agent uses it"), "{text}");
+}
+
+#[test]
 fn other_write_errors_prevent_a_start() {
     for (name, error) in [("snapshot.new", "the snapshot"), ("keys.new", "the keys file")] {
         let dir = tempfile::tempdir().unwrap();
