@@ -153,7 +153,10 @@ impl Reloader {
         {
             outcomes.push(match seal.promote(first) {
                 Ok(()) => Ok(format!("key {first} is the primary one")),
-                Err(error) => Err(format!("key {first} is not the primary one yet: {error}")),
+                Err(error) => Err(format!(
+                    "key {first} is not the primary one yet: {}",
+                    self.agent.describe_seal_error(error)
+                )),
             });
         }
         let is_old = |id| !new.keys().iter().any(|key| key.id() == id);
@@ -169,7 +172,9 @@ impl Reloader {
         let old = seal.mode();
         (old != mode).then(|| match seal.set_mode(mode) {
             Ok(()) => Ok(format!("seal is {mode}")),
-            Err(error) => Err(format!("seal stays {old}: {error}")),
+            Err(error) => {
+                Err(format!("seal stays {old}: {}", self.agent.describe_seal_error(error)))
+            }
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending};
+use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError};
 use tokio::sync::Semaphore;
 
 use super::leases::Leases;
@@ -196,6 +196,16 @@ impl Agent {
     /// Replaces the first occurrence of a member's id with its name. Its tags follow, and may hold ids as well.
     pub(super) fn with_name(&self, text: String, id: &NodeId) -> String {
         text.replacen(&format!("{id:.8}"), &self.name(id), 1)
+    }
+
+    /// Returns the text of an error, with the name of the member that is in the way.
+    pub(crate) fn describe_seal_error(&self, error: SealError) -> String {
+        match error {
+            SealError::LastCommonKey { first, .. }
+            | SealError::NotAccepted { first, .. }
+            | SealError::NotSealing { first, .. } => self.with_name(error.to_string(), &first),
+            _ => error.to_string(),
+        }
     }
 
     /// Returns an event about the present state of a member, and remembers this state.

@@ -47,15 +47,7 @@ impl ApiError {
             }
             _ => (StatusCode::CONFLICT, ""),
         };
-        let text = match error {
-            SealError::LastCommonKey { first, .. }
-            | SealError::NotAccepted { first, .. }
-            | SealError::NotSealing { first, .. } => {
-                error.to_string().replace(&format!("{first:.8}"), &agent.name(&first))
-            }
-            _ => error.to_string(),
-        };
-        Self::new(status, text + advice)
+        Self::new(status, agent.describe_seal_error(error) + advice)
     }
 }
 
