@@ -62,6 +62,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         transport: agent.transport().clone(),
         seat: agent.leases.seat.map(|seat| seat.to_string()),
         clocks: clocks.collect(),
+        file_errors: gossip.write_failures().iter().map(ToString::to_string).collect(),
         checks,
     })
 }

@@ -1,4 +1,4 @@
-//! The metrics of the node, and two of the agent, in the text format that the client asks for.
+//! The metrics of the node, and those of the agent, in the text format that the client asks for.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use gossip_tokio::metrics::{Kind, Metric};
 
 use crate::agent::members::name_of;
 use crate::agent::state::Agent;
+use crate::api::types::CheckStatus;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -54,7 +55,7 @@ fn prefers_open_metrics(accept: &str) -> bool {
 }
 
 /// Returns what the agent knows and the node does not.
-fn agent_metrics(agent: &Agent) -> [Metric; 2] {
+fn agent_metrics(agent: &Agent) -> [Metric; 3] {
     let mut node = Metric::new(Kind::Info, "gossip_node", "The node of this agent.", 1.0);
     node.samples[0].labels = vec![
         ("id", agent.gossip.id().to_string()),
@@ -63,7 +64,18 @@ fn agent_metrics(agent: &Agent) -> [Metric; 2] {
         ("version", env!("CARGO_PKG_VERSION").into()),
     ];
     let uptime = agent.started.elapsed().as_secs_f64();
-    [node, Metric::new(Kind::Gauge, "gossip_uptime_seconds", "Time since the start.", uptime)]
+    let checks = agent.own_tags().checks();
+    let failing = checks.iter().filter(|check| check.status == CheckStatus::Failing).count() as f64;
+    [
+        node,
+        Metric::new(Kind::Gauge, "gossip_uptime_seconds", "Time since the start.", uptime),
+        Metric::new(
+            Kind::Gauge,
+            "gossip_health_checks_failing",
+            "Health checks of this agent that fail.",
+            failing,
+        ),
+    ]
 }
 
 #[cfg(test)]

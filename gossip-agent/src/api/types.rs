@@ -90,6 +90,9 @@ pub(crate) struct Info {
     /// The members with clocks that differ from that of this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) clocks: Vec<Clock>,
+    /// The errors of the files that the agent cannot write at present, as on a full disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) file_errors: Vec<String>,
     /// The agent's health checks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) checks: Vec<HealthCheck>,

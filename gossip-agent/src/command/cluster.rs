@@ -25,6 +25,7 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
     let health = match info.health {
+        0 if !info.file_errors.is_empty() => "files are not saved".to_owned(),
         0 => "good".to_owned(),
         score => format!("{score}, and 0 is good: this node is slow, or loses datagrams"),
     };
@@ -56,8 +57,10 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];
+    let files = info.file_errors.iter().map(|error| ("disk", sanitize(error)));
     let checks = info.checks.iter().map(|it| ("check", check(it)));
-    let mut known = lines.into_iter().chain(checks).filter(|(_, value)| !value.is_empty());
+    let mut known =
+        lines.into_iter().chain(files).chain(checks).filter(|(_, value)| !value.is_empty());
     known.try_for_each(|(name, value)| print_line(format_args!("{name:<8} {value}")))
 }
 

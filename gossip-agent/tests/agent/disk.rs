@@ -102,8 +102,11 @@ fn running_agent_reports_full_disk_until_there_is_room() {
     agent.request("PUT", "/v1/kv/a", "1");
     until_warned(&agent, 1);
     assert_eq!(unwritten_files(&agent), 1);
+    let info = agent.run(&["info"]).1;
+    assert!(info.contains("health   files are not saved\n") && info.contains(FULL), "{info}");
     disk.free();
     until_written(&agent);
+    assert!(agent.get("/v1/info")["file_errors"].is_null());
     agent.until_logged("the file was written again");
     drop(agent);
     assert_eq!(disk.start_agent().get("/v1/kv/a")["value"]["text"], "1");

@@ -96,6 +96,12 @@ fn tcp_check_withdraws_the_tag_while_the_port_is_closed() {
     let warning = events.find(|event| event["kind"] == "warning").unwrap();
     assert!(warning["text"].as_str().unwrap().starts_with("the health check of `api` fails"));
     assert!(pair.server.run(&["info"]).1.contains("\ncheck    api is failing, for "));
+    assert!(
+        pair.server
+            .request("GET", "/metrics", "")
+            .body
+            .contains("\ngossip_health_checks_failing 1")
+    );
     let note = "note: members do not see api while its health check fails\n";
     assert_eq!(pair.server.run(&["tags"]), (0, format!("api=8080\nname=server\n{note}")));
 

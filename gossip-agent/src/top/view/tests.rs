@@ -56,6 +56,7 @@ fn state(members: usize) -> State {
         transport: None,
         seat: None,
         clocks: Vec::new(),
+        file_errors: Vec::new(),
         checks: Vec::new(),
     };
     let members = (0..members).map(member).collect();
