@@ -4,6 +4,8 @@
 //! and not part of its message. The `Debug` form is that of [`Report`], with all sources: a program
 //! prints it if `main` returns the error.
 
+mod ambiguous_host;
+
 use std::fmt::{self, Display};
 use std::io;
 use std::iter::successors;
@@ -14,15 +16,15 @@ use std::time::Duration;
 use gossip_core::lease::LeaseError;
 pub use gossip_core::{CommandError, ConfigError, JoinError};
 
+pub use self::ambiguous_host::AmbiguousHost;
+
 /// Reason why a node or a member of a swarm could not be started.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The address to bind, the address to advertise or a seed has no valid port, or a seed has port 0. A host
-    /// alone is fine.
-    #[error(
-        "`{name}` is no address of a node: give a host, host:port or [IPv6 address]:port, with a port from 1 to 65535"
-    )]
+    /// The address to bind, the address to advertise or a seed has no valid port or an
+    /// [ambiguous host](AmbiguousHost), or a seed has port 0. A host alone is fine.
+    #[error("`{name}` is no address of a node: {}", address_advice(name))]
     NoPort {
         /// The address or seed, as given.
         name: String,
@@ -86,6 +88,14 @@ pub enum Error {
     /// The options do not fit the [transport](crate::Builder::over).
     #[error(transparent)]
     Transport(#[from] TransportError),
+}
+
+/// The forms of a node's address.
+const ADDRESS_FORMS: &str =
+    "give a host, host:port or [IPv6 address]:port, with a port from 1 to 65535";
+
+fn address_advice(address: &str) -> String {
+    AmbiguousHost::check(address).map_or_else(|error| error.to_string(), |()| ADDRESS_FORMS.into())
 }
 
 /// Reason why a node cannot start with its [transport](crate::Builder::over), or without one.
@@ -216,9 +226,7 @@ pub enum KeysFileError {
 #[non_exhaustive]
 pub enum SeedError {
     /// The seed has no valid port, or port 0.
-    #[error(
-        "it is no address of a node: give a host, host:port or [IPv6 address]:port, with a port from 1 to 65535"
-    )]
+    #[error("it is no address of a node: {ADDRESS_FORMS}")]
     NoPort,
     /// The name of the seed does not resolve.
     #[error("cannot be resolved")]
@@ -229,6 +237,9 @@ pub enum SeedError {
     /// This node is leaving or has stopped.
     #[error("this node is leaving or has stopped")]
     Stopped,
+    /// The seed's host is a number that the system would misread.
+    #[error(transparent)]
+    AmbiguousHost(#[from] AmbiguousHost),
 }
 
 /// What a node still lacked when [`Gossip::ready`](crate::Gossip::ready) gave up. Unless it has stopped, the node keeps

@@ -15,7 +15,7 @@ use crate::events::warning_filter::Side;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
 use crate::trace::Entry;
-use crate::{Error, Pending, SeedError, SeedOutcome};
+use crate::{AmbiguousHost, Error, Pending, SeedError, SeedOutcome};
 
 impl State {
     /// Joins through a resolved seed, unless the node is about to stop.
@@ -45,9 +45,10 @@ impl Engine {
         for (index, seed) in seeds.into_iter().enumerate() {
             let slot = SeedSlot { ticket, index };
             let Ok(seed) = resolve::parse_seed(&seed) else {
+                let error = AmbiguousHost::check(&seed).err().map_or(SeedError::NoPort, Into::into);
                 self.shared.update(|state, _| {
-                    state.report_resolution(&seed, &Err(io::Error::other(SeedError::NoPort)));
-                    state.joins.failed(slot, SeedError::NoPort);
+                    state.report_resolution(&seed, &Err(io::Error::other(error.to_string())));
+                    state.joins.failed(slot, error);
                 });
                 continue;
             };

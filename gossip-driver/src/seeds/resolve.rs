@@ -10,7 +10,7 @@ use std::thread;
 
 #[cfg(feature = "srv")]
 use super::srv;
-use crate::Error;
+use crate::{AmbiguousHost, Error};
 
 /// Parses an address. Returns `None` for a name.
 pub(crate) fn parse_literal(text: &str) -> Option<SocketAddr> {
@@ -30,6 +30,7 @@ pub(crate) fn with_default_port(text: &str, default_port: u16) -> Result<String,
     let whole = parse_literal(text).map(|_| text.to_owned());
     let whole =
         whole.or_else(|| parse_bare_host(text, default_port)).or_else(|| parse_host_port(text));
+    let whole = whole.filter(|whole| AmbiguousHost::check(whole).is_ok());
     whole.ok_or_else(|| Error::NoPort { name: text.to_owned() })
 }
 
@@ -271,6 +272,15 @@ mod tests {
             assert_eq!(with_default_port(text, 1).unwrap(), text);
             assert!(is_named(parse_seed(text), text), "{text}");
         }
+    }
+
+    #[test]
+    fn ambiguous_host_is_refused_with_advice() {
+        for error in [with_default_port("7946", 0), parse_seed("7946")].map(Result::unwrap_err) {
+            assert!(error.to_string().contains("write HOST:7946"), "{error}");
+        }
+        assert_eq!(with_default_port("0", 7946).unwrap(), "0:7946");
+        assert_eq!(parse_seed("127.1").unwrap(), "127.1:7946");
     }
 
     #[test]

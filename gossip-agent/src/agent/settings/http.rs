@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
+use gossip_tokio::AmbiguousHost;
 use tokio::net::{TcpListener, lookup_host};
 
 use crate::agent::error::AgentError;
@@ -36,6 +37,7 @@ pub(crate) async fn resolve(address: &str, default_port: u16) -> io::Result<Vec<
         // The system would take the number for an IP address.
         return Err(io::Error::other("this is a port: write it as 127.0.0.1:PORT"));
     }
+    AmbiguousHost::check(address).map_err(io::Error::other)?;
     let is_host = !address.contains(':') || address.parse::<IpAddr>().is_ok();
     let found = if is_host {
         lookup_host((address, default_port)).await?.collect()
@@ -50,5 +52,21 @@ fn access(address: SocketAddr, token: Option<&str>) -> Result<Access, AgentError
         Some(token) => Ok(Access::Token(token.into())),
         None if address.ip().is_loopback() => Ok(Access::Loopback),
         None => Err(AgentError::NoToken { address }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn numbers_are_not_misread() {
+        for (address, advice) in
+            [("7980", "a port"), ("127.0.0.010:1", "write 127.0.0.10"), ("127.0.5", "four parts")]
+        {
+            let error = resolve(address, PORT).await.unwrap_err().to_string();
+            assert!(error.contains(advice), "{error}");
+        }
+        assert_eq!(resolve("127.1", 1).await.unwrap(), [([127, 0, 0, 1], 1).into()]);
     }
 }
