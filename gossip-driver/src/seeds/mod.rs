@@ -4,6 +4,8 @@ pub(crate) mod engine;
 pub(crate) mod joins;
 mod own;
 pub(crate) mod probes;
+#[cfg(feature = "srv")]
+mod resolv_conf;
 pub(crate) mod resolve;
 #[cfg(feature = "srv")]
 mod srv;

@@ -8,33 +8,44 @@ use domain::rdata::Srv;
 use domain::resolv::StubResolver;
 use domain::resolv::stub::conf::ResolvConf;
 
+use super::resolv_conf;
+
 /// Returns the hosts of a service as `host:port`. Blocks until a name server of the system knows, or all are silent for
 /// too long.
 pub(super) fn lookup_hosts(service: &str) -> io::Result<Vec<String>> {
-    query_servers(ResolvConf::default(), service)
+    query_servers(resolv_conf::read(), service)
 }
 
 /// Asks one server after the other, because one that refuses says nothing about the service.
 fn query_servers(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
-    let mut outcome = Err(io::Error::other("the system has no name server"));
+    let (mut kind, mut failures) = (io::ErrorKind::Other, Vec::new());
     for server in &system.servers {
-        outcome =
-            query_server(ResolvConf { servers: vec![server.clone()], ..system.clone() }, service);
-        if outcome.as_ref().map_or_else(|error| error.kind() == io::ErrorKind::NotFound, |_| true) {
+        let one = ResolvConf { servers: vec![server.clone()], ..system.clone() };
+        let error = match query_server(one, service) {
+            Ok(hosts) => return Ok(hosts),
+            Err(error) => error,
+        };
+        kind = error.kind();
+        failures.push(format!("name server {}: {error}", server.addr));
+        if kind == io::ErrorKind::NotFound {
             break;
         }
     }
-    outcome
+    Err(io::Error::new(kind, failures.join("; ")))
 }
 
 fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
     let name = Name::vec_from_str(service).map_err(io::Error::other)?;
     let answer = StubResolver::run_with_conf(servers, |resolver| async move {
         resolver.query((name, Rtype::SRV)).await
+    });
+    let answer = answer.map_err(|error| match error.kind() {
+        io::ErrorKind::TimedOut => io::Error::new(error.kind(), "no answer in time"),
+        _ => error,
     })?;
     let code = answer.header().rcode();
     if ![Rcode::NOERROR, Rcode::NXDOMAIN].contains(&code) {
-        return Err(io::Error::other(format!("the name server answers {code}")));
+        return Err(io::Error::other(format!("it answers {code}")));
     }
     let records = answer.answer().map_err(io::Error::other)?.limit_to_in::<Srv<_>>().flatten();
     // With the dot at its end, the system looks for no such name in other domains.
@@ -51,6 +62,7 @@ fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
 mod tests {
     use std::net::UdpSocket;
     use std::thread;
+    use std::time::Duration;
 
     use domain::base::{Message, MessageBuilder};
     use domain::resolv::stub::conf::{ServerConf, Transport};
@@ -94,7 +106,22 @@ mod tests {
     fn error_tells_whether_the_service_or_the_server_is_missing() {
         let missing = learned(vec![server(Rcode::NXDOMAIN, &[])]).unwrap_err();
         assert_eq!(missing.kind(), io::ErrorKind::NotFound);
-        let refused = learned(vec![server(Rcode::REFUSED, &[])]).unwrap_err();
-        assert_eq!(refused.to_string(), "the name server answers REFUSED");
+    }
+
+    #[test]
+    fn error_names_each_server() {
+        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let silent = ServerConf::new(socket.local_addr().unwrap(), Transport::UdpTcp);
+        let mut system = ResolvConf::new();
+        (system.servers, system.options.timeout) = (vec![silent.clone()], Duration::from_millis(1));
+        let error = query_servers(system, "_gossip._udp.example.org").unwrap_err();
+        assert_eq!(error.to_string(), format!("name server {}: no answer in time", silent.addr));
+
+        let servers = vec![server(Rcode::REFUSED, &[]), server(Rcode::SERVFAIL, &[])];
+        let expected = format!(
+            "name server {}: it answers REFUSED; name server {}: it answers SERVFAIL",
+            servers[0].addr, servers[1].addr
+        );
+        assert_eq!(learned(servers).unwrap_err().to_string(), expected);
     }
 }
