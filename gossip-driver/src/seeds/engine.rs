@@ -8,9 +8,9 @@ use std::time::Duration;
 use gossip_core::{Instant, JoinError, JoinId};
 
 use super::joins::SeedSlot;
-use super::live_peers;
 use super::probes::is_other_cluster;
 use super::resolve::{self, parse_literal, resolve_seed};
+use super::{live_peers, without_members};
 use crate::events::warning_filter::Side;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
@@ -18,14 +18,20 @@ use crate::trace::Entry;
 use crate::{AmbiguousHost, Error, Pending, SeedError, SeedOutcome};
 
 impl State {
-    /// Joins through a resolved seed, unless the node is about to stop.
-    fn join_resolved(&mut self, now: Instant, slot: SeedSlot, addresses: Vec<SocketAddr>) {
-        if self.driver != DriverState::Running {
+    /// Joins through some addresses of a seed, unless the node is about to stop.
+    fn join_through(&mut self, now: Instant, slot: SeedSlot, addresses: &[SocketAddr]) {
+        if self.driver != DriverState::Running || addresses.is_empty() {
             return;
         }
-        self.update_address(now, true, &addresses);
-        let id = self.begin_join(now, addresses);
+        self.update_address(now, true, addresses);
+        let id = self.begin_join(now, addresses.to_vec());
         self.joins.asked(now, slot, id);
+    }
+
+    /// Joins through the last addresses of a seed.
+    fn join_resolved(&mut self, now: Instant, slot: SeedSlot, addresses: &[SocketAddr]) {
+        self.join_through(now, slot, addresses);
+        self.joins.resolved(slot);
     }
 }
 
@@ -54,7 +60,7 @@ impl Engine {
             };
             match parse_literal(&seed) {
                 Some(address) => {
-                    self.shared.command(|state, now| state.join_resolved(now, slot, vec![address]));
+                    self.shared.command(|state, now| state.join_resolved(now, slot, &[address]));
                 }
                 None => self.resolve_and_join(slot, seed),
             }
@@ -73,11 +79,15 @@ impl Engine {
             if engine.link.clock.now() >= deadline {
                 return;
             }
-            let result = resolve_seed(&seed);
+            let mut asked = 0;
+            let result = resolve_seed(&seed, |early| {
+                asked += early.len();
+                engine.shared.command(|state, now| state.join_through(now, slot, early));
+            });
             engine.shared.command(|state, now| {
                 state.report_resolution(&seed, &result);
                 match result {
-                    Ok(addresses) => state.join_resolved(now, slot, addresses),
+                    Ok(addresses) => state.join_resolved(now, slot, &addresses[asked..]),
                     Err(error) => state.joins.failed(slot, SeedError::Resolve(error)),
                 }
             });
@@ -140,10 +150,20 @@ impl Engine {
 
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
-        let engine = Arc::clone(self);
-        self.shared
-            .resolver
-            .resolve_seeds(names, move |name, result| engine.seed_resolved(name, result));
+        let (early, engine) = (Arc::clone(self), Arc::clone(self));
+        self.shared.resolver.resolve_seeds_early(
+            names,
+            move |name, addresses| early.seed_found(name, addresses),
+            move |name, result| engine.seed_resolved(name, result),
+        );
+    }
+
+    /// Joins through the early addresses of a name.
+    fn seed_found(&self, name: &str, addresses: &[SocketAddr]) {
+        self.shared.command(|state, now| {
+            let fresh = state.seeds.add_addresses(name, addresses);
+            state.apply_seeds(now, without_members(&state.node, fresh));
+        });
     }
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {

@@ -38,19 +38,38 @@ pub(crate) struct SeedSlot {
     pub(crate) index: usize,
 }
 
+/// The progress of one seed. It is done once nothing is pending.
 #[derive(Debug)]
-enum Progress {
-    Resolving { deadline: Instant },
-    Asked { id: JoinId, deadline: Instant },
-    Done(Result<NodeId, SeedError>),
+struct Progress {
+    /// The deadline of the resolution, while it is pending.
+    resolving: Option<Instant>,
+    /// The core's pending joins with their deadlines. A service has several if its hosts resolve at different times.
+    asked: Vec<(JoinId, Instant)>,
+    /// The most informative result so far.
+    result: Option<Result<NodeId, SeedError>>,
 }
 
 impl Progress {
     fn deadline(&self) -> Option<Instant> {
-        match *self {
-            Self::Resolving { deadline } | Self::Asked { deadline, .. } => Some(deadline),
-            Self::Done(_) => None,
+        self.asked.iter().map(|(_, deadline)| *deadline).chain(self.resolving).min()
+    }
+
+    /// Keeps a result if it says more than the earlier ones.
+    fn record(&mut self, result: Result<NodeId, SeedError>) {
+        let rank = |result: &Result<NodeId, SeedError>| match result {
+            Err(SeedError::Resolve(_)) => 0,
+            Err(SeedError::Join(JoinError::NoAnswer)) => 1,
+            Err(_) => 2,
+            Ok(_) => 3,
+        };
+        if self.result.as_ref().is_none_or(|known| rank(known) < rank(&result)) {
+            self.result = Some(result);
         }
+    }
+
+    /// Ends with this result, whatever is pending.
+    fn end(&mut self, result: Result<NodeId, SeedError>) {
+        *self = Self { resolving: None, asked: Vec::new(), result: Some(result) };
     }
 }
 
@@ -74,9 +93,9 @@ impl Joins {
     pub(crate) fn begin(&mut self, now: Instant, seeds: impl IntoIterator<Item = String>) -> u64 {
         let ticket = self.next;
         self.next += 1;
-        let deadline = now + self.timeout;
-        let seeds = seeds.into_iter().map(|seed| (seed, Progress::Resolving { deadline }));
-        let seeds: Vec<_> = seeds.collect();
+        let resolving = Some(now + self.timeout);
+        let progress = || Progress { resolving, asked: Vec::new(), result: None };
+        let seeds: Vec<_> = seeds.into_iter().map(|seed| (seed, progress())).collect();
         self.own_seeds.on_join(seeds.len());
         self.in_progress.insert(ticket, seeds);
         ticket
@@ -84,48 +103,59 @@ impl Joins {
 
     fn resolving(&mut self, slot: SeedSlot) -> Option<&mut Progress> {
         let (_, progress) = self.in_progress.get_mut(&slot.ticket)?.get_mut(slot.index)?;
-        matches!(progress, Progress::Resolving { .. }).then_some(progress)
+        progress.resolving.is_some().then_some(progress)
     }
 
-    /// Notes that a seed is resolved, and that `id` is the core's join through its addresses.
+    /// Notes that `id` is a join of the core through addresses of a seed.
     pub(crate) fn asked(&mut self, now: Instant, slot: SeedSlot, id: JoinId) {
         self.own_seeds.on_asked(id);
         // The core answers within the timeout. Twice that covers an answer lost to a full queue.
         let deadline = now + 2 * self.timeout;
         if let Some(progress) = self.resolving(slot) {
-            *progress = Progress::Asked { id, deadline };
+            progress.asked.push((id, deadline));
+        }
+    }
+
+    /// Notes that all addresses of a seed have been asked.
+    pub(crate) fn resolved(&mut self, slot: SeedSlot) {
+        self.own_seeds.on_resolved();
+        if let Some(progress) = self.resolving(slot) {
+            progress.resolving = None;
         }
     }
 
     /// Notes that a seed has no address to ask.
     pub(crate) fn failed(&mut self, slot: SeedSlot, error: SeedError) {
         if let Some(progress) = self.resolving(slot) {
-            *progress = Progress::Done(Err(error));
+            progress.end(Err(error));
         }
     }
 
-    /// Notes the outcomes of the core's join `id`. A seed with several addresses succeeds by any.
+    /// Notes the outcomes of the core's join `id`. A seed with several addresses succeeds by any, and waits for no
+    /// further ones once another node has answered.
     pub(crate) fn finished(
         &mut self,
         id: JoinId,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
     ) {
         self.own_seeds.on_finished(id, outcomes);
-        let is_it = |p: &Progress| matches!(p, Progress::Asked { id: asked, .. } if *asked == id);
-        let mut seeds = self.in_progress.values_mut().flatten();
-        if let Some((_, progress)) = seeds.find(|(_, progress)| is_it(progress)) {
-            let mut results = outcomes.iter().map(|&(_, result)| result);
-            let is_specific = |result: &Result<_, _>| *result != Err(JoinError::NoAnswer);
-            let result = results.clone().find(Result::is_ok).or_else(|| results.find(is_specific));
-            let result = result.unwrap_or(Err(JoinError::NoAnswer));
-            *progress = Progress::Done(result.map_err(SeedError::from));
+        let mut seeds = self.in_progress.values_mut().flatten().map(|(_, progress)| progress);
+        let Some(progress) = seeds.find(|seed| seed.asked.iter().any(|(asked, _)| *asked == id))
+        else {
+            return;
+        };
+        progress.asked.retain(|(asked, _)| *asked != id);
+        for &(_, result) in outcomes {
+            match result {
+                Ok(other) if other != self.own_seeds.id => return progress.end(Ok(other)),
+                result => progress.record(result.map_err(SeedError::from)),
+            }
         }
     }
 
     /// Returns whether a name is being resolved.
     pub(crate) fn is_resolving(&self) -> bool {
-        let mut seeds = self.in_progress.values().flatten();
-        seeds.any(|(_, progress)| matches!(progress, Progress::Resolving { .. }))
+        self.in_progress.values().flatten().any(|(_, progress)| progress.resolving.is_some())
     }
 
     /// Returns when to call [`expire`](Self::expire).
@@ -136,16 +166,13 @@ impl Joins {
     /// Ends what has timed out.
     pub(crate) fn expire(&mut self, now: Instant) {
         for (_, progress) in self.in_progress.values_mut().flatten() {
-            if progress.deadline().is_none_or(|deadline| deadline > now) {
-                continue;
+            if progress.resolving.take_if(|deadline| *deadline <= now).is_some() {
+                let error = io::Error::new(io::ErrorKind::TimedOut, "no answer in time");
+                progress.record(Err(SeedError::Resolve(error)));
             }
-            let error = match progress {
-                Progress::Resolving { .. } => {
-                    SeedError::Resolve(io::Error::new(io::ErrorKind::TimedOut, "no answer in time"))
-                }
-                _ => SeedError::Join(JoinError::NoAnswer),
-            };
-            *progress = Progress::Done(Err(error));
+            if progress.asked.extract_if(.., |(_, deadline)| *deadline <= now).count() > 0 {
+                progress.record(Err(JoinError::NoAnswer.into()));
+            }
         }
     }
 
@@ -153,7 +180,7 @@ impl Joins {
     pub(crate) fn stop(&mut self) {
         for (_, progress) in self.in_progress.values_mut().flatten() {
             if progress.deadline().is_some() {
-                *progress = Progress::Done(Err(SeedError::Stopped));
+                progress.end(Err(SeedError::Stopped));
             }
         }
     }
@@ -164,11 +191,11 @@ impl Joins {
         if seeds.iter().any(|(_, progress)| progress.deadline().is_some()) {
             return None;
         }
-        let outcome = |(seed, progress)| match progress {
-            Progress::Done(result) => Some(SeedOutcome { seed, result }),
-            _ => None,
+        let outcome = |(seed, Progress { result, .. })| SeedOutcome {
+            seed,
+            result: result.unwrap_or(Err(JoinError::NoAnswer.into())),
         };
-        Some(self.in_progress.remove(&ticket)?.into_iter().filter_map(outcome).collect())
+        Some(self.in_progress.remove(&ticket)?.into_iter().map(outcome).collect())
     }
 
     /// Drops a join after its caller has stopped waiting.
@@ -179,7 +206,10 @@ impl Joins {
 
 #[cfg(test)]
 mod tests {
+    use gossip_core::{Config, Epoch, Local};
+
     use super::*;
+    use crate::Node;
 
     const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -234,6 +264,46 @@ mod tests {
         // The caller no longer waits for the name, which now fails to resolve.
         joins.failed(SeedSlot { ticket, index: 0 }, unresolved("late"));
         assert_eq!(results(&mut joins, ticket), ["a:1: cannot be resolved: no answer in time"]);
+    }
+
+    /// Begins a join through a service, and finishes one join of the core for each of these results.
+    fn service(parts: &[Result<u128, JoinError>]) -> (Joins, SeedSlot) {
+        let (mut joins, ticket) = joins(&["_a._b"]);
+        let (slot, address) = (SeedSlot { ticket, index: 0 }, ([10, 0, 0, 1], 1).into());
+        let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
+        let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
+        for result in parts {
+            let id = node.join(Instant::ORIGIN, []);
+            joins.asked(Instant::ORIGIN, slot, id);
+            joins.finished(id, &[(address, result.map(NodeId::from_u128))]);
+        }
+        (joins, slot)
+    }
+
+    #[test]
+    fn answer_of_one_host_ends_the_wait_for_the_others() {
+        let (mut joins, slot) = service(&[Ok(1), Err(JoinError::NoAnswer), Ok(2)]);
+        assert!(!joins.is_resolving());
+        let outcomes = joins.take(slot.ticket).unwrap();
+        assert!(matches!(outcomes[0].result, Ok(id) if id == NodeId::from_u128(2)));
+    }
+
+    #[test]
+    fn service_fails_after_its_last_host_with_the_most_specific_error() {
+        use JoinError::{NoAnswer, Refused};
+        let (mut joins, slot) = service(&[Err(NoAnswer), Err(Refused), Err(NoAnswer)]);
+        assert!(joins.take(slot.ticket).is_none(), "another host may resolve");
+        joins.expire(Instant::ORIGIN + TIMEOUT);
+        assert_eq!(results(&mut joins, slot.ticket), ["_a._b: the seed refused"]);
+    }
+
+    #[test]
+    fn service_is_this_node_alone_only_after_its_last_host() {
+        let (mut joins, slot) = service(&[Ok(1)]);
+        assert!(joins.own_seeds.has_joined_others());
+        joins.resolved(slot);
+        assert!(!joins.own_seeds.has_joined_others());
+        assert!(joins.take(slot.ticket).unwrap()[0].result.is_ok());
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Seeds, through which a node finds its cluster: those that are configured, and members of a former life.
 
 pub(crate) mod engine;
+#[cfg(feature = "srv")]
+mod hosts;
 pub(crate) mod joins;
 mod own;
 pub(crate) mod probes;
@@ -198,10 +200,18 @@ impl Seeds {
         name: &str,
         result: io::Result<Vec<SocketAddr>>,
     ) -> Vec<SocketAddr> {
-        let mut fresh =
-            self.set_addresses(now, node.config().join.reconnect_interval, name, result);
-        let (own, live) = (*node.local().address(), live_peers(node));
-        fresh.retain(|address| *address != own && !live.contains(address));
+        let fresh = self.set_addresses(now, node.config().join.reconnect_interval, name, result);
+        without_members(node, fresh)
+    }
+
+    /// Adds addresses of a name whose resolution is still in progress, and returns the new ones.
+    pub(crate) fn add_addresses(&mut self, name: &str, found: &[SocketAddr]) -> Vec<SocketAddr> {
+        let Some(seed) = self.seeds.iter_mut().find(|seed| seed.name == name) else {
+            return Vec::new();
+        };
+        let found = found.iter().copied().map(Address::canonical);
+        let fresh: Vec<_> = found.filter(|address| !seed.addresses.contains(address)).collect();
+        seed.addresses.extend(&fresh);
         fresh
     }
 
@@ -224,6 +234,13 @@ impl Seeds {
         let known = std::mem::replace(&mut seed.addresses, addresses);
         seed.addresses.iter().copied().filter(|address| !known.contains(address)).collect()
     }
+}
+
+/// Drops the addresses of this node and of its live peers.
+fn without_members(node: &Node, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let (own, live) = (*node.local().address(), live_peers(node));
+    addresses.retain(|address| *address != own && !live.contains(address));
+    addresses
 }
 
 /// Returns the addresses of all live members except this node, whose own address is no sign that

@@ -10,10 +10,11 @@ const MAX_ADDRESSES: usize = 64;
 /// What the joins of a node have shown about their seeds.
 #[derive(Debug)]
 pub(crate) struct OwnSeeds {
-    id: NodeId,
+    pub(super) id: NodeId,
     /// The addresses at which this node has answered its own join.
     addresses: Vec<SocketAddr>,
-    /// Number of seeds of the application's joins, without those that proved to be this node.
+    /// Number of the application's seeds that have not resolved, and of the core's joins through the others, without
+    /// those that proved to be this node.
     others: usize,
     /// The core's joins through those seeds that are in progress.
     asked: Vec<JoinId>,
@@ -29,9 +30,15 @@ impl OwnSeeds {
         self.others = self.others.saturating_add(seeds);
     }
 
-    /// Notes the core's join through one of them.
+    /// Notes a join of the core through addresses of one of them.
     pub(super) fn on_asked(&mut self, join: JoinId) {
+        self.others = self.others.saturating_add(1);
         self.asked.push(join);
+    }
+
+    /// Notes that all addresses of one of them have been asked.
+    pub(super) fn on_resolved(&mut self) {
+        self.others -= 1;
     }
 
     /// Notes the outcomes of any join of the core.

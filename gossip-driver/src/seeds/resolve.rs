@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 #[cfg(feature = "srv")]
-use super::srv;
+use super::{hosts, srv};
 use crate::{AmbiguousHost, Error};
 
 /// Parses an address. Returns `None` for a name.
@@ -75,24 +75,21 @@ fn is_service(seed: &str) -> bool {
 }
 
 /// Resolves a seed to at least one address. Blocks as long as the system takes.
-pub(crate) fn resolve_seed(seed: &str) -> io::Result<Vec<SocketAddr>> {
+///
+/// While some hosts of a service are pending, `found` gets the new addresses of the others. The result begins with
+/// those.
+#[cfg_attr(not(feature = "srv"), expect(unused_variables))]
+pub(crate) fn resolve_seed(
+    seed: &str,
+    found: impl FnMut(&[SocketAddr]),
+) -> io::Result<Vec<SocketAddr>> {
     if !is_service(seed) {
         return resolve(seed);
     }
     #[cfg(feature = "srv")]
-    return resolve_any(&srv::lookup_hosts(seed)?);
+    return hosts::resolve_all(&srv::lookup_hosts(seed)?, resolve, found);
     #[cfg(not(feature = "srv"))]
     Err(io::Error::new(io::ErrorKind::Unsupported, "SRV records need the feature `srv`"))
-}
-
-/// Resolves the names of several hosts. One without an address is left out, unless none has any.
-#[cfg(feature = "srv")]
-fn resolve_any(hosts: &[String]) -> io::Result<Vec<SocketAddr>> {
-    let (mut addresses, mut last) = (Vec::new(), Ok(Vec::new()));
-    for host in hosts {
-        last = resolve(host).inspect(|found| addresses.extend(found));
-    }
-    if addresses.is_empty() { last } else { Ok(addresses) }
 }
 
 /// Resolves `host:port` to at least one address. Blocks as long as the system takes.
@@ -160,9 +157,20 @@ impl Resolver {
         names: Vec<String>,
         resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
     ) {
+        self.resolve_seeds_early(names, |_, _| {}, resolved);
+    }
+
+    /// Does as [`resolve_seeds`](Self::resolve_seeds), and passes the early addresses of a service to `found`.
+    pub(crate) fn resolve_seeds_early(
+        &self,
+        names: Vec<String>,
+        found: impl Fn(&str, &[SocketAddr]) + Clone + Send + 'static,
+        resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
+    ) {
         for name in names {
-            let (report, seed) = (resolved.clone(), name.clone());
-            if let Err(error) = self.run(move || report(&seed, resolve_seed(&seed))) {
+            let (found, report, seed) = (found.clone(), resolved.clone(), name.clone());
+            let job = move || report(&seed, resolve_seed(&seed, |early| found(&seed, early)));
+            if let Err(error) = self.run(job) {
                 resolved(&name, Err(error));
             }
         }
@@ -247,14 +255,6 @@ mod tests {
             assert_eq!(parse_seed(text).unwrap(), format!("{text}:7946"));
         }
         assert_eq!(parse_seed("_gossip._udp.example.org:1").unwrap(), "_gossip._udp.example.org:1");
-    }
-
-    #[cfg(feature = "srv")]
-    #[test]
-    fn one_host_that_resolves_is_enough() {
-        let hosts = ["no port", "127.0.0.1:1", "127.0.0.2:2"].map(str::to_owned);
-        assert_eq!(resolve_any(&hosts).unwrap().len(), 2);
-        assert!(resolve_any(&hosts[..1]).is_err());
     }
 
     #[test]

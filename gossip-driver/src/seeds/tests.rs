@@ -98,6 +98,19 @@ fn absent_names_are_resolved_again() {
 }
 
 #[test]
+fn early_addresses_count_before_the_resolution_ends() {
+    let (mut seeds, node) = (seeds(&["_a._b"]), node());
+    let [first, second] = ["10.0.0.2:1", "10.0.0.3:1"];
+    seeds.take_names(Instant::ORIGIN, &node);
+    assert_eq!(seeds.add_addresses("_a._b", &[address(first)]), [address(first)]);
+    assert!(seeds.is_joining(), "other hosts are pending");
+    assert_eq!(seeds.take_names(Instant::ORIGIN + PERIOD, &node), [""; 0]);
+    assert_eq!(found(&mut seeds, &node, "_a._b", &[first, second]), [address(second)]);
+    assert_eq!(seeds.add_addresses("_a._b", &[address(first)]), []);
+    assert_eq!(seeds.addresses().count(), 2, "a refresh drops nothing before it ends");
+}
+
+#[test]
 fn replaced_seeds_keep_what_is_known() {
     let (mut seeds, node) = (seeds(&["10.0.0.2:1", "a:1", "b:1"]), node());
     seeds.take_names(Instant::ORIGIN, &node);
