@@ -7,8 +7,9 @@ use axum::response::IntoResponse;
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 use utoipa::openapi::path::PathItem;
+use utoipa::openapi::request_body::RequestBody;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
-use utoipa::openapi::{Ref, RefOr, Response};
+use utoipa::openapi::{KnownFormat, Object, Ref, RefOr, Response, SchemaFormat, Type};
 
 use super::types::Failure;
 
@@ -46,6 +47,9 @@ fn add_common_parts(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenA
     for (path, mut item) in std::mem::take(&mut api.paths.paths) {
         let PathItem { get, put, post, delete, patch, .. } = &mut item;
         for operation in [get, put, post, delete, patch].into_iter().flatten() {
+            if let Some(RefOr::T(body)) = &mut operation.request_body {
+                describe_binary(body);
+            }
             let responses = &mut operation.responses.responses;
             for response in responses.values_mut() {
                 if let RefOr::T(response) = response {
@@ -58,6 +62,15 @@ fn add_common_parts(mut api: utoipa::openapi::OpenApi) -> utoipa::openapi::OpenA
         api.paths.paths.insert(path.replace('*', ""), item);
     }
     api
+}
+
+/// Describes a raw body as a binary string. The derived schema of `[u8]` is a JSON array of integers.
+fn describe_binary(body: &mut RequestBody) {
+    if let Some(RefOr::T(content)) = body.content.get_mut("application/octet-stream") {
+        let binary = SchemaFormat::KnownFormat(KnownFormat::Binary);
+        let schema = Object::builder().schema_type(Type::String).format(Some(binary));
+        content.schema = Some(schema.into());
+    }
 }
 
 /// Turns each choice of one word into a constant, by which a reader tells the variants of a type apart.
@@ -82,7 +95,73 @@ fn description(response: &Response) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+    use std::path::PathBuf;
+
     use super::*;
+    use crate::agent::leases::Leases;
+    use crate::agent::state::Agent;
+    use crate::api::{Access, router};
+
+    /// Returns each operation with its path.
+    fn operations() -> Vec<(String, Value)> {
+        let document: Value = serde_json::from_str(&DESCRIPTION).unwrap();
+        let paths = document["paths"].as_object().unwrap().iter();
+        let operations = paths.flat_map(|(path, item)| {
+            item.as_object().unwrap().values().map(|operation| (path.clone(), operation.clone()))
+        });
+        operations.collect()
+    }
+
+    #[test]
+    fn operation_ids_are_unique() {
+        let mut ids = BTreeSet::new();
+        for (path, operation) in operations() {
+            let id = operation["operationId"].as_str().unwrap().to_owned();
+            assert!(ids.insert(id.clone()), "{path} repeats `{id}`: give it an `operation_id`");
+        }
+    }
+
+    #[test]
+    fn operations_describe_their_parameters_and_responses() {
+        for (path, operation) in operations() {
+            let parameters = operation["parameters"].as_array().into_iter().flatten();
+            let in_path = parameters.filter(|parameter| parameter["in"] == "path");
+            let declared = in_path.map(|parameter| parameter["name"].as_str().unwrap());
+            let used = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+            assert_eq!(BTreeSet::from_iter(declared), BTreeSet::from_iter(used), "{path}");
+            for response in operation["responses"].as_object().unwrap().values() {
+                assert!(
+                    response["description"].is_string() || response["$ref"].is_string(),
+                    "{path}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn raw_bodies_are_binary() {
+        let schema = "/requestBody/content/application~1octet-stream/schema";
+        let schemas =
+            Vec::from_iter(operations().iter().filter_map(|it| it.1.pointer(schema).cloned()));
+        assert!(schemas.len() >= 2, "values and messages");
+        for schema in schemas {
+            assert_eq!(schema, json!({"type": "string", "format": "binary"}));
+        }
+    }
+
+    #[tokio::test]
+    async fn all_routes_are_described() {
+        let gossip = gossip_tokio::bind("127.0.0.1:0").start().await.unwrap();
+        let agent = Agent::new(gossip, "test".into(), PathBuf::new(), None, Leases::default());
+        // A router lists its paths only in its debug form.
+        let router = format!("{:?}", router(agent, Access::Socket)).replace('*', "");
+        let is_api = |path: &&str| path.starts_with("/v1/");
+        let described = operations();
+        let described = described.iter().map(|(path, _)| path.as_str()).filter(is_api);
+        let routed = router.split('"').filter(is_api);
+        assert_eq!(BTreeSet::from_iter(routed), BTreeSet::from_iter(described));
+    }
 
     #[test]
     fn references_lead_to_schemas() {

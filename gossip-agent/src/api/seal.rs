@@ -92,6 +92,7 @@ pub(super) async fn promote(
 /// Remove a secret key
 #[utoipa::path(
     delete,
+    operation_id = "remove_seal_key",
     path = "/v1/seal/keys/{id}",
     params(KeyId, Force),
     responses((status = 200, body = Seal))
