@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use super::error::ApiError;
 use super::types;
 
-/// Largest body, in bytes: a value of a key or a message.
-pub(super) const MAX_BODY: usize = 1 << 20;
+/// Largest body, in bytes.
+pub(super) const MAX_BODY: usize = types::Bytes::MAX_LEN;
 
 /// A body of bytes.
 pub(super) struct Payload(pub(super) Bytes);
@@ -73,6 +73,11 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Name<T>
         let name = Path::from_request_parts(parts, state).await;
         name.map(|Path(name)| Self(name)).map_err(|e| ApiError::bad_request(e.body_text()))
     }
+}
+
+impl types::Bytes {
+    /// Largest value or message that the API accepts, in bytes.
+    pub(crate) const MAX_LEN: usize = 1 << 20;
 }
 
 impl From<&[u8]> for types::Bytes {

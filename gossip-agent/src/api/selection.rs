@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use gossip_tokio::{Member, NodeId};
 use utoipa::IntoParams;
+use utoipa::openapi::Array;
 
 use super::error::{ApiError, ApiResult};
 use super::input::Options;
@@ -15,13 +16,16 @@ use super::members::find_live;
 use super::types::{self, STATUSES};
 use crate::agent::state::{Agent, millis};
 
+/// The filter for all statuses of members that have not departed.
+const LIVE: &str = "live";
+
 /// The members to list, and their order.
 #[derive(Default, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Selection {
-    #[param(schema_with = types::status)]
-    status: Option<String>,
-    /// Only members with this tag, as in `role=cache`. Repeatable.
+    #[param(required = false, schema_with = statuses)]
+    status: Vec<String>,
+    /// Only members with this tag: `role=cache`, or `role` for any value. Repeatable.
     #[param(required = false)]
     tag: Vec<String>,
     /// Largest number of members. Without it there is one owner of a key, and no limit otherwise.
@@ -44,13 +48,11 @@ impl Selection {
         let mut choice = Self::default();
         for (name, value) in options {
             match name.as_str() {
-                "status" => set(&mut choice.status, &name, &value)?,
-                "tag" if value.contains('=') => choice.tag.push(value),
-                "tag" => {
-                    return Err(ApiError::bad_request(format!(
-                        "the tag `{value}` must be KEY=VALUE"
-                    )));
+                "status" => choice.status.extend(value.split(',').map(|it| it.trim().into())),
+                "tag" if value.is_empty() => {
+                    return Err(ApiError::bad_request("`tag` is empty: write KEY or KEY=VALUE"));
                 }
+                "tag" => choice.tag.push(value),
                 "count" => set(&mut choice.count, &name, &value)?,
                 "owners" => set(&mut choice.owners, &name, &value)?,
                 "apart" => set(&mut choice.apart, &name, &value)?,
@@ -68,10 +70,12 @@ impl Selection {
     }
 
     fn invalid_option(&self) -> Option<String> {
-        match (&self.status, &self.owners) {
-            (Some(status), _) if !STATUSES.contains(&status.as_str()) => {
-                Some(format!("`{status}` is no status: choose among {}", STATUSES.join(", ")))
-            }
+        let unknown = self.status.iter().find(|it| *it != LIVE && !STATUSES.contains(&it.as_str()));
+        match (unknown, &self.owners) {
+            (Some(status), _) => Some(format!(
+                "`{status}` is no status: choose among {}, {LIVE}",
+                STATUSES.join(", ")
+            )),
             (_, Some(_)) if self.is_nearest() => {
                 Some("choose `owners` or `nearest`, not both".into())
             }
@@ -87,9 +91,16 @@ impl Selection {
     }
 
     fn fits(&self, member: &Member) -> bool {
-        let mut tags = self.tag.iter().filter_map(|tag| tag.split_once('='));
-        self.status.as_ref().is_none_or(|status| *status == member.status().to_string())
-            && tags.all(|(key, value)| member.tag(key) == Some(value))
+        let has_status = |status: &String| match status.as_str() {
+            LIVE => member.status().is_live(),
+            status => status == member.status().to_string(),
+        };
+        let has_tag = |tag: &String| match tag.split_once('=') {
+            Some((key, value)) => member.tag(key) == Some(value),
+            None => member.tag(tag).is_some(),
+        };
+        (self.status.is_empty() || self.status.iter().any(has_status))
+            && self.tag.iter().all(has_tag)
     }
 
     /// Returns the members that fit, in their order.
@@ -108,6 +119,13 @@ impl Selection {
     }
 }
 
+/// Returns the schema of the status filter.
+fn statuses() -> Array {
+    let mut status = types::status();
+    status.enum_values.get_or_insert_default().push(LIVE.into());
+    Array::new(status)
+}
+
 /// Reads an option that may be given once.
 fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult<()> {
     let wrong = |_| ApiError::bad_request(format!("`{value}` is no value of `{name}`"));
@@ -119,8 +137,9 @@ fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult
 
 /// List the members
 ///
-/// With `status`, only those in this state. This agent comes first and the others by name, unless `owners` or `nearest`
-/// asks for another order.
+/// With `status`, only those in these states: repeat it or give a list, as in `up,suspect`. `live` stands for up,
+/// leaving and suspect. This agent comes first and the others by name, unless `owners` or `nearest` asks for another
+/// order.
 #[utoipa::path(
     get,
     path = "/v1/members",

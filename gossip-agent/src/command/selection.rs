@@ -1,7 +1,7 @@
 //! Commands that choose members: by key, or by distance.
 
 use super::members::{choose, duplicate_names, print};
-use super::text::{millis, pairs, print_json, print_line, print_stderr, sanitize};
+use super::text::{millis, print_json, print_line, print_stderr, sanitize, tag_filters};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::Member;
 use crate::cli::{Nearest, Owners};
@@ -46,7 +46,9 @@ async fn list<const N: usize>(
     tags: &[String],
     ask: &ClientOptions,
 ) -> Result<Vec<Member>, CliError> {
-    let tags = pairs(tags)?.into_iter().map(|(key, value)| ("tag", Some(format!("{key}={value}"))));
+    let tags = tag_filters(tags)?.into_iter().map(|(key, value)| {
+        ("tag", Some(value.map(|value| format!("{key}={value}")).unwrap_or(key)))
+    });
     let option =
         |(name, value): (&str, Option<String>)| Some(format!("{name}={}", url_encode(&value?)));
     let options: Vec<_> = options.into_iter().chain(tags).filter_map(option).collect();

@@ -111,16 +111,24 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
     Ok(Box::new(File::open(path).map_err(|error| unreadable(path, &error))?))
 }
 
-/// Reads a file, or the standard input for `-`.
-pub(super) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    let mut bytes = Vec::new();
-    open(path)?.read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
+/// Reads a file, or the standard input for `-`. Stops one byte after the limit, since the input may be endless.
+fn read(path: &Path) -> Result<Vec<u8>, CliError> {
+    let (mut bytes, limit) = (Vec::new(), Bytes::MAX_LEN);
+    let mut input = open(path)?.take(limit as u64 + 1);
+    input.read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
+    if bytes.len() > limit {
+        return Err(CliError::Refused(format!(
+            "the input is larger than the limit of {limit} bytes"
+        )));
+    }
     Ok(bytes)
 }
 
 /// Reads a text from a file, or from the standard input for `-`.
 pub(super) fn read_text(path: &Path) -> Result<String, CliError> {
-    into_text(read(path)?).map_err(|error| unreadable(path, &error))
+    // A file of this size is the wrong argument, not a value that the agent would refuse.
+    let bytes = read(path).map_err(|error| CliError::Usage(error.to_string()))?;
+    into_text(bytes).map_err(|error| unreadable(path, &error))
 }
 
 /// Returns the text in a file that people write, without the byte-order mark of some editors.
@@ -143,6 +151,14 @@ pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliErr
         _ => Err(CliError::Usage(format!("`{text}` is no tag: write KEY=VALUE, as in zone=a"))),
     };
     texts.iter().map(pair).collect()
+}
+
+/// Reads tag filters: `KEY=VALUE`, or `KEY` for any value. The last value of a key counts.
+pub(super) fn tag_filters(texts: &[String]) -> Result<BTreeMap<String, Option<String>>, CliError> {
+    let (keys, with_values): (Vec<_>, Vec<_>) =
+        texts.iter().cloned().partition(|text| !text.is_empty() && !text.contains('='));
+    let with_values = pairs(&with_values)?.into_iter().map(|(key, value)| (key, Some(value)));
+    Ok(keys.into_iter().map(|key| (key, None)).chain(with_values).collect())
 }
 
 /// Returns tags in a line, without the name of the node, which has a column of its own.
@@ -271,6 +287,14 @@ mod tests {
     fn control_characters_are_escaped() {
         assert_eq!(sanitize("a\x1b[2Jb\n"), "a\\u{1b}[2Jb\\n");
         assert_eq!(sanitize("a\u{202e}b\u{2066}ü"), "a\\u{202e}b\\u{2066}ü");
+    }
+
+    #[test]
+    fn tag_filter_needs_no_value() {
+        let filters = tag_filters(&["a=1", "a", "b", "c="].map(Into::into)).unwrap();
+        let values: Vec<_> = filters.values().map(Option::as_deref).collect();
+        assert_eq!(values, [Some("1"), None, Some("")]);
+        assert!(tag_filters(&[String::new()]).is_err());
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! The control API on its socket.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::running::{Agent, http, wait_for};
+use crate::running::{Agent, gossip, http, outcome, wait_for};
 
 /// Starts two agents that know each other.
 fn pair() -> [Agent; 2] {
@@ -185,13 +186,13 @@ fn wrong_requests_get_advice() {
         ("GET", "/v1/kv/a", "", 404, "gossip kv ls"),
         ("GET", "/v1/kv?prefx=a", "", 400, "unknown field `prefx`"),
         ("GET", "/v1/members?state=dead", "", 400, "unknown field `state`"),
-        ("GET", "/v1/members?status=failed", "", 400, "up, leaving, suspect, dead, left"),
+        ("GET", "/v1/members?status=up,failed", "", 400, "up, leaving, suspect, dead, left"),
         ("PUT", "/v1/kv/a?ttl_ms=soon", "", 400, "ttl_ms"),
         ("GET", "/v1/members?apart=zone", "", 400, "need a key"),
         ("GET", "/v1/members?owners=a&count=-1", "", 400, "is no value of `count`"),
         ("GET", "/v1/members?owners=a&owners=b", "", 400, "duplicate field"),
         ("GET", "/v1/members?owners=a&nearest=true", "", 400, "not both"),
-        ("GET", "/v1/members?tag=role", "", 400, "must be KEY=VALUE"),
+        ("GET", "/v1/members?tag=", "", 400, "KEY or KEY=VALUE"),
         ("GET", "/v1/members?from=nobody", "", 404, "no member is called"),
         ("PUT", &format!("/v1/kv/{long}"), "1", 400, "1 to 255 bytes"),
         ("PUT", "/v1/kv/a", &large, 413, "limit"),
@@ -260,5 +261,50 @@ fn metrics_have_the_format_that_the_client_accepts() {
         let types: Vec<_> = types.collect();
         assert!(types.contains(&info), "{types:?}");
         assert_eq!(types.iter().collect::<BTreeSet<_>>().len(), types.len(), "one comes twice");
+    }
+}
+
+#[test]
+fn members_are_filtered_by_several_statuses_and_by_tag_keys() {
+    let first = Agent::start("first", &["--tag", "api=80"]);
+    let _second = Agent::start("second", &["--tag", "db=", "--join", &first.address()]);
+    let third = Agent::start("third", &["--tag", "api=81", "--join", &first.address()]);
+    first.until("up", 3);
+    third.signal(Signal::TERM);
+    first.until("left", 1);
+    for (query, expected) in [
+        ("status=live", &["first", "second"][..]),
+        ("status=up,suspect", &["first", "second"]),
+        ("status=dead&status=left", &["third"]),
+        ("status=left,live", &["first", "second", "third"]),
+        ("tag=api", &["first", "third"]),
+        ("tag=api&status=live", &["first"]),
+        ("tag=db", &["second"]),
+        ("tag=api=", &[]),
+    ] {
+        let members = first.get(&format!("/v1/members?{query}"));
+        let names = Vec::from_iter(members.as_array().unwrap().iter().map(|it| &it["name"]));
+        assert_eq!(names, expected, "{query}");
+    }
+    for command in [&["nearest"][..], &["owners", "job"]] {
+        let mut command = gossip(command);
+        let (status, text) = outcome(command.args(["--tag", "db", "--agent"]).arg(first.socket()));
+        assert!(status == 0 && text.contains("second") && !text.contains("first"), "{text}");
+    }
+}
+
+#[test]
+fn endless_input_is_refused_with_the_limit() {
+    let agent = Agent::start("first", &[]);
+    for (command, expected) in
+        [("kv set k -", 1), ("publish t -", 1), ("query q -", 1), ("seal add -", 2)]
+    {
+        let mut command = gossip(&Vec::from_iter(command.split(' ')));
+        command.arg("--agent").arg(agent.socket()).stdin(File::open("/dev/zero").unwrap());
+        let (status, text) = outcome(&mut command);
+        assert!(
+            status == expected && text.contains("limit of 1048576 bytes"),
+            "{command:?}: {text}"
+        );
     }
 }
