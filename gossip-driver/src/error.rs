@@ -240,6 +240,16 @@ pub enum SeedError {
     /// The seed's host is a number that the system would misread.
     #[error(transparent)]
     AmbiguousHost(#[from] AmbiguousHost),
+    /// The seed has only IPv6 addresses and the node's UDP socket is IPv4, or the reverse.
+    #[error(
+        "it has no {0} address, and this node's socket on {bound} is {0} only: for both IP versions use \
+         `bind(\"[::]\")`, or `--bind '[::]'` for the agent",
+        if bound.is_ipv4() { "IPv4" } else { "IPv6" }
+    )]
+    AddressFamily {
+        /// The address of the socket.
+        bound: SocketAddr,
+    },
 }
 
 /// What a node still lacked when [`Gossip::ready`](crate::Gossip::ready) gave up. Unless it has stopped, the node keeps

@@ -294,6 +294,29 @@ fn members_are_filtered_by_several_statuses_and_by_tag_keys() {
 }
 
 #[test]
+fn wrong_seeds_get_advice() {
+    let agent = Agent::start("first", &["--join", "[::1]:1"]);
+    assert!(agent.until_logged("the seed `[::1]:1`").contains("--bind '[::]'"));
+    let outcomes =
+        agent.request("POST", "/v1/join", r#"{"seeds":["[::1]:2","127.0.0.010"]}"#).json();
+    for (index, advice) in ["--bind '[::]'", "write 127.0.0.10"].into_iter().enumerate() {
+        assert!(outcomes[index]["error"].as_str().unwrap().contains(advice), "{outcomes}");
+    }
+    for flag in ["--bind", "--advertise", "--join", "--http", "--dns"] {
+        let mut check = gossip(&["agent", "--check", flag, "127.0.0.010"]);
+        let (status, text) = outcome(check.env("GOSSIP_BIND", "127.0.0.1:0"));
+        assert!(status == 2 && text.contains("write 127.0.0.10"), "{flag}: {text}");
+    }
+}
+
+#[test]
+fn streams_may_dial_a_seed_of_the_other_ip_version() {
+    let agent = Agent::start("first", &["--tcp", "--join", "[::1]:1"]);
+    agent.until_logged("no seed admits");
+    assert!(!agent.log().contains("--bind"), "{}", agent.log());
+}
+
+#[test]
 fn endless_input_is_refused_with_the_limit() {
     let agent = Agent::start("first", &[]);
     for (command, expected) in

@@ -41,6 +41,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct LocalAddress {
     pub(crate) bound: SocketAddr,
+    /// Whether the node sends from its UDP socket. A transport dials from sockets of any IP version.
+    pub(crate) sends_udp: bool,
     is_explicit: bool,
     next_check: Instant,
 }
@@ -48,7 +50,7 @@ pub(crate) struct LocalAddress {
 impl LocalAddress {
     /// Notes the address of the sockets, and whether the application gives the one to advertise.
     pub(crate) fn new(bound: SocketAddr, is_explicit: bool) -> Self {
-        Self { bound, is_explicit, next_check: Instant::ORIGIN }
+        Self { bound, sends_udp: true, is_explicit, next_check: Instant::ORIGIN }
     }
 
     /// Notes that the application gives the address from now on.

@@ -168,7 +168,8 @@ impl Options {
 
     fn prepare_at(self, addresses: Addresses) -> Result<Prepared, Error> {
         let (udp, tcp) = sockets::bind_any(&addresses.bind, self.config.requests.enabled)?;
-        let (handle, guard) = self.create(udp.local_addr().map_err(Error::System)?, addresses)?;
+        let local_addr = udp.local_addr().map_err(Error::System)?;
+        let (handle, guard) = self.create(local_addr, UdpMode::Send, addresses)?;
         Ok(Prepared { handle, guard, udp, tcp })
     }
 
@@ -181,7 +182,7 @@ impl Options {
             (true, _) => sockets::bind_any(bind, true).map(|(udp, tcp)| (Some(udp), tcp))?,
         };
         let local_addr = tcp.as_ref().map_or(Ok(bind[0]), TcpListener::local_addr);
-        let (handle, guard) = self.create(local_addr.map_err(Error::System)?, addresses)?;
+        let (handle, guard) = self.create(local_addr.map_err(Error::System)?, mode, addresses)?;
         Ok(PreparedStreams { handle, guard, mode, udp, tcp })
     }
 
@@ -189,11 +190,14 @@ impl Options {
     fn create(
         self,
         local_addr: SocketAddr,
+        mode: UdpMode,
         addresses: Addresses,
     ) -> Result<(Gossip, DriverGuard), Error> {
         let Addresses { advertise, seeds, .. } = addresses;
         let meta = self.meta_with_name()?;
-        let (local_address, address) = self.local_address(local_addr, advertise.as_deref(), &seeds);
+        let (mut local_address, address) =
+            self.local_address(local_addr, advertise.as_deref(), &seeds);
+        local_address.sends_udp = mode == UdpMode::Send;
         let address = advertisable(address).map_err(Error::Address)?;
         let (before, error) = match &self.snapshot {
             Some(path) => Snapshot::recover(path)?,

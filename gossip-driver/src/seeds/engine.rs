@@ -1,12 +1,14 @@
 //! The part of the engine for seeds: joins, the resolution of names, and probes of silent seeds.
 
+use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinError, JoinId};
+use gossip_core::{Address, Instant, JoinError, JoinId};
 
+use super::family::check_family;
 use super::joins::SeedSlot;
 use super::probes::is_other_cluster;
 use super::resolve::{self, parse_literal, resolve_seed};
@@ -28,10 +30,44 @@ impl State {
         self.joins.asked(now, slot, id);
     }
 
-    /// Joins through the last addresses of a seed.
-    fn join_resolved(&mut self, now: Instant, slot: SeedSlot, addresses: &[SocketAddr]) {
-        self.join_through(now, slot, addresses);
-        self.joins.resolved(slot);
+    /// Joins through the addresses of a seed, of which the first `asked` have their joins already.
+    fn join_resolved(
+        &mut self,
+        now: Instant,
+        slot: SeedSlot,
+        seed: &str,
+        result: io::Result<Vec<SocketAddr>>,
+        asked: usize,
+    ) {
+        match self.check_resolution(seed, result) {
+            Ok(addresses) => {
+                self.join_through(now, slot, &addresses[asked..]);
+                self.joins.resolved(slot);
+            }
+            Err(error) => self.joins.failed(slot, error),
+        }
+    }
+
+    /// Returns the addresses of a seed if the node can send to one of them, and warns otherwise.
+    fn check_resolution(
+        &mut self,
+        seed: &str,
+        result: io::Result<Vec<SocketAddr>>,
+    ) -> Result<Vec<SocketAddr>, SeedError> {
+        let addresses = result.inspect_err(|error| self.warn_of_seed(seed, error));
+        let addresses = addresses.map_err(SeedError::Resolve)?;
+        if self.local_address.sends_udp {
+            let checked = check_family(self.local_address.bound, &addresses);
+            checked.inspect_err(|error| self.warn_of_seed(seed, error))?;
+        }
+        self.warning_filter.on_resolved(seed);
+        Ok(addresses)
+    }
+
+    /// Warns of a seed without a usable address, once for each reason.
+    fn warn_of_seed(&mut self, seed: &str, reason: &dyn Display) {
+        self.log.push(Entry::Unresolved(seed.to_owned(), reason.to_string()));
+        self.warnings.extend(self.warning_filter.on_unresolved(seed, reason.to_string()));
     }
 }
 
@@ -53,14 +89,16 @@ impl Engine {
             let Ok(seed) = resolve::parse_seed(&seed) else {
                 let error = AmbiguousHost::check(&seed).err().map_or(SeedError::NoPort, Into::into);
                 self.shared.update(|state, _| {
-                    state.report_resolution(&seed, &Err(io::Error::other(error.to_string())));
+                    state.warn_of_seed(&seed, &error);
                     state.joins.failed(slot, error);
                 });
                 continue;
             };
             match parse_literal(&seed) {
                 Some(address) => {
-                    self.shared.command(|state, now| state.join_resolved(now, slot, &[address]));
+                    self.shared.command(|state, now| {
+                        state.join_resolved(now, slot, &seed, Ok(vec![address]), 0);
+                    });
                 }
                 None => self.resolve_and_join(slot, seed),
             }
@@ -84,13 +122,9 @@ impl Engine {
                 asked += early.len();
                 engine.shared.command(|state, now| state.join_through(now, slot, early));
             });
-            engine.shared.command(|state, now| {
-                state.report_resolution(&seed, &result);
-                match result {
-                    Ok(addresses) => state.join_resolved(now, slot, &addresses[asked..]),
-                    Err(error) => state.joins.failed(slot, SeedError::Resolve(error)),
-                }
-            });
+            engine
+                .shared
+                .command(|state, now| state.join_resolved(now, slot, &seed, result, asked));
         });
         if let Err(error) = resolving {
             self.shared.update(|state, _| state.joins.failed(slot, SeedError::Resolve(error)));
@@ -117,23 +151,17 @@ impl State {
         if self.driver != DriverState::Running {
             return;
         }
+        let literals =
+            self.seeds.literals().filter(|(_, address)| fresh.contains(&address.canonical()));
+        for (seed, address) in Vec::from_iter(literals.map(|(seed, to)| (seed.to_owned(), to))) {
+            // The warning is all that a configured seed needs.
+            let _ = self.check_resolution(&seed, Ok(vec![address]));
+        }
         // The join comes first, so that the node does not contact its seeds twice.
         if !fresh.is_empty() {
             self.begin_join(now, fresh);
         }
         self.node.set_seeds(now, self.seeds.addresses());
-    }
-
-    /// Warns of a name that does not resolve, once for each reason.
-    pub(crate) fn report_resolution(&mut self, name: &str, result: &io::Result<Vec<SocketAddr>>) {
-        match result {
-            Ok(_) => self.warning_filter.on_resolved(name),
-            Err(error) => {
-                self.log.push(Entry::Unresolved(name.to_owned(), error.to_string()));
-                let warning = self.warning_filter.on_unresolved(name, error.to_string());
-                self.warnings.extend(warning);
-            }
-        }
     }
 }
 
@@ -168,7 +196,7 @@ impl Engine {
 
     pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {
         self.shared.command(|state, now| {
-            state.report_resolution(name, &result);
+            let result = state.check_resolution(name, result).map_err(io::Error::other);
             let fresh = state.seeds.resolved(now, &state.node, name, result);
             state.apply_seeds(now, fresh);
         });

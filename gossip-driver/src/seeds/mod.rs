@@ -1,6 +1,7 @@
 //! Seeds, through which a node finds its cluster: those that are configured, and members of a former life.
 
 pub(crate) mod engine;
+pub(crate) mod family;
 #[cfg(feature = "srv")]
 mod hosts;
 pub(crate) mod joins;
@@ -125,6 +126,11 @@ impl Seeds {
     /// Iterates over all known addresses.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         self.seeds.iter().flat_map(|seed| &seed.addresses).chain(&self.restored).copied()
+    }
+
+    /// Iterates over the seeds that are given as addresses, each with its text.
+    pub(crate) fn literals(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
+        self.seeds.iter().filter_map(|seed| Some((&*seed.name, parse_literal(&seed.name)?)))
     }
 
     /// Iterates over the addresses of each seed. A name has none until it resolves.

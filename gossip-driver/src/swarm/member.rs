@@ -13,6 +13,7 @@ use super::Core;
 use super::builder::{Blocked, Settings};
 use super::state::State;
 use crate::entropy::entropy;
+use crate::seeds::family::in_family;
 use crate::seeds::resolve::parse_seed;
 use crate::shared::Shared;
 use crate::{Error, Link, trace};
@@ -87,6 +88,7 @@ impl Member {
         let names = self.shared.update(State::handle_timeout);
         let shared = Arc::clone(&self.shared);
         self.shared.resolver.resolve_seeds(names, move |name, result| {
+            let result = result.and_then(|addresses| in_family(shared.link.local_addr, addresses));
             shared.command(|state, now| state.seed_resolved(now, name, result));
         });
     }
@@ -96,7 +98,10 @@ impl Member {
             .into_iter()
             .map(|text| parse_seed(&text.to_string()))
             .collect::<Result<_, _>>()?;
-        self.shared.command(|state, now| state.set_seeds(now, seeds));
+        self.shared.command(|state, now| {
+            state.set_seeds(now, seeds);
+            state.check_seed_families(self.shared.link.local_addr);
+        });
         Ok(())
     }
 

@@ -40,7 +40,7 @@ pub(super) fn failing_send_keeps_node_running(adapter: Adapter) {
     let outcomes = done(one.join(seeds.into_iter().chain([other.local_addr().to_string()])));
     let (last, refused) = outcomes.split_last().unwrap();
     assert!(
-        refused.iter().all(|seed| matches!(seed.result, Err(SeedError::Join(_)))),
+        refused.iter().all(|seed| matches!(seed.result, Err(SeedError::Join(_) | SeedError::AddressFamily { .. }))),
         "{refused:?}"
     );
     assert!(matches!(last.result, Ok(id) if id == other.id()), "{last:?}");

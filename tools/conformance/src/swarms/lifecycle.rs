@@ -19,6 +19,9 @@ pub fn names_work_like_addresses(start: Start) {
     assert_eq!(*other.contacts()[0].address(), seed.local_addr());
     assert!(matches!(Builder::new(&name, start).start(), Err(Error::Bind { .. })));
     assert!(matches!(member(start).seeds(["127.0.0.1:0"]).start(), Err(Error::NoPort { .. })));
+    let ipv4_only = member(start).seeds(["[::1]:1"]).start().unwrap();
+    let warning = ipv4_only.events().iter().find(|update| matches!(update, Update::Warning(_)));
+    assert!(format!("{warning:?}").contains("no IPv4 address"), "{warning:?}");
 }
 
 /// A member that leaves delivers its last message, and notifies its peers.

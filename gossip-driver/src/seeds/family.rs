@@ -1,0 +1,48 @@
+//! Seeds that a UDP socket cannot reach because of their IP version.
+
+use std::io;
+use std::net::SocketAddr;
+
+use gossip_core::Address;
+
+use crate::SeedError;
+
+/// Checks that a socket can send to one of a seed's addresses. Only a socket on `[::]` has both IP versions.
+pub(crate) fn check_family(bound: SocketAddr, addresses: &[SocketAddr]) -> Result<(), SeedError> {
+    let bound = bound.canonical();
+    let is_dual_stack = bound.is_ipv6() && bound.ip().is_unspecified();
+    let fits = |address: &SocketAddr| address.canonical().is_ipv4() == bound.is_ipv4();
+    if is_dual_stack || addresses.iter().any(fits) {
+        return Ok(());
+    }
+    Err(SeedError::AddressFamily { bound })
+}
+
+/// Returns the addresses of a seed if a socket can send to one of them. Otherwise the seed counts as unresolved.
+pub(crate) fn in_family(
+    bound: SocketAddr,
+    addresses: Vec<SocketAddr>,
+) -> io::Result<Vec<SocketAddr>> {
+    check_family(bound, &addresses).map(|()| addresses).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_address_of_the_sockets_family_is_enough() {
+        let (v4, v6, mapped) = ("10.0.0.1:1", "[fd00::1]:1", "[::ffff:10.0.0.1]:1");
+        let check = |bound: &str, seed: &[&str]| {
+            let seed = Vec::from_iter(seed.iter().map(|text| text.parse().unwrap()));
+            check_family(bound.parse().unwrap(), &seed).map_err(|error| error.to_string())
+        };
+        for (bound, seed) in
+            [("0.0.0.0:1", &[v6, v4][..]), (v4, &[mapped]), (mapped, &[v4]), ("[::]:1", &[v4])]
+        {
+            assert_eq!(check(bound, seed), Ok(()), "{bound}");
+        }
+        assert!(check("0.0.0.0:1", &[v6]).unwrap_err().starts_with("it has no IPv4 address"));
+        assert!(check(v6, &[v4, mapped]).unwrap_err().starts_with("it has no IPv6 address"));
+    }
+}
