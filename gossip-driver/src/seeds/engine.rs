@@ -179,7 +179,7 @@ impl Engine {
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
         let (early, engine) = (Arc::clone(self), Arc::clone(self));
-        self.shared.resolver.resolve_seeds_early(
+        self.shared.resolver.resolve_seeds(
             names,
             move |name, addresses| early.seed_found(name, addresses),
             move |name, result| engine.seed_resolved(name, result),

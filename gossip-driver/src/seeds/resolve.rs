@@ -151,17 +151,9 @@ impl Resolver {
         Ok(())
     }
 
-    /// Resolves the names of seeds, and passes each result to `resolved` as soon as it is there.
+    /// Resolves the names of seeds, and passes each result to `resolved` as soon as it is there. Before that, `found`
+    /// gets the early addresses of a service.
     pub(crate) fn resolve_seeds(
-        &self,
-        names: Vec<String>,
-        resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
-    ) {
-        self.resolve_seeds_early(names, |_, _| {}, resolved);
-    }
-
-    /// Does as [`resolve_seeds`](Self::resolve_seeds), and passes the early addresses of a service to `found`.
-    pub(crate) fn resolve_seeds_early(
         &self,
         names: Vec<String>,
         found: impl Fn(&str, &[SocketAddr]) + Clone + Send + 'static,

@@ -86,8 +86,11 @@ impl Member {
 
     pub(super) fn handle_timeout(&self) {
         let names = self.shared.update(State::handle_timeout);
-        let shared = Arc::clone(&self.shared);
-        self.shared.resolver.resolve_seeds(names, move |name, result| {
+        let (early, shared) = (Arc::clone(&self.shared), Arc::clone(&self.shared));
+        let found = move |name: &str, addresses: &[SocketAddr]| {
+            early.command(|state, now| state.seed_found(now, name, addresses));
+        };
+        self.shared.resolver.resolve_seeds(names, found, move |name, result| {
             let result = result.and_then(|addresses| in_family(shared.link.local_addr, addresses));
             shared.command(|state, now| state.seed_resolved(now, name, result));
         });
