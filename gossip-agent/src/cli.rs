@@ -124,11 +124,11 @@ pub(crate) struct Demo {
 /// Options of the member list.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Members {
-    /// Only members with one of these statuses: up, leaving, suspect, dead, left
+    /// Only members with one of these statuses: up, leaving, suspect, dead, left, or live for the first three
     #[arg(long, value_delimiter = ',')]
     pub(crate) status: Vec<String>,
-    /// Only members with this tag. Repeatable
-    #[arg(long = "tag", value_name = "KEY=VALUE")]
+    /// Only members with this tag, or with any value of KEY. Repeatable
+    #[arg(long = "tag", value_name = "KEY[=VALUE]")]
     pub(crate) tags: Vec<String>,
     /// Only members whose name contains this text
     #[arg(long)]
@@ -166,8 +166,8 @@ pub(crate) struct RoundTrips {
 /// The members to list by distance.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Nearest {
-    /// Only members with this tag. Repeatable
-    #[arg(long = "tag", value_name = "KEY=VALUE")]
+    /// Only members with this tag, or with any value of KEY. Repeatable
+    #[arg(long = "tag", value_name = "KEY[=VALUE]")]
     pub(crate) tags: Vec<String>,
     /// Only this many members
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
@@ -184,8 +184,8 @@ pub(crate) struct Owners {
     /// Number of owners, for replicas
     #[arg(long, default_value_t = 1, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
     pub(crate) count: u32,
-    /// Only members with this tag. Repeatable
-    #[arg(long = "tag", value_name = "KEY=VALUE")]
+    /// Only members with this tag, or with any value of KEY. Repeatable
+    #[arg(long = "tag", value_name = "KEY[=VALUE]")]
     pub(crate) tags: Vec<String>,
     /// Choose owners that differ in this tag, such as `zone`, as far as there are any
     #[arg(long, value_name = "KEY")]

@@ -385,5 +385,5 @@ fn members_are_chosen_by_key_and_by_distance() {
     let notes = a.run(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
     let notes = String::from_utf8(notes).unwrap();
     assert!(notes.contains("the tag `zoen`") && notes.contains("is no weight"), "{notes}");
-    assert!(a.run_failing(&["nearest", "--tag", "role"]).1.contains("KEY=VALUE"));
+    assert!(a.run_failing(&["nearest", "--tag", "=cache"]).1.contains("KEY=VALUE"));
 }

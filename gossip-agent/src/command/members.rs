@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hyper::Method;
 
 use super::text::{
-    Table, age, millis, pairs, print_json_list, print_line, sanitize, short, status, tags,
+    Table, age, millis, print_json_list, print_line, sanitize, short, status, tag_filters, tags,
 };
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Event, Member, Reach, RoundTrip, STATUSES};
@@ -101,37 +101,41 @@ pub(super) fn choose<T>(members: &mut Vec<T>, text: &str, name_and_id: impl Fn(&
 /// The members that a list shows.
 struct Filter {
     statuses: Vec<String>,
-    tags: BTreeMap<String, String>,
+    tags: BTreeMap<String, Option<String>>,
     name: String,
 }
 
 impl Filter {
     fn new(options: &Members) -> Result<Self, CliError> {
-        let statuses: Vec<_> = options.status.iter().map(|word| status_of(word)).collect();
+        let statuses: Vec<_> = options.status.iter().flat_map(|word| statuses_of(word)).collect();
         if let Some(unknown) = statuses.iter().find(|status| !STATUSES.contains(status)) {
             let known = STATUSES.join(", ");
             return Err(CliError::Usage(format!(
-                "`{unknown}` is not a status: choose from {known}"
+                "`{unknown}` is not a status: choose from {known}, live"
             )));
         }
         let name = options.name.clone().unwrap_or_default();
         let statuses = statuses.into_iter().map(Into::into).collect();
-        Ok(Self { statuses, tags: pairs(&options.tags)?, name })
+        Ok(Self { statuses, tags: tag_filters(&options.tags)?, name })
     }
 
     fn matches(&self, member: &Member) -> bool {
+        let has_tag = |(key, wanted): (&String, &Option<String>)| {
+            member.tags.get(key).is_some_and(|value| wanted.as_ref().is_none_or(|it| it == value))
+        };
         (self.statuses.is_empty() || self.statuses.contains(&member.status))
-            && self.tags.iter().all(|(key, value)| member.tags.get(key) == Some(value))
+            && self.tags.iter().all(has_tag)
             && member.name.contains(&self.name)
     }
 }
 
-/// Returns the status that a word means. Serf has other words for two of them.
-fn status_of(word: &str) -> &str {
+/// Returns the statuses that a word means. Serf has other words for two of them.
+fn statuses_of(word: &str) -> Vec<&str> {
     match word {
-        "alive" => "up",
-        "failed" => "dead",
-        status => status,
+        "live" => vec!["up", "leaving", "suspect"],
+        "alive" => vec!["up"],
+        "failed" => vec!["dead"],
+        status => vec![status],
     }
 }
 

@@ -286,7 +286,7 @@ fn members_are_filtered_by_several_statuses_and_by_tag_keys() {
         let names = Vec::from_iter(members.as_array().unwrap().iter().map(|it| &it["name"]));
         assert_eq!(names, expected, "{query}");
     }
-    for command in [&["nearest"][..], &["owners", "job"]] {
+    for command in [&["members", "--status", "live"][..], &["nearest"], &["owners", "job"]] {
         let mut command = gossip(command);
         let (status, text) = outcome(command.args(["--tag", "db", "--agent"]).arg(first.socket()));
         assert!(status == 0 && text.contains("second") && !text.contains("first"), "{text}");
