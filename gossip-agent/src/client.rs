@@ -7,6 +7,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gossip_tokio::AmbiguousHost;
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
@@ -132,6 +133,10 @@ impl Address {
             return Err(CliError::Usage(advice.to_owned()));
         }
         let host = text.strip_prefix("http://").map(|rest| rest.trim_end_matches('/'));
+        if let Some(host) = host.or((text.contains(':') && !text.contains('/')).then_some(text)) {
+            AmbiguousHost::check(host)
+                .map_err(|error| CliError::Usage(format!("{text}: {error}")))?;
+        }
         match host {
             Some(host) if host.contains(':') => Ok(Self::Http(host.to_owned())),
             Some(host) => {
@@ -377,6 +382,8 @@ mod tests {
             assert_eq!(read(text), Ok(Address::Http("127.0.0.1:7980".into())));
         }
         assert_eq!(read("http://db"), Err("http://db has no port: try http://db:7980".to_owned()));
+        assert!(read("127.0.0.010:7980").unwrap_err().contains("write 127.0.0.10"));
+        assert!(read("http://7980").unwrap_err().contains("is a port"));
         assert!(read("https://db:1").unwrap_err().contains("without TLS"));
     }
 
