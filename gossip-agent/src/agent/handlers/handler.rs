@@ -42,6 +42,16 @@ impl Handler {
             .any(|when| matches!(when, TriggerKind::Topic(name) | TriggerKind::Query(name) if name == "*"))
     }
 
+    /// Returns the topic and query names with a comma, which look like lists and are not.
+    pub(crate) fn names_with_comma(&self) -> impl Iterator<Item = &str> {
+        self.when.iter().filter_map(|when| match when {
+            TriggerKind::Topic(name) | TriggerKind::Query(name) if name.contains(',') => {
+                Some(&**name)
+            }
+            _ => None,
+        })
+    }
+
     /// Returns whether the handler runs for an event.
     pub(crate) fn matches(&self, event: &Event) -> bool {
         let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
@@ -212,6 +222,7 @@ mod tests {
 
     #[test]
     fn names_keep_inner_commas_colons_and_spaces() {
+        assert_eq!(Vec::from_iter(handler("topic:a,b,query:c=run").names_with_comma()), ["a,b"]);
         for name in ["a,b", "a, b", "a,", "a:b,c:d", "new release", ""] {
             let when = [name, "z"].map(|name| TriggerKind::Topic(name.into()));
             assert_eq!(handler(&format!("topic:{name}=run")).when, when[..1]);

@@ -93,8 +93,12 @@ impl Settings {
         let checks = checks.map(|tag| {
             format!("the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT")
         });
-        let others = tags.chain(checks).chain(queries).chain(stars);
-        warnings.map(|(_, text)| text.into()).chain(others).collect()
+        let commas = self.handlers.iter().flat_map(|handler| handler.names_with_comma());
+        let commas = commas.map(|name| {
+            format!("`{name}` is one name, not a list: for a list, write `topic:` or `query:` before each name")
+        });
+        let handlers = queries.chain(stars).chain(commas);
+        warnings.map(|(_, text)| text.into()).chain(tags).chain(checks).chain(handlers).collect()
     }
 }
 
