@@ -126,7 +126,7 @@ fn write_all(
 
 /// Returns the line in place of lost ones, with the fields of the others.
 fn dropped_lines_notice(lost: usize, format: LogFormat) -> String {
-    let message = format!("{lost} lines of the log are lost");
+    let message = format!("log lines lost: {lost}");
     let timestamp = humantime::format_rfc3339_micros(SystemTime::now()).to_string();
     match format {
         LogFormat::Text => message,
@@ -154,13 +154,13 @@ mod tests {
         drop(writer);
         let mut output = Vec::new();
         write_all(&lines, &lost, LogFormat::Text, &mut output);
-        assert_eq!(output, b"1\n2 lines of the log are lost\n2\n");
+        assert_eq!(output, b"1\nlog lines lost: 2\n2\n");
     }
 
     #[test]
     fn gap_in_json_is_an_object() {
         let gap: serde_json::Value =
             serde_json::from_str(&dropped_lines_notice(3, LogFormat::Json)).unwrap();
-        assert_eq!(gap["fields"]["message"], "3 lines of the log are lost");
+        assert_eq!(gap["fields"]["message"], "log lines lost: 3");
     }
 }

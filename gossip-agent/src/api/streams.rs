@@ -57,9 +57,10 @@ pub(super) async fn events(
     let next = stream::unfold(next, |mut events| async {
         let event = match events.recv().await {
             Ok(event) => event,
-            Err(RecvError::Lagged(lost)) => {
-                Arc::new(event("lagged", format!("{lost} events lost: read the members again")))
-            }
+            Err(RecvError::Lagged(lost)) => Arc::new(event(
+                "lagged",
+                format!("{}: read the members again", gossip_tokio::Update::Lagged { lost }),
+            )),
             Err(RecvError::Closed) => return None,
         };
         Some((event, events))

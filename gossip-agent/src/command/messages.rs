@@ -6,7 +6,7 @@ use console::style;
 use hyper::Method;
 
 use super::text::{
-    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
+    argument, count, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
     sanitize,
 };
 use super::{CliError, Client};
@@ -70,7 +70,8 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
             }
             TopicMessage::Gap { origin, name, messages } => {
                 print_stderr(format_args!(
-                    "{messages} messages of {} are lost",
+                    "lost {} of {}",
+                    count(messages, "message"),
                     member(name.as_deref(), &origin)
                 ));
             }
@@ -81,7 +82,8 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
             }
             TopicMessage::Lagged { messages } => {
                 print_stderr(format_args!(
-                    "{messages} messages are lost: this command reads too slowly"
+                    "lost {}: this command reads too slowly",
+                    count(messages, "message")
                 ));
             }
         }

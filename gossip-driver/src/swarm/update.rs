@@ -75,7 +75,7 @@ impl Display for Update {
                 )
             }
             Self::Warning(warning) => Display::fmt(warning, f),
-            Self::Lagged { lost } => write!(f, "{lost} events lost"),
+            &Self::Lagged { lost } => Display::fmt(&Event::Lagged { lost }, f),
         }
     }
 }

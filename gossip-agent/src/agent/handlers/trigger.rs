@@ -48,7 +48,10 @@ pub(super) fn events(
                     return Some((trigger, (events, handler)));
                 }
                 Err(RecvError::Lagged(lost)) => {
-                    tracing::warn!("the handler `{handler}` is too slow: {lost} events lost");
+                    tracing::warn!(
+                        "the handler `{handler}` is too slow: {}",
+                        gossip_tokio::Update::Lagged { lost }
+                    );
                 }
                 Err(RecvError::Closed) => return None,
             }
