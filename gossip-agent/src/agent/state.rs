@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError};
+use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
 use tokio::sync::Semaphore;
 
 use super::leases::Leases;
@@ -149,6 +149,15 @@ impl Agent {
         result
     }
 
+    /// Returns the tags of a member. This node's own record lags while it is cut off and announces no changes.
+    pub(crate) fn tags_of(&self, member: &Member) -> Tags {
+        if member.id() == self.gossip.id() {
+            self.own_tags().advertised()
+        } else {
+            member.tags().collect()
+        }
+    }
+
     pub(crate) fn own_tags(&self) -> MutexGuard<'_, OwnTags> {
         self.tags.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -180,7 +189,11 @@ impl Agent {
             name: name_of(member),
             address: member.address().to_string(),
             status: status.to_string(),
-            tags: member.tags().map(|(key, value)| (key.into(), value.into())).collect(),
+            tags: self
+                .tags_of(member)
+                .iter()
+                .map(|(key, value)| (key.into(), value.into()))
+                .collect(),
             epoch: member.epoch().get(),
             is_self: id == self.gossip.id(),
             since_s: departed.flatten().or(since).unwrap_or_default().as_secs_f64(),

@@ -102,7 +102,8 @@ pub(super) async fn query(
         query.all()
     } else {
         query.filter(|member| {
-            let has = |(key, value): (&String, &String)| member.tag(key) == Some(value);
+            let tags = agent.tags_of(member);
+            let has = |(key, value): (&String, &String)| tags.get(key) == Some(value);
             (asked.is_empty() || asked.contains(&member.id())) && question.tags.iter().all(has)
         })
     };

@@ -1,5 +1,6 @@
 //! The list of members: all of them, the owners of a key, or the nearest ones.
 
+use std::cell::LazyCell;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -90,14 +91,15 @@ impl Selection {
         self.nearest == Some(true)
     }
 
-    fn fits(&self, member: &Member) -> bool {
+    fn fits(&self, agent: &Agent, member: &Member) -> bool {
         let has_status = |status: &String| match status.as_str() {
             LIVE => member.status().is_live(),
             status => status == member.status().to_string(),
         };
+        let tags = LazyCell::new(|| agent.tags_of(member));
         let has_tag = |tag: &String| match tag.split_once('=') {
-            Some((key, value)) => member.tag(key) == Some(value),
-            None => member.tag(tag).is_some(),
+            Some((key, value)) => tags.get(key) == Some(value),
+            None => tags.get(tag).is_some(),
         };
         (self.status.is_empty() || self.status.iter().any(has_status))
             && self.tag.iter().all(has_tag)
@@ -105,7 +107,7 @@ impl Selection {
 
     /// Returns the members that fit, in their order.
     fn members(&self, agent: &Agent) -> Vec<Member> {
-        let fits = |member: &Member| self.fits(member);
+        let fits = |member: &Member| self.fits(agent, member);
         if let Some(key) = &self.owners {
             let owners = agent.gossip.owners(key).among(fits);
             let owners = self.apart.iter().fold(owners, |owners, tag| owners.apart(tag));

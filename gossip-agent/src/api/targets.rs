@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use gossip_tokio::Member;
+use gossip_tokio::{Member, Tags};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -50,11 +50,12 @@ pub(super) async fn targets(
     let mut members = agent.gossip.live_members();
     members.retain(|member| service::is_serving(member.status()));
     let group = |member: &Member| {
+        let tags = agent.tags_of(member);
         let target = match &tag {
-            Some(key) => target(member, member.tag(key)?)?,
+            Some(key) => target(member, tags.get(key)?)?,
             None => member.address().to_string(),
         };
-        Some(TargetGroup { targets: [target], labels: labels(&agent.cluster, member) })
+        Some(TargetGroup { targets: [target], labels: labels(&agent.cluster, member, &tags) })
     };
     Json(members.iter().filter_map(group).collect())
 }
@@ -70,11 +71,11 @@ fn target(member: &Member, value: &str) -> Option<String> {
     (is_host && port.parse::<u16>().is_ok()).then(|| value.into())
 }
 
-fn labels(cluster: &str, member: &Member) -> BTreeMap<String, String> {
+fn labels(cluster: &str, member: &Member, tags: &Tags) -> BTreeMap<String, String> {
     let own =
         [("name", name_of(member)), ("id", member.id().to_string()), ("cluster", cluster.into())];
     let own = own.map(|(label, value)| (format!("__meta_gossip_{label}"), value));
-    let tags = member.tags().map(|(key, value)| {
+    let tags = tags.iter().map(|(key, value)| {
         let key = key.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         (format!("__meta_gossip_tag_{key}"), value.into())
     });

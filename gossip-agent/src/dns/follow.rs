@@ -38,7 +38,8 @@ async fn follow_members(agent: &Agent, zone: &Mutex<Zone>) {
             },
             Ok(_) | Err(RecvError::Lagged(_)) = own.recv() => {}
         }
-        lock(zone).update_member(&agent.gossip.local());
+        let own = agent.gossip.local();
+        lock(zone).update_member(&own, agent.tags_of(&own));
     }
 }
 

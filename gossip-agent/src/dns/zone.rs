@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use domain::base::Name;
 use domain::base::iana::Rtype;
 use domain::base::name::FromStrError;
-use gossip_tokio::{Event, Member, MemberEvent, NodeId, Update};
+use gossip_tokio::{Event, Member, MemberEvent, NodeId, Tags, Update};
 use indexmap::IndexMap;
 use rand::seq::index;
 
@@ -65,20 +65,23 @@ impl Zone {
             Update::Snapshot(members) => {
                 let known: Vec<_> = self.members.keys().copied().collect();
                 known.iter().for_each(|id| self.remove(id));
-                members.iter().for_each(|member| self.update_member(member));
+                members.iter().for_each(|it| self.update_member(it, it.tags().collect()));
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(id),
             Update::Event(Event::Member(event)) => {
-                event.member().into_iter().for_each(|member| self.update_member(member));
+                event
+                    .member()
+                    .into_iter()
+                    .for_each(|it| self.update_member(it, it.tags().collect()));
             }
             _ => {}
         }
     }
 
     /// Follows the present state of a member.
-    pub(super) fn update_member(&mut self, member: &Member) {
+    pub(super) fn update_member(&mut self, member: &Member, tags: Tags) {
         if service::is_serving(member.status()) {
-            let (address, tags) = (*member.address(), member.tags().collect());
+            let address = *member.address();
             self.insert(member.id(), Source { name: name_of(member), address, tags });
         } else {
             self.remove(&member.id());

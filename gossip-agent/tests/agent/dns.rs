@@ -25,7 +25,7 @@ fn read(answer: Vec<u8>) -> (Rcode, Vec<IpAddr>) {
     (answer.header().rcode(), addresses.collect())
 }
 
-fn ask_by_udp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
+pub(crate) fn ask_by_udp(server: &str, name: &str) -> (Rcode, Vec<IpAddr>) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.send_to(&question(name), server).unwrap();

@@ -4,8 +4,10 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc::{Sender, channel};
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
+use crate::dns::ask_by_udp;
 use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
 
 /// An agent with checks, and another that looks for its service `api`.
@@ -149,6 +151,38 @@ fn service_is_never_advertised_before_its_check_has_passed() {
 
     std::fs::write(pair.server.dir.path().join("up"), "").unwrap();
     pair.until_passing();
+}
+
+/// A node announces no new tags while it is cut off. Its own clients must not depend on that.
+#[test]
+fn isolated_agent_follows_its_own_checks() {
+    let check = ["--tag", "api=8080", "--health", "api=exec:! test -e down"];
+    let Pair { server, client } = Pair::start(&[&check[..], &["--dns", "127.0.0.1:0"]].concat());
+    let others = ["a", "b"].map(|name| Agent::start(name, &["--join", &client.address()]));
+    server.until("up", 4);
+    let line = server.until_logged("the DNS server answers at ");
+    let dns = line.rsplit(' ').next().unwrap();
+    let until_listed = |is_listed: bool| {
+        let listings = || {
+            let has = |path| server.get(path) != json!([]);
+            [
+                has("/v1/targets?tag=api"),
+                has("/v1/members?tag=api"),
+                server.get("/v1/members")[0]["tags"]["api"].is_string(),
+                !ask_by_udp(dns, "api.tag.test.gossip").1.is_empty(),
+            ]
+        };
+        wait_for("the listings", || (listings() == [is_listed; 4]).then_some(()));
+    };
+    until_listed(true);
+    others.iter().chain([&client]).for_each(|agent| agent.signal(Signal::STOP));
+    wait_for("the isolation", || (server.get("/v1/info")["isolated"] == true).then_some(()));
+
+    let down = server.dir.path().join("down");
+    std::fs::write(&down, "").unwrap();
+    until_listed(false);
+    std::fs::remove_file(&down).unwrap();
+    until_listed(true);
 }
 
 #[test]
