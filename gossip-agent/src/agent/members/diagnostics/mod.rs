@@ -1,0 +1,47 @@
+//! Queries between agents: for RTTs, for unreachable members, and for the age of an update.
+
+mod query;
+mod reachability;
+mod rtt;
+
+use std::sync::Arc;
+
+use gossip_tokio::NodeId;
+
+use crate::agent::state::Agent;
+use reachability::{LOST, unreachable_ids};
+use rtt::PING;
+
+pub(super) use query::{peers, query_in_groups};
+pub(crate) use reachability::reachability;
+pub(crate) use rtt::{measure_rtts, round_trips};
+
+/// The query for the age of an update: the id of a member, and the fingerprint of its state. The answer has
+/// microseconds, or nothing if the asked agent holds the member in another state.
+pub(crate) const AGE: &str = "gossip-agent/age";
+
+/// Answers the questions of other agents until the node stops.
+pub(crate) async fn answer_queries(agent: Arc<Agent>) {
+    let questions = |topic| agent.gossip.questions(topic);
+    let (mut pings, mut losses, mut ages) = (questions(PING), questions(LOST), questions(AGE));
+    loop {
+        let (question, answer) = tokio::select! {
+            question = pings.next() => (question, Vec::new()),
+            question = losses.next() => (question, unreachable_ids(&agent)),
+            question = ages.next() => {
+                let age = question.as_ref().and_then(|it| age(&agent, &it.payload));
+                (question, age.unwrap_or_default())
+            }
+        };
+        let Some(question) = question else { return };
+        // The asker may wait no longer.
+        let _ = question.answer(answer);
+    }
+}
+
+/// Answers the question for the age of an update.
+fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
+    let (id, fingerprint) = question.split_first_chunk::<16>()?;
+    let age = agent.age(&NodeId(*id), u64::from_le_bytes(fingerprint.try_into().ok()?))?;
+    Some((age.as_micros() as u64).to_le_bytes().into())
+}

@@ -1,0 +1,70 @@
+//! RTTs to other members, in the background and on demand.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip_tokio::{CommandError, NodeId};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::time::{MissedTickBehavior, sleep};
+
+use super::query::{GROUP_SIZE, collect_replies, peers, query_in_groups};
+use crate::agent::state::{Agent, millis};
+use crate::api::types::{Event, RoundTrip};
+
+/// The query that measures RTTs.
+pub(super) const PING: &str = "gossip-agent/ping";
+
+/// Time between two measurements in the background.
+const PING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Time in which further new members may come that are asked together with the first one.
+const BATCH_DELAY: Duration = Duration::from_secs(1);
+
+/// Measures RTTs until the node stops: once to new members, and then to some at random while somebody looks at
+/// the members. An agent that nobody asks sleeps.
+pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
+    let is_other = |event: &Event| event.member.as_ref().is_some_and(|member| !member.is_self);
+    let mut arrivals =
+        agent.events.subscribe_filtered(move |event| event.kind == "member-up" && is_other(event));
+    let id = |event: Arc<Event>| event.member.as_ref()?.id.parse::<NodeId>().ok();
+    async move {
+        let mut periods = tokio::time::interval(PING_INTERVAL);
+        periods.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            // A node without room for the query gets its samples later.
+            tokio::select! {
+                arrival = arrivals.recv() => {
+                    let first = match arrival {
+                        Ok(event) => id(event),
+                        // Sooner or later, chance finds those that are lost.
+                        Err(RecvError::Lagged(_)) => None,
+                        Err(RecvError::Closed) => return,
+                    };
+                    sleep(BATCH_DELAY).await;
+                    let others = std::iter::from_fn(|| arrivals.try_recv().ok()).filter_map(id);
+                    let new: Vec<NodeId> = first.into_iter().chain(others).take(GROUP_SIZE).collect();
+                    let _ = collect_replies(&agent, agent.gossip.query(PING).members(new)).await;
+                }
+                _ = periods.tick() => if agent.was_listed() {
+                    let _ = collect_replies(&agent, agent.gossip.query(PING).random(GROUP_SIZE)).await;
+                }
+            }
+        }
+    }
+}
+
+/// Measures the RTTs to all other live members now.
+pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, CommandError> {
+    let peers = peers(agent);
+    let replies = query_in_groups(agent, PING, &[], &peers).await?;
+    let times: HashMap<NodeId, Duration> = replies.iter().map(|it| (it.from, it.rtt)).collect();
+    let trip = |id: &NodeId| RoundTrip {
+        member: id.to_string(),
+        name: agent.name(id),
+        rtt_ms: times.get(id).copied().map(millis),
+    };
+    let mut trips: Vec<_> = peers.iter().map(trip).collect();
+    trips.sort_by(|a, b| (&a.name, &a.member).cmp(&(&b.name, &b.member)));
+    Ok(trips)
+}
