@@ -8,6 +8,7 @@ mod command;
 mod demo;
 mod dns;
 mod page;
+mod prose;
 mod service;
 mod top;
 
