@@ -1,5 +1,7 @@
 //! Commands that list members.
 
+mod reachability;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use hyper::Method;
@@ -8,9 +10,11 @@ use super::text::{
     Table, age, millis, print_json_list, print_line, sanitize, short, status, tag_filters, tags,
 };
 use super::{CliError, Client, ClientOptions};
-use crate::api::types::{Event, Member, Reach, RoundTrip, STATUSES};
+use crate::api::types::{Event, Member, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
 use crate::client::Body;
+
+pub(super) use reachability::reachability;
 
 /// Prints the members, and again after each change if wanted.
 pub(super) async fn list(options: Members) -> Result<(), CliError> {
@@ -161,29 +165,9 @@ pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
     }
     let mut table = Table::new(["NAME", "RTT"]);
     for trip in &trips {
-        let rtt = trip.rtt_ms.map_or("(no answer)".to_owned(), millis);
+        let reason = if trip.no_topics { "(cannot be probed: no topics)" } else { "(no answer)" };
+        let rtt = trip.rtt_ms.map_or(reason.to_owned(), millis);
         table.row([sanitize(&trip.name), rtt]);
     }
     table.print()
-}
-
-/// Prints which members cannot reach others.
-pub(super) async fn reachability(ask: &ClientOptions) -> Result<(), CliError> {
-    let reaches: Vec<Reach> = Client::new(ask)?.get("/v1/reachability").await?;
-    if ask.json {
-        return print_json_list("members", &reaches);
-    }
-    let troubled = |reach: &&Reach| !reach.answered || !reach.unreachable.is_empty();
-    if !reaches.iter().any(|reach| troubled(&reach)) {
-        return print_line(format_args!("all {} live members reach each other", reaches.len()));
-    }
-    let mut table = Table::new(["MEMBER", "CANNOT REACH"]);
-    for reach in reaches.iter().filter(troubled) {
-        let names =
-            if reach.answered { reach.unreachable.join(", ") } else { "(no answer)".into() };
-        table.row([sanitize(&reach.name), sanitize(&names)]);
-    }
-    table.print()?;
-    let well = reaches.iter().filter(|reach| !troubled(reach)).count();
-    print_line(format_args!("{well} of {} live members reach all others", reaches.len()))
 }

@@ -14,6 +14,7 @@ mod lifecycle;
 #[cfg(feature = "tls")]
 mod openssl;
 mod packaging;
+mod reachability;
 mod running;
 mod settings;
 #[cfg(feature = "tls")]

@@ -1,16 +1,19 @@
 //! Queries between agents: for RTTs, for unreachable members, and for the age of an update.
 
+mod probe;
 mod query;
 mod reachability;
+mod report;
 mod rtt;
+mod survey;
 
 use std::sync::Arc;
 
 use gossip_tokio::NodeId;
 
 use crate::agent::state::Agent;
-use reachability::{LOST, unreachable_ids};
-use rtt::PING;
+use probe::{PADDED_PING, PING, padded_answer};
+use report::{LOST, answer_with_links, write_lost};
 
 pub(super) use query::{peers, query_in_groups};
 pub(crate) use reachability::reachability;
@@ -22,14 +25,20 @@ pub(crate) const AGE: &str = "gossip-agent/age";
 
 /// Answers the questions of other agents until the node stops.
 pub(crate) async fn answer_queries(agent: Arc<Agent>) {
+    tokio::join!(answer_at_once(&agent), answer_with_links(&agent));
+}
+
+async fn answer_at_once(agent: &Agent) {
     let questions = |topic| agent.gossip.questions(topic);
-    let (mut pings, mut losses, mut ages) = (questions(PING), questions(LOST), questions(AGE));
+    let [mut pings, mut padded_pings, mut losses, mut ages] =
+        [PING, PADDED_PING, LOST, AGE].map(questions);
     loop {
         let (question, answer) = tokio::select! {
             question = pings.next() => (question, Vec::new()),
-            question = losses.next() => (question, unreachable_ids(&agent)),
+            question = padded_pings.next() => (question, padded_answer(agent)),
+            question = losses.next() => (question, write_lost(agent)),
             question = ages.next() => {
-                let age = question.as_ref().and_then(|it| age(&agent, &it.payload));
+                let age = question.as_ref().and_then(|it| age(agent, &it.payload));
                 (question, age.unwrap_or_default())
             }
         };

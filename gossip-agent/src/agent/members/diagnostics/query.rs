@@ -50,7 +50,7 @@ pub(super) async fn collect_replies(
     agent: &Agent,
     query: Query,
 ) -> Result<Vec<Reply>, CommandError> {
-    let (mut answers, asked) = start_query(query).await?;
+    let (mut answers, asked) = start_query(query.within(QUERY_TIMEOUT)).await?;
     let mut replies = Vec::new();
     while let Some((from, payload)) = answers.next().await {
         let rtt = asked.elapsed();
@@ -62,7 +62,7 @@ pub(super) async fn collect_replies(
 
 /// Asks a query as soon as the node has room for it, and returns the moment.
 pub(super) async fn start_query(query: Query) -> Result<(Answers, Instant), CommandError> {
-    let (query, begun) = (query.within(QUERY_TIMEOUT), Instant::now());
+    let begun = Instant::now();
     loop {
         let asked = Instant::now();
         match query.clone().ask() {

@@ -1,72 +1,97 @@
-//! Which members cannot reach which others.
+//! Which members cannot reach which others: the agent that was asked collects the reports of all.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
-use gossip_tokio::{CommandError, Member, NodeId, Status};
+use gossip_tokio::{CommandError, Member, NodeId, Query, QueryEnd, Status};
 
 use super::query::start_query;
+use super::report::{LINKS, LOST, digest, read_links, read_lost, sample};
+use super::survey::{Report, Survey};
+use crate::agent::members::name_of;
 use crate::agent::state::Agent;
-use crate::api::types::Reach;
+use crate::api::types::{Probing, Reach};
 
-/// The query for the members that the asked one marks as suspect or dead. The answer is a list of ids.
-pub(super) const LOST: &str = "gossip-agent/lost";
+/// Time for the reports. An agent probes for up to 5 s, and the CLI waits for 10 s.
+const TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Number of ids in an answer, which has a limited size.
-const MAX_LOST: usize = 4_000;
-
-/// Returns the ids of the members that this agent marks as suspect or dead.
-pub(super) fn unreachable_ids(agent: &Agent) -> Vec<u8> {
-    agent.gossip.read(|node| {
-        let is_lost = |status| matches!(status, Status::Suspect | Status::Dead);
-        let lost = node.members().filter(|member| is_lost(member.status()));
-        lost.take(MAX_LOST).flat_map(|member| member.id().0).collect()
-    })
-}
-
-/// Asks all members which others they cannot reach.
+/// Asks the members to probe each other, and which others they mark as suspect or dead.
 pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandError> {
-    let (mut answers, _) = start_query(agent.gossip.query(LOST)).await?;
-    let mut lost: HashMap<NodeId, BTreeSet<NodeId>> = HashMap::new();
-    while let Some((id, answer)) = answers.next().await {
-        let ids = answer.chunks_exact(16).filter_map(|id| id.try_into().ok().map(NodeId));
-        lost.insert(id, ids.collect());
-    }
-    let gone = dead_for_all(&lost);
-    let reach = |member: Member| {
-        let unreachable = lost.get(&member.id()).into_iter().flatten();
-        Reach {
-            member: member.id().to_string(),
-            name: agent.name(&member.id()),
-            answered: lost.contains_key(&member.id()),
-            unreachable: unreachable
-                .filter(|id| !gone.contains(id))
-                .map(|id| agent.name(id))
-                .collect(),
+    let (gossip, own) = (&agent.gossip, agent.gossip.id());
+    let mut members = gossip.members();
+    let probers: HashSet<NodeId> = sample(agent).into_iter().chain([own]).collect();
+    let (lost, links) = tokio::try_join!(
+        Responses::collect(gossip.query(LOST)),
+        Responses::collect(gossip.query(LINKS).members(probers.iter().copied())),
+    )?;
+    // A member that has left meanwhile is silent for a good reason, and one that has returned was not asked.
+    members.retain(|before| match gossip.member(&before.id()).map(|now| now.status()) {
+        None | Some(Status::Left) => false,
+        Some(now) => before.status().is_live() || now == Status::Dead,
+    });
+    members.sort_by_cached_key(|member| (name_of(member), member.id()));
+    let ids: HashMap<_, _> = members.iter().map(|it| (digest(&it.id()), it.id())).collect();
+    let report = |member: &Member| {
+        let id = member.id();
+        let probing = match () {
+            () if !member.has_topics() => Probing::NoTopics,
+            () if links.answers.contains_key(&id) => Probing::Done,
+            () if lost.is_declined(&id) => Probing::NotAnAgent,
+            () if !probers.contains(&id) => Probing::NotSampled,
+            () if links.is_declined(&id) && lost.has_responded(&id) => Probing::OlderVersion,
+            () => Probing::NoReport,
+        };
+        let probed = read_links(links.answer(&id));
+        Report {
+            id,
+            probing,
+            has_responded: member.has_topics()
+                && (lost.has_responded(&id) || probers.contains(&id) && links.has_responded(&id)),
+            lost: read_lost(lost.answer(&id)).collect(),
+            probed: probed.filter_map(|(digest, link)| Some((*ids.get(&digest)?, link))).collect(),
         }
     };
-    let mut reaches: Vec<_> = agent.gossip.live_members().into_iter().map(reach).collect();
-    reaches.sort_by(|a, b| (&a.name, &a.member).cmp(&(&b.name, &b.member)));
-    Ok(reaches)
+    let (live, dead): (Vec<_>, Vec<_>) = members.iter().partition(|it| it.status().is_live());
+    let survey = Survey {
+        own,
+        reports: live.into_iter().map(report).collect(),
+        dead: dead.into_iter().map(Member::id).collect(),
+    };
+    Ok(survey.conclude(|id| agent.name(id)))
 }
 
-/// Returns the members that all others mark as dead. They are no sign of a partition, unless they answer.
-fn dead_for_all(lost: &HashMap<NodeId, BTreeSet<NodeId>>) -> HashSet<NodeId> {
-    let mut accusers: HashMap<NodeId, usize> = HashMap::new();
-    lost.values().flatten().for_each(|id| *accusers.entry(*id).or_default() += 1);
-    let by_all = accusers.into_iter().filter(|(_, accusers)| *accusers == lost.len());
-    by_all.map(|(id, _)| id).filter(|id| !lost.contains_key(id)).collect()
+/// The responses of the members that a query asked.
+struct Responses {
+    answers: HashMap<NodeId, Vec<u8>>,
+    silent: HashSet<NodeId>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl Responses {
+    async fn collect(query: Query) -> Result<Self, CommandError> {
+        let (mut stream, _) = start_query(query.within(TIMEOUT)).await?;
+        let mut answers = HashMap::new();
+        while let Some((id, answer)) = stream.next().await {
+            answers.insert(id, answer);
+        }
+        match stream.end() {
+            Some(QueryEnd::Finished { silent, missed, .. }) => {
+                Ok(Self { answers, silent: silent.into_iter().chain(missed).collect() })
+            }
+            Some(QueryEnd::Stopped) => Err(CommandError::Stopped),
+            _ => Err(CommandError::Busy),
+        }
+    }
 
-    #[test]
-    fn member_that_all_hold_dead_is_gone() {
-        let id = NodeId::from_u128;
-        let lost = |by: u128, ids: &[u128]| (id(by), ids.iter().copied().map(id).collect());
-        let answers = [lost(1, &[2, 8, 9]), lost(2, &[8, 9]), lost(3, &[2, 9])];
-        assert_eq!(dead_for_all(&answers.into()), [id(9)].into());
-        assert_eq!(dead_for_all(&[lost(1, &[2]), lost(2, &[2])].into()), [].into(), "it answers");
+    /// Returns the answer of a member, which is empty if there is none.
+    fn answer(&self, id: &NodeId) -> &[u8] {
+        self.answers.get(id).map_or(&[], Vec::as_slice)
+    }
+
+    fn has_responded(&self, id: &NodeId) -> bool {
+        !self.silent.contains(id)
+    }
+
+    fn is_declined(&self, id: &NodeId) -> bool {
+        self.has_responded(id) && !self.answers.contains_key(id)
     }
 }

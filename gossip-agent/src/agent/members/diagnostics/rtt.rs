@@ -1,19 +1,20 @@
 //! RTTs to other members, in the background and on demand.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use gossip_tokio::{CommandError, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{MissedTickBehavior, sleep};
 
-use super::query::{GROUP_SIZE, collect_replies, peers, query_in_groups};
+use super::probe::{PING, ping};
+use super::query::{GROUP_SIZE, collect_replies, peers};
 use crate::agent::state::{Agent, millis};
 use crate::api::types::{Event, RoundTrip};
 
-/// The query that measures RTTs.
-pub(super) const PING: &str = "gossip-agent/ping";
+/// Number of members that are probed at a time on demand.
+const MAX_OPEN_PROBES: usize = 64;
 
 /// Time between two measurements in the background.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
@@ -56,15 +57,18 @@ pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send
 
 /// Measures the RTTs to all other live members now.
 pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, CommandError> {
-    let peers = peers(agent);
-    let replies = query_in_groups(agent, PING, &[], &peers).await?;
-    let times: HashMap<NodeId, Duration> = replies.iter().map(|it| (it.from, it.rtt)).collect();
-    let trip = |id: &NodeId| RoundTrip {
-        member: id.to_string(),
-        name: agent.name(id),
-        rtt_ms: times.get(id).copied().map(millis),
-    };
-    let mut trips: Vec<_> = peers.iter().map(trip).collect();
+    let trips = stream::iter(peers(agent)).map(|id| round_trip(agent, id));
+    let mut trips: Vec<_> = trips.buffer_unordered(MAX_OPEN_PROBES).collect().await;
+    if agent.gossip.read(|node| node.is_stopped()) {
+        return Err(CommandError::Stopped);
+    }
     trips.sort_by(|a, b| (&a.name, &a.member).cmp(&(&b.name, &b.member)));
     Ok(trips)
+}
+
+async fn round_trip(agent: &Agent, id: NodeId) -> RoundTrip {
+    let no_topics = agent.gossip.member(&id).is_some_and(|member| !member.has_topics());
+    let rtt = if no_topics { None } else { ping(agent, id).await };
+    let rtt_ms = rtt.inspect(|rtt| agent.record_rtt(&id, *rtt)).map(millis);
+    RoundTrip { member: id.to_string(), name: agent.name(&id), rtt_ms, no_topics }
 }

@@ -1,0 +1,110 @@
+//! What an agent reports about its own links when another agent asks.
+
+use std::iter::{from_fn, once};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use gossip_tokio::{Member, NodeId, Status};
+use rand::seq::SliceRandom;
+use siphasher::sip::SipHasher13;
+use tokio::time::sleep;
+
+use super::probe::{Link, probe_link};
+use super::query::peers;
+use crate::agent::state::Agent;
+
+/// The query for the members that the asked one marks as suspect or dead. The answer is a list of ids.
+pub(super) const LOST: &str = "gossip-agent/lost";
+
+/// The query that makes an agent probe the others. The answer has a [`Digest`] and a [`Link`] for each probed member.
+pub(super) const LINKS: &str = "gossip-agent/links";
+
+/// Number of ids in an answer, which has a limited size.
+const MAX_LOST: usize = 4_000;
+
+/// Number of members that one agent probes, and of other agents that it asks to probe.
+const SAMPLE_SIZE: usize = 100;
+
+/// Time between the probes of two members: about 1 Mbit/s each way with the default budget, if all agents probe.
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A hash of a member's id. With it a report takes half a datagram at most, and so passes the black hole that it
+/// reports.
+pub(super) type Digest = [u8; 4];
+
+pub(super) fn digest(id: &NodeId) -> Digest {
+    (SipHasher13::new().hash(&id.0) as u32).to_le_bytes()
+}
+
+/// Returns the ids of the members that this agent marks as suspect or dead.
+pub(super) fn write_lost(agent: &Agent) -> Vec<u8> {
+    agent.gossip.read(|node| {
+        let is_lost = |status| matches!(status, Status::Suspect | Status::Dead);
+        let lost = node.members().filter(|member| is_lost(member.status()));
+        lost.take(MAX_LOST).flat_map(|member| member.id().0).collect()
+    })
+}
+
+pub(super) fn read_lost(answer: &[u8]) -> impl Iterator<Item = NodeId> {
+    answer.chunks_exact(16).filter_map(|id| id.try_into().ok().map(NodeId))
+}
+
+/// Probes the other members whenever an agent asks, until the node stops. All who ask during a run share its report.
+pub(super) async fn answer_with_links(agent: &Agent) {
+    let mut questions = agent.gossip.questions(LINKS);
+    while let Some(first) = questions.next().await {
+        let report = write_links(&probe_sample(agent).await);
+        let waiting: Vec<_> = from_fn(|| questions.next().now_or_never().flatten()).collect();
+        for question in once(first).chain(waiting) {
+            // The asker may wait no longer.
+            let _ = question.answer(&report);
+        }
+    }
+}
+
+/// Returns the other live members that can be probed, or a sample of them. The random order keeps the probes of all
+/// agents from arriving at one member together.
+pub(super) fn sample(agent: &Agent) -> Vec<NodeId> {
+    let mut ids = peers(agent);
+    agent.gossip.read(|node| ids.retain(|id| node.member(id).is_some_and(Member::has_topics)));
+    ids.shuffle(&mut rand::rng());
+    ids.truncate(SAMPLE_SIZE);
+    ids
+}
+
+async fn probe_sample(agent: &Agent) -> Vec<(NodeId, Link)> {
+    let probe = |(id, turn)| async move {
+        sleep(PROBE_INTERVAL * turn).await;
+        (id, probe_link(agent, id).await)
+    };
+    join_all(sample(agent).into_iter().zip(0..).map(probe)).await
+}
+
+/// The states of a link, each at the index that stands for it in a report.
+const STATES: [Link; 3] = [Link::Working, Link::SmallOnly, Link::Missing];
+
+fn write_links(links: &[(NodeId, Link)]) -> Vec<u8> {
+    links.iter().flat_map(|(id, link)| digest(id).into_iter().chain([*link as u8])).collect()
+}
+
+/// Reads a report. It skips states that a later version has added.
+pub(super) fn read_links(answer: &[u8]) -> impl Iterator<Item = (Digest, Link)> {
+    answer.chunks_exact(size_of::<Digest>() + 1).filter_map(|entry| {
+        let (state, digest) = entry.split_last()?;
+        Some((digest.try_into().ok()?, *STATES.get(usize::from(*state))?))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_is_read_without_unknown_states_and_partial_entries() {
+        let links = STATES.map(|link| (NodeId::from_u128(link as u128), link));
+        let report = [&[0, 0, 0, 0, 9][..], &write_links(&links), &[0, 0]].concat();
+        let read: Vec<_> = read_links(&report).collect();
+        assert_eq!(read, links.map(|(id, link)| (digest(&id), link)));
+    }
+}
