@@ -105,6 +105,22 @@ fn lost_datagrams_are_no_missing_link() {
 }
 
 #[test]
+fn concurrent_askers_share_a_run() {
+    let (network, [a, b, _c]) = Network::start(["a", "b", "c"].map(|it| (it, &[][..])));
+    // Each run then lasts for the timeout of a probe, so the reports of six in a row would come too late.
+    network.drop_if(|datagram| datagram.len > 1_000);
+    let commands = [&a, &b].repeat(3).into_iter().map(|agent| {
+        let mut command = gossip(&["reachability", "--agent"]);
+        command.arg(agent.socket());
+        std::thread::spawn(move || outcome(&mut command))
+    });
+    for command in commands.collect::<Vec<_>>() {
+        let (_, text) = command.join().unwrap();
+        assert!(text.contains("from c\n0 of 3 links work\n"), "{text}");
+    }
+}
+
+#[test]
 fn links_over_streams_are_probed() {
     let a = Agent::start("a", &["--tcp", "--datagram-budget", "400"]);
     let b = Agent::start("b", &["--tcp", "--join", &a.address()]);

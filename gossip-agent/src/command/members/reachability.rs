@@ -67,6 +67,7 @@ fn findings(reaches: &[Reach]) -> Vec<String> {
 fn note(reach: &Reach) -> Option<&'static str> {
     Some(match reach.probing {
         _ if reach.is_silent() => "not report (no answer)",
+        _ if reach.links.is_none() => "not probe (this agent is of an older version)",
         Probing::Done => return None,
         Probing::OlderVersion => "not probe (older version)",
         Probing::NotAnAgent => "not probe (not an agent)",

@@ -4,12 +4,13 @@
 //! other member and in one piece: it neither uses a relay nor falls back to TCP.
 
 use std::future::ready;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use gossip_tokio::{CallError, NodeId};
-use tokio::time::sleep;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep, timeout_at};
 
 use crate::agent::state::Agent;
 
@@ -19,14 +20,24 @@ pub(super) const PING: &str = "gossip-agent/ping";
 /// The topic of full-size probes. A call cannot quite fill a datagram, but its answer does.
 pub(super) const PADDED_PING: &str = "gossip-agent/padded-ping";
 
-/// Time after which a probe has failed.
+/// Time between the probes of two members, and between any two retries. With the default budget, a run on healthy
+/// links takes about 0.7 Mbit/s each way.
+pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(30);
+
+/// Time after which a probe has failed, unless the rate limit has delayed its retries.
 const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time from the start of a run within which delayed retries may prolong a probe.
+const RUN_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Least time for the answer to one attempt.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Number of calls after which a probe gives up. The node's own retransmissions are too few to tell a lossy link from
 /// a missing one: the profile `wan` has none within the timeout.
 const ATTEMPTS: u32 = 8;
 
-/// Time between two attempts. Earlier ones stay open, so the RTT may be longer.
+/// Least time between two attempts. Earlier ones stay open, so the RTT may be longer.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Bytes of a datagram that the node reserves beside an answer. With fewer, the answer would travel over TCP.
@@ -41,36 +52,67 @@ pub(super) enum Link {
     Missing,
 }
 
-/// Probes a member with small and with full-size datagrams.
-pub(super) async fn probe_link(agent: &Agent, id: NodeId) -> Link {
-    let padding = vec![0; agent.gossip.read(|node| node.max_question())];
-    match tokio::join!(ping(agent, id), probe(agent, id, PADDED_PING, &padding)) {
-        (_, Some(_)) => Link::Working,
-        (Some(_), None) => Link::SmallOnly,
-        (None, None) => Link::Missing,
-    }
+/// Sends the probes of one run.
+pub(super) struct Prober<'a> {
+    agent: &'a Agent,
+    /// The rate limit for all attempts after the first. An overloaded network or host delays every answer, and
+    /// unlimited retries would multiply its load.
+    retries: Mutex<Interval>,
+    started: Instant,
 }
 
-/// Returns the RTT of a small probe, if the member answers.
-pub(super) async fn ping(agent: &Agent, id: NodeId) -> Option<Duration> {
-    probe(agent, id, PING, &[]).await
+impl<'a> Prober<'a> {
+    pub(super) fn new(agent: &'a Agent) -> Self {
+        let mut retries = interval(PROBE_INTERVAL);
+        retries.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Self { agent, retries: Mutex::new(retries), started: Instant::now() }
+    }
+
+    /// Probes a member with full-size datagrams, and with small ones too unless it answers promptly.
+    pub(super) async fn link(&self, id: NodeId) -> Link {
+        let padding = vec![0; self.agent.gossip.read(|node| node.max_question())];
+        let full_size =
+            self.probe(id, PADDED_PING, &padding).map(|rtt| rtt.and(Some(Link::Working)));
+        let small = async {
+            sleep(ATTEMPT_INTERVAL).await;
+            self.ping(id).await.and(Some(Link::SmallOnly))
+        };
+        let mut probes = FuturesUnordered::from_iter([full_size.boxed(), small.boxed()]);
+        let mut best = Link::Missing;
+        while best != Link::Working
+            && let Some(link) = probes.next().await
+        {
+            best = best.min(link.unwrap_or(Link::Missing));
+        }
+        best
+    }
+
+    /// Returns the RTT of a small probe, if the member answers.
+    pub(super) async fn ping(&self, id: NodeId) -> Option<Duration> {
+        self.probe(id, PING, &[]).await
+    }
+
+    /// Returns the RTT of the first attempt that the member answers or declines. The member must have topics:
+    /// otherwise this node declines in its place.
+    async fn probe(&self, id: NodeId, topic: &str, payload: &[u8]) -> Option<Duration> {
+        let deadline = Instant::now() + TIMEOUT;
+        let attempt = |number| async move {
+            if number > 0 {
+                sleep(ATTEMPT_INTERVAL * number).await;
+                self.retries.lock().await.tick().await;
+            }
+            let sent = Instant::now();
+            let time_left = deadline.saturating_duration_since(sent).max(ATTEMPT_TIMEOUT);
+            let answer = self.agent.gossip.call(id, topic, payload, time_left).await;
+            matches!(answer, Ok(_) | Err(CallError::Declined)).then(|| sent.elapsed())
+        };
+        let attempts: FuturesUnordered<_> = (0..ATTEMPTS).map(attempt).collect();
+        let end = deadline.max(self.started + RUN_TIMEOUT);
+        timeout_at(end, attempts.filter_map(ready).next()).await.ok()?
+    }
 }
 
 /// Returns the answer to a full-size probe, which fills the datagram budget of this node.
 pub(super) fn padded_answer(agent: &Agent) -> Vec<u8> {
     vec![0; agent.gossip.read(|node| node.config().datagram_budget) - ANSWER_OVERHEAD]
-}
-
-/// Returns the RTT of the first attempt that the member answers or declines. The member must have topics: otherwise
-/// this node declines in its place.
-async fn probe(agent: &Agent, id: NodeId, topic: &str, payload: &[u8]) -> Option<Duration> {
-    let attempt = |number| async move {
-        let delay = ATTEMPT_INTERVAL * number;
-        sleep(delay).await;
-        let sent = Instant::now();
-        let answer = agent.gossip.call(id, topic, payload, TIMEOUT - delay).await;
-        matches!(answer, Ok(_) | Err(CallError::Declined)).then(|| sent.elapsed())
-    };
-    let attempts: FuturesUnordered<_> = (0..ATTEMPTS).map(attempt).collect();
-    attempts.filter_map(ready).next().await
 }

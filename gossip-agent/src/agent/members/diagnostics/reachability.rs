@@ -12,7 +12,7 @@ use crate::agent::members::name_of;
 use crate::agent::state::Agent;
 use crate::api::types::{Probing, Reach};
 
-/// Time for the reports. An agent probes for up to 5 s, and the CLI waits for 10 s.
+/// Time for the reports. An agent probes for up to 6.3 s, and the CLI waits for 10 s.
 const TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Asks the members to probe each other, and which others they mark as suspect or dead.

@@ -1,7 +1,6 @@
 //! What an agent reports about its own links when another agent asks.
 
 use std::iter::{from_fn, once};
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -10,7 +9,7 @@ use rand::seq::SliceRandom;
 use siphasher::sip::SipHasher13;
 use tokio::time::sleep;
 
-use super::probe::{Link, probe_link};
+use super::probe::{Link, PROBE_INTERVAL, Prober};
 use super::query::peers;
 use crate::agent::state::Agent;
 
@@ -25,9 +24,6 @@ const MAX_LOST: usize = 4_000;
 
 /// Number of members that one agent probes, and of other agents that it asks to probe.
 const SAMPLE_SIZE: usize = 100;
-
-/// Time between the probes of two members: about 1 Mbit/s each way with the default budget, if all agents probe.
-const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A hash of a member's id. With it a report takes half a datagram at most, and so passes the black hole that it
 /// reports.
@@ -74,9 +70,10 @@ pub(super) fn sample(agent: &Agent) -> Vec<NodeId> {
 }
 
 async fn probe_sample(agent: &Agent) -> Vec<(NodeId, Link)> {
+    let prober = &Prober::new(agent);
     let probe = |(id, turn)| async move {
         sleep(PROBE_INTERVAL * turn).await;
-        (id, probe_link(agent, id).await)
+        (id, prober.link(id).await)
     };
     join_all(sample(agent).into_iter().zip(0..).map(probe)).await
 }

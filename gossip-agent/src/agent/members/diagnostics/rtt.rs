@@ -8,7 +8,7 @@ use gossip_tokio::{CommandError, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{MissedTickBehavior, sleep};
 
-use super::probe::{PING, ping};
+use super::probe::{PING, Prober};
 use super::query::{GROUP_SIZE, collect_replies, peers};
 use crate::agent::state::{Agent, millis};
 use crate::api::types::{Event, RoundTrip};
@@ -57,7 +57,8 @@ pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send
 
 /// Measures the RTTs to all other live members now.
 pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, CommandError> {
-    let trips = stream::iter(peers(agent)).map(|id| round_trip(agent, id));
+    let prober = Prober::new(agent);
+    let trips = stream::iter(peers(agent)).map(|id| round_trip(agent, &prober, id));
     let mut trips: Vec<_> = trips.buffer_unordered(MAX_OPEN_PROBES).collect().await;
     if agent.gossip.read(|node| node.is_stopped()) {
         return Err(CommandError::Stopped);
@@ -66,9 +67,9 @@ pub(crate) async fn round_trips(agent: &Agent) -> Result<Vec<RoundTrip>, Command
     Ok(trips)
 }
 
-async fn round_trip(agent: &Agent, id: NodeId) -> RoundTrip {
+async fn round_trip(agent: &Agent, prober: &Prober<'_>, id: NodeId) -> RoundTrip {
     let no_topics = agent.gossip.member(&id).is_some_and(|member| !member.has_topics());
-    let rtt = if no_topics { None } else { ping(agent, id).await };
+    let rtt = if no_topics { None } else { prober.ping(id).await };
     let rtt_ms = rtt.inspect(|rtt| agent.record_rtt(&id, *rtt)).map(millis);
     RoundTrip { member: id.to_string(), name: agent.name(&id), rtt_ms, no_topics }
 }
