@@ -94,7 +94,7 @@ export class Summary {
       if (!names.length) return [];
       return `${names.length <= 2 ? list(names) : names.length} ${names.length === 1 ? "is" : "are"} ${state}`;
     });
-    return `${up} of ${count(all, "member")} are up; ${parts.join(", ")}.`;
+    return `${up} of ${count(all, "member")} ${up === 1 ? "is" : "are"} up; ${parts.join(", ")}.`;
   }
 
   #agreement() {
@@ -103,6 +103,7 @@ export class Summary {
       const side = clock.ahead_s < 0 ? "behind" : "ahead of";
       return `The clock of ${clock.name} is ${duration(Math.abs(clock.ahead_s))} ${side} that of ${this.#info.name}.`;
     }
+    if (this.#info.isolated) return "It marks no member as dead while it is isolated: the fault may be its own.";
     if (this.#cluster.inState("suspect").length) return "A suspect is declared dead unless it proves that it is alive.";
     if (!this.#info.settled) return "News is still spreading.";
     const others = this.#cluster.inState("up", "leaving").length - 1;
