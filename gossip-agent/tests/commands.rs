@@ -244,6 +244,40 @@ fn tags_change_and_are_refused() {
 }
 
 #[test]
+fn event_says_which_tags_changed() {
+    let alice = Agent::start("alice", &["--tag", "zone=a", "--tag", "port=80"]);
+    let bob = Agent::start("bob", &["--join", &alice.address]);
+    bob.wait_for_members(2);
+    alice.text(&["tags", "role=db", "port=81", "--remove", "zone"]);
+    let text =
+        r#"alice changed tag port from "80" to "81", set tag role="db" and removed tag zone"#;
+    for agent in [&alice, &bob] {
+        let events = agent.stream(&["events", "--last", "100"]);
+        events.until(|event| event["text"] == text && event["member"]["tags"]["role"] == "db");
+    }
+}
+
+#[test]
+fn members_are_filtered_by_tag_key_and_by_being_live() {
+    let alice = Agent::start("alice", &["--tag", "api="]);
+    let bob = Agent::start("bob", &["--tag", "db=1", "--join", &alice.address]);
+    alice.wait_for_members(2);
+    let names = |options: &[&str]| -> String {
+        let list = alice.json(&[&["members"], options].concat());
+        list["members"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect()
+    };
+    assert_eq!([names(&["--tag", "api"]), names(&["--tag", "db"])], ["alice", "bob"]);
+    assert_eq!([names(&["--tag", "db="]), names(&["--tag", "db", "--tag", "api"])], ["", ""]);
+    assert_eq!(alice.run_failing(&["members", "--tag", ""]).0, 2);
+    assert_eq!(names(&["--status", "live"]), "alicebob");
+    bob.text(&["leave"]);
+    let left = alice.stream(&["members", "--watch", "--status", "left"]);
+    left.until(|list| list["members"][0]["name"] == "bob");
+    assert_eq!(names(&["--status", "live"]), "alice");
+    assert_eq!(names(&["--status", "live,left"]), "alicebob");
+}
+
+#[test]
 fn members_of_one_name_are_told_apart_by_id() {
     let alice = Agent::start("twin", &[]);
     let other = Agent::start("twin", &["--join", &alice.address]);

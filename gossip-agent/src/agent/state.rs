@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use super::leases::Leases;
 use super::members::cache::{MemberCache, fingerprint};
 use super::members::events::{Events, event};
-use super::members::name_of;
+use super::members::{name_of, update};
 use super::reload_requests::ReloadRequests;
 use super::tags::OwnTags;
 use crate::api::types;
@@ -223,8 +223,12 @@ impl Agent {
 
     /// Returns an event about the present state of a member, and remembers this state.
     pub(super) fn member_event(&self, kind: &str, member: &Member) -> types::Event {
+        let before = self.last_seen(&member.id()).filter(|_| kind == "member-updated");
         self.update_cache(member);
-        let text = self.with_name(member.to_string(), &member.id());
+        let text = match before {
+            Some(before) => update::describe(&before, member, false),
+            None => self.with_name(member.to_string(), &member.id()),
+        };
         types::Event { member: Some(self.describe(member)), ..event(kind, text) }
     }
 

@@ -35,10 +35,12 @@ export function showEvent({ time, kind, text, member }) {
   // The panel of keys shows those.
   if (kind === "key" || lines.has(key)) return;
   if (!waiting.length) setTimeout(flush, 50);
-  const subject = member && SENTENCES[kind] ? el("span", {}, member.name) : undefined;
+  // The text of an update says what changed, after the name.
+  const sentence = kind === "member-updated" ? text.slice(member.name.length + 1) : SENTENCES[kind];
+  const subject = member && sentence ? el("span", {}, member.name) : undefined;
   const node = el("li", { "data-state": TROUBLE[kind], "data-kind": kind, title: text },
     el("time", { datetime: new Date(time).toISOString() }, clock(time)),
-    el("span", {}, subject, subject ? ` ${SENTENCES[kind]}` : text));
+    el("span", {}, subject, subject ? ` ${sentence}` : text));
   lines.set(key, { node, subject, member });
   waiting.push([day(time), node]);
 }

@@ -217,7 +217,7 @@ fn clock(time: u64, has_date: bool, now: &Zoned) -> String {
 fn headline(state: &State, event: &Event) -> String {
     let change = match event.kind.as_str() {
         "member-up" => "is up",
-        "member-updated" => "has other tags or another address",
+        "member-updated" => &after_name(event),
         "member-suspected" => "is suspect: no answer",
         "member-refuted" => "answers again",
         "member-failed" => "failed and is dead",
@@ -227,6 +227,12 @@ fn headline(state: &State, event: &Event) -> String {
     };
     let name = event.member.as_ref().map(|member| state.name(member));
     name.map_or_else(|| sanitize(&event.text), |name| format!("{name} {change}"))
+}
+
+/// Returns the text of an event about a member without the name at its start.
+fn after_name(event: &Event) -> String {
+    let rest = event.member.as_ref().and_then(|member| event.text.strip_prefix(&member.name));
+    sanitize(rest.unwrap_or(&event.text).trim_start())
 }
 
 fn draw_footer(state: &State, area: Rect, buffer: &mut Buffer) {

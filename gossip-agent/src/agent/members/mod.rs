@@ -4,6 +4,7 @@ pub(super) mod cache;
 pub(crate) mod diagnostics;
 pub(crate) mod events;
 pub(crate) mod propagation;
+pub(super) mod update;
 pub(crate) mod watcher;
 
 use gossip_tokio::Member;

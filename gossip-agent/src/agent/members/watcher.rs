@@ -9,6 +9,7 @@ use gossip_tokio::{
 };
 
 use super::events::event;
+use super::update;
 use crate::agent::state::Agent;
 use crate::api::types;
 
@@ -79,8 +80,14 @@ fn describe(agent: &Agent, update: &Update) -> types::Event {
         }
         Update::Event(Event::Member(change)) => {
             if let Some(member) = change.member() {
+                let before = agent.last_seen(&member.id());
                 agent.update_cache(member);
-                api_event.text = agent.with_name(api_event.text, &member.id());
+                api_event.text = match (change, before) {
+                    (MemberEvent::Updated { changes, .. }, Some(before)) => {
+                        update::describe(&before, member, changes.restarted)
+                    }
+                    _ => agent.with_name(api_event.text, &member.id()),
+                };
                 api_event.member = Some(agent.describe(member));
             }
             if let MemberEvent::Failed { why, .. } = change {
@@ -194,7 +201,8 @@ mod tests {
         assert_eq!(api_event(&here), []);
         second.set_tag("name", "other").unwrap();
         let changed = [own.clone(), second.local()];
-        assert_eq!(api_event(&changed), [("member-updated".into(), line(&changed[1], "other"))]);
+        let text = r#"other changed tag name from "second" to "other""#;
+        assert_eq!(api_event(&changed), [("member-updated".into(), text.into())]);
         assert_eq!(api_event(&[own]), [("member-forgotten".into(), "other is forgotten".into())]);
     }
 }

@@ -107,6 +107,14 @@ fn tls_counts_as_encryption_once_udp_is_off() {
 }
 
 #[test]
+fn update_says_what_changed() {
+    let text = "node-001 removed tag zone".to_owned();
+    let kind = "member-updated".to_owned();
+    let event = Event { kind, text, member: Some(member(1)), ..Event::default() };
+    assert_eq!(headline(&state(5), &event), event.text);
+}
+
+#[test]
 fn everything_fits_at_both_sizes() {
     for (size, members) in SIZES.into_iter().flat_map(|size| [(size, 5), (size, 500)]) {
         let lines = drawn(&state(members), size);
