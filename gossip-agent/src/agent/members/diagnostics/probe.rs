@@ -6,8 +6,8 @@
 use std::future::ready;
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
 use gossip_tokio::{CallError, NodeId};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep, timeout_at};
@@ -28,7 +28,7 @@ pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(30);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time from the start of a run within which delayed retries may prolong a probe.
-const RUN_TIMEOUT: Duration = Duration::from_secs(6);
+const RETRY_PERIOD: Duration = Duration::from_secs(6);
 
 /// Least time for the answer to one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -68,23 +68,21 @@ impl<'a> Prober<'a> {
         Self { agent, retries: Mutex::new(retries), started: Instant::now() }
     }
 
-    /// Probes a member with full-size datagrams, and with small ones too unless it answers promptly.
+    /// Probes a member with a full-size datagram. Unless it answers promptly, small ones follow, and then full-size
+    /// ones again: only their loss after an answer points to the size, and not to a member that had stalled.
     pub(super) async fn link(&self, id: NodeId) -> Link {
         let padding = vec![0; self.agent.gossip.read(|node| node.max_question())];
-        let full_size =
-            self.probe(id, PADDED_PING, &padding).map(|rtt| rtt.and(Some(Link::Working)));
-        let small = async {
+        let diagnosis = async {
             sleep(ATTEMPT_INTERVAL).await;
-            self.ping(id).await.and(Some(Link::SmallOnly))
+            if self.ping(id).await.is_none() {
+                return Link::Missing;
+            }
+            self.probe(id, PADDED_PING, &padding).await.map_or(Link::SmallOnly, |_| Link::Working)
         };
-        let mut probes = FuturesUnordered::from_iter([full_size.boxed(), small.boxed()]);
-        let mut best = Link::Missing;
-        while best != Link::Working
-            && let Some(link) = probes.next().await
-        {
-            best = best.min(link.unwrap_or(Link::Missing));
+        tokio::select! {
+            Some(_) = self.call(id, PADDED_PING, &padding, TIMEOUT) => Link::Working,
+            link = diagnosis => link,
         }
-        best
     }
 
     /// Returns the RTT of a small probe, if the member answers.
@@ -92,8 +90,7 @@ impl<'a> Prober<'a> {
         self.probe(id, PING, &[]).await
     }
 
-    /// Returns the RTT of the first attempt that the member answers or declines. The member must have topics:
-    /// otherwise this node declines in its place.
+    /// Returns the RTT of the first attempt that succeeds.
     async fn probe(&self, id: NodeId, topic: &str, payload: &[u8]) -> Option<Duration> {
         let deadline = Instant::now() + TIMEOUT;
         let attempt = |number| async move {
@@ -101,14 +98,26 @@ impl<'a> Prober<'a> {
                 sleep(ATTEMPT_INTERVAL * number).await;
                 self.retries.lock().await.tick().await;
             }
-            let sent = Instant::now();
-            let time_left = deadline.saturating_duration_since(sent).max(ATTEMPT_TIMEOUT);
-            let answer = self.agent.gossip.call(id, topic, payload, time_left).await;
-            matches!(answer, Ok(_) | Err(CallError::Declined)).then(|| sent.elapsed())
+            let time_left = deadline.saturating_duration_since(Instant::now());
+            self.call(id, topic, payload, time_left.max(ATTEMPT_TIMEOUT)).await
         };
         let attempts: FuturesUnordered<_> = (0..ATTEMPTS).map(attempt).collect();
-        let end = deadline.max(self.started + RUN_TIMEOUT);
+        let end = deadline.max(self.started + RETRY_PERIOD);
         timeout_at(end, attempts.filter_map(ready).next()).await.ok()?
+    }
+
+    /// Returns the RTT of a call that the member answers or declines. The member must have topics: otherwise this
+    /// node declines in its place.
+    async fn call(
+        &self,
+        id: NodeId,
+        topic: &str,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Option<Duration> {
+        let sent = Instant::now();
+        let answer = self.agent.gossip.call(id, topic, payload, timeout).await;
+        matches!(answer, Ok(_) | Err(CallError::Declined)).then(|| sent.elapsed())
     }
 }
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 use gossip_tokio::{CommandError, Member, NodeId, Query, QueryEnd, Status};
 
 use super::query::start_query;
-use super::report::{LINKS, LOST, digest, read_links, read_lost, sample};
+use super::report::{LINKS, LOST, RUN_TIMEOUT, digest, read_links, read_lost, sample};
 use super::survey::{Report, Survey};
 use crate::agent::members::name_of;
 use crate::agent::state::Agent;
 use crate::api::types::{Probing, Reach};
 
-/// Time for the reports. An agent probes for up to 6.3 s, and the CLI waits for 10 s.
-const TIMEOUT: Duration = Duration::from_secs(8);
+/// Time for the reports. The CLI waits for 10 s.
+const TIMEOUT: Duration = RUN_TIMEOUT.saturating_add(Duration::from_secs(1));
 
 /// Asks the members to probe each other, and which others they mark as suspect or dead.
 pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandError> {

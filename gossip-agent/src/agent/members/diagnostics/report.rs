@@ -1,9 +1,10 @@
 //! What an agent reports about its own links when another agent asks.
 
 use std::iter::{from_fn, once};
+use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use gossip_tokio::{Member, NodeId, Status};
 use rand::seq::SliceRandom;
 use siphasher::sip::SipHasher13;
@@ -24,6 +25,9 @@ const MAX_LOST: usize = 4_000;
 
 /// Number of members that one agent probes, and of other agents that it asks to probe.
 const SAMPLE_SIZE: usize = 100;
+
+/// Longest time of a run. A link whose probe has not ended by then counts as not probed.
+pub(super) const RUN_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// A hash of a member's id. With it a report takes half a datagram at most, and so passes the black hole that it
 /// reports.
@@ -75,7 +79,8 @@ async fn probe_sample(agent: &Agent) -> Vec<(NodeId, Link)> {
         sleep(PROBE_INTERVAL * turn).await;
         (id, prober.link(id).await)
     };
-    join_all(sample(agent).into_iter().zip(0..).map(probe)).await
+    let probes: FuturesUnordered<_> = sample(agent).into_iter().zip(0..).map(probe).collect();
+    probes.take_until(sleep(RUN_TIMEOUT)).collect().await
 }
 
 /// The states of a link, each at the index that stands for it in a report.
