@@ -1,7 +1,7 @@
 //! What an agent reports about its own links when another agent asks.
 
 use std::iter::{from_fn, once};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -28,6 +28,9 @@ const SAMPLE_SIZE: usize = 100;
 
 /// Longest time of a run. A link whose probe has not ended by then counts as not probed.
 pub(super) const RUN_TIMEOUT: Duration = Duration::from_secs(7);
+
+/// Time beyond which a successful probe is slow: half of the time after which one fails.
+const SLOW: Duration = Duration::from_millis(1_500);
 
 /// A hash of a member's id. With it a report takes half a datagram at most, and so passes the black hole that it
 /// reports.
@@ -77,10 +80,20 @@ async fn probe_sample(agent: &Agent) -> Vec<(NodeId, Link)> {
     let prober = &Prober::new(agent);
     let probe = |(id, turn)| async move {
         sleep(PROBE_INTERVAL * turn).await;
-        (id, prober.link(id).await)
+        let started = Instant::now();
+        (id, prober.link(id).await, started.elapsed())
     };
     let probes: FuturesUnordered<_> = sample(agent).into_iter().zip(0..).map(probe).collect();
-    probes.take_until(sleep(RUN_TIMEOUT)).collect().await
+    conclusive(probes.take_until(sleep(RUN_TIMEOUT)).collect().await)
+}
+
+/// Omits the failed probes if most successful ones were slow. Then the host or the network is overloaded, and a timeout
+/// says nothing about one link.
+fn conclusive(probes: Vec<(NodeId, Link, Duration)>) -> Vec<(NodeId, Link)> {
+    let working = || probes.iter().filter(|(_, link, _)| *link == Link::Working);
+    let is_overloaded = 2 * working().filter(|(.., time)| *time > SLOW).count() > working().count();
+    let links = probes.into_iter().map(|(id, link, _)| (id, link));
+    links.filter(|(_, link)| *link == Link::Working || !is_overloaded).collect()
 }
 
 /// The states of a link, each at the index that stands for it in a report.
@@ -101,6 +114,18 @@ pub(super) fn read_links(answer: &[u8]) -> impl Iterator<Item = (Digest, Link)> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn timeout_proves_nothing_if_most_answers_are_slow() {
+        let is_reported = |times: &[Duration]| {
+            let id = NodeId::from_u128(1);
+            let working = times.iter().map(|time| (id, Link::Working, *time));
+            let probes = working.chain([(id, Link::Missing, RUN_TIMEOUT)]).collect();
+            conclusive(probes).contains(&(id, Link::Missing))
+        };
+        assert!(is_reported(&[]) && is_reported(&[Duration::ZERO, 2 * SLOW]));
+        assert!(!is_reported(&[Duration::ZERO, 2 * SLOW, 2 * SLOW]));
+    }
 
     #[test]
     fn report_is_read_without_unknown_states_and_partial_entries() {
