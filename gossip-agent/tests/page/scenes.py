@@ -116,6 +116,27 @@ def check_hidden_tab(browser, stage):
            "a tab that is shown again catches up")
 
 
+def check_isolation(browser):
+    """An isolated agent promises no verdict, and only a click makes the members probe each other."""
+    members = [member(1, "anna"), member(2, "ben", "suspect"), member(3, "carol", "suspect")]
+    stage = Stage(members, [past("member-updated", members[0]) | {"text": "anna removed tag api"}])
+    stage.isolated = True
+    silent = {"answered": False, "probing": "no-report",
+              "links": {"working": 0, "unprobed": 1, "missing": [], "small_only": []}}
+    own = {"name": "anna", "answered": True, "probing": "done",
+           "links": silent["links"] | {"unprobed": 0, "missing": ["ben", "carol"]}}
+    stage.reachability = [own, silent | {"name": "ben"}, silent | {"name": "carol"}]
+    browser.open(stage.address)
+    expect(browser, f"{text('#agreement')}?.startsWith('It marks no member as dead')", "no verdict is promised")
+    expect(browser, f"{text('#events li')}?.endsWith('anna removed tag api')", "an update says what changed")
+    if "/v1/reachability" in stage.asked:
+        raise AssertionError("the page probes without a click")
+    browser.run("document.getElementById('reach').click()")
+    for line in ("0 of 3 links work, 1 not probed.", "anna has no link to ben and carol.",
+                 "ben and carol did not report (no answer)."):
+        expect(browser, f"{text('#reachability')}.includes('{line}')", line)
+
+
 def check_refusals(browser):
     stage = Stage([member(1, "anna")])
     stage.refusal = (403, "the header Host must name this machine")
@@ -138,5 +159,6 @@ def check_refusals(browser):
 def check_scenes(browser, pictures):
     browser.look(1440, 900, "light")
     check_trouble(browser, pictures)
+    check_isolation(browser)
     check_refusals(browser)
     print("the scenes are right")

@@ -28,6 +28,7 @@ class Stage(ThreadingHTTPServer):
         self.members, self.events, self.keys, self.checks = members, list(events), [], []
         self.seal = {"mode": "plain", "keys": []}
         self.refusal = None
+        self.isolated, self.reachability = False, []
         self.streams = []
         self.asked = []
         Thread(target=self.serve_forever, daemon=True).start()
@@ -51,10 +52,12 @@ class Stage(ThreadingHTTPServer):
             return self.keys
         if path == "/v1/seal":
             return self.seal
+        if path == "/v1/reachability":
+            return self.reachability
         if path == "/v1/info":
             states = [member["status"] for member in self.members]
             return {"cluster": "orders", "name": self.members[0]["name"], "address": self.members[0]["address"],
-                    "members": {state: states.count(state) for state in states}, "settled": True, "isolated": False,
+                    "members": {state: states.count(state) for state in states}, "settled": True, "isolated": self.isolated,
                     "health": 0, "uptime_s": 4000.0, "seal": self.seal["mode"]}
         if path.endswith("/why"):
             member = next(member for member in self.members if member["id"] in path)
