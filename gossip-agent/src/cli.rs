@@ -70,9 +70,9 @@ pub(crate) enum Command {
     /// Same as `seal`
     #[command(subcommand)]
     Keys(Seal),
-    /// Show which members cannot reach each other
+    /// Probe the links between all members. Exits with 1 if one is faulty
     Reachability(ClientOptions),
-    /// Measure the round-trip times to members, or tell that between two
+    /// Measure the RTTs to members, or estimate that between two
     Rtt(RoundTrips),
     /// List the members that are up, the nearest first
     Nearest(Nearest),

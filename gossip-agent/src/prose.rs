@@ -13,3 +13,8 @@ pub(crate) fn list(items: &[String]) -> String {
 pub(crate) fn agree<'a>(number: usize, singular: &'a str, plural: &'a str) -> &'a str {
     if number == 1 { singular } else { plural }
 }
+
+/// Returns a number with a noun whose plural ends in "s".
+pub(crate) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}

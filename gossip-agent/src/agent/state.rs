@@ -144,7 +144,9 @@ impl Agent {
         drop(tags);
         // Only a node that has stopped refuses tags that fit.
         if before != after && self.gossip.set_meta(&after.to_meta()).is_ok() {
-            self.events.publish(self.member_event("member-updated", &self.gossip.local()));
+            let own = self.gossip.local();
+            let text = update::describe_tags(&name_of(&own), &before, &after);
+            self.events.publish(types::Event { text, ..self.member_event("member-updated", &own) });
         }
         result
     }

@@ -193,7 +193,7 @@ pub(super) async fn round_trips(
     Ok(Json(diagnostics::round_trips(&agent).await?))
 }
 
-/// Ask all members which others they cannot reach
+/// Make the members probe the links between them
 #[utoipa::path(get, path = "/v1/reachability", responses((status = 200, body = [Reach])))]
 pub(super) async fn reachability(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Vec<Reach>>> {
     Ok(Json(diagnostics::reachability(&agent).await?))

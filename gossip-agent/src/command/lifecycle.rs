@@ -11,6 +11,7 @@ use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Ready, Reloaded};
 use crate::cli::Wait;
 use crate::client::Body;
+use crate::prose::count;
 
 /// Time between two readiness requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -67,8 +68,7 @@ pub(super) async fn reload(ask: &ClientOptions) -> Result<(), CliError> {
     }
     match not_applied.len() {
         0 => Ok(()),
-        1 => Err(CliError::Refused("1 change was not applied".into())),
-        count => Err(CliError::Refused(format!("{count} changes were not applied"))),
+        left => Err(CliError::Refused(format!("{} not applied", count(left as u64, "change")))),
     }
 }
 

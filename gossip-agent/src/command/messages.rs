@@ -6,13 +6,14 @@ use console::style;
 use hyper::Method;
 
 use super::text::{
-    argument, count, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
+    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
     sanitize,
 };
 use super::{CliError, Client};
 use crate::api::types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
 use crate::client::{Body, url_encode};
+use crate::prose::count;
 
 /// Prints events as they come.
 pub(super) async fn events(options: &Events) -> Result<(), CliError> {

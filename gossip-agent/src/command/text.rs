@@ -167,11 +167,6 @@ pub(crate) fn tags(tags: &BTreeMap<String, String>) -> String {
     sanitize(&tags.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
 }
 
-/// Returns a number with a noun whose plural ends in "s".
-pub(crate) fn count(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
 /// Returns a time span with one unit.
 pub(crate) fn age(seconds: f64) -> String {
     match seconds.max(0.0) as u64 {

@@ -69,7 +69,7 @@ fn reload_prints_what_it_applied_and_what_it_could_not() {
     assert_eq!(reload("tags.zone = \"a\"", &[]), (0, "applied: tag zone is a\n".into()));
 
     let lines = "applied: tag zone is b\nnot applied: `max-pause` needs a restart\n";
-    let text = format!("{lines}error: 1 change was not applied\n");
+    let text = format!("{lines}error: 1 change not applied\n");
     assert_eq!(reload("max-pause = \"9s\"\ntags.zone = \"b\"", &[]), (1, text));
 
     let (status, text) = reload("tags.zone = 5", &[]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossip_tokio::{Member, Status};
+use gossip_tokio::{Member, Status, Tags};
 
 use super::name_of;
 use crate::prose::list;
@@ -16,7 +16,7 @@ pub(crate) fn describe(before: &Member, now: &Member, has_restarted: bool) -> St
     if before.address() != now.address() {
         changes.push(format!("moved to {}", now.address()));
     }
-    let tags = tag_changes(before, now);
+    let tags = tag_changes(&before.tags().collect(), &now.tags().collect());
     if tags.is_empty() && before.meta() != now.meta() {
         changes.push("changed its metadata".into());
     }
@@ -28,14 +28,19 @@ pub(crate) fn describe(before: &Member, now: &Member, has_restarted: bool) -> St
     format!("{} {changes}", name_of(now))
 }
 
-fn tag_changes(before: &Member, now: &Member) -> Vec<String> {
-    let mut old: BTreeMap<_, _> = before.tags().collect();
+/// Returns the same line for a change of tags alone.
+pub(crate) fn describe_tags(name: &str, before: &Tags, now: &Tags) -> String {
+    format!("{name} {}", list(&tag_changes(before, now)))
+}
+
+fn tag_changes(before: &Tags, now: &Tags) -> Vec<String> {
+    let mut old: BTreeMap<_, _> = before.iter().collect();
     let set = |(key, value): (&str, &str)| match (key.escape_debug(), old.remove(key)) {
         (key, None) => Some(format!("set tag {key}={value:?}")),
         (_, Some(old)) if old == value => None,
         (key, Some(old)) => Some(format!("changed tag {key} from {old:?} to {value:?}")),
     };
-    let mut changes: Vec<_> = now.tags().filter_map(set).collect();
+    let mut changes: Vec<_> = now.iter().filter_map(set).collect();
     changes.extend(old.keys().map(|key| format!("removed tag {}", key.escape_debug())));
     changes
 }
