@@ -205,7 +205,8 @@ fn keys_and_messages_reach_other_agents() {
 
     let mut large = alice.command(&["kv", "set", "large", "-"]);
     let mut large = large.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    large.stdin.take().unwrap().write_all(&vec![0; 8 << 20]).unwrap();
+    let written = large.stdin.take().unwrap().write_all(&vec![0; 8 << 20]);
+    assert!(written.is_err(), "the command stops reading at the limit");
     let (code, text) = run_failing(&large.wait_with_output().unwrap());
     assert_eq!((code, text.contains("larger than the limit")), (1, true), "{text}");
 
