@@ -3,6 +3,7 @@
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 
+use gossip_tokio::{Config, KeysFile, SavedKeys};
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -77,6 +78,16 @@ fn variables_lose_surrounding_whitespace_and_flags_keep_it() {
     for end in [" orders \n", " data\r\n", "which is part of the name\n"] {
         assert!(text.contains(end), "{end:?} is missing: {text:?}");
     }
+}
+
+#[test]
+fn cluster_variable_keeps_the_whitespace_that_its_keys_file_has() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = KeysFile::new(dir.path().join("keys"), "orders\r", &Config::lan());
+    file.save(&SavedKeys::new(0, Vec::new())).unwrap();
+    let mut command = gossip(&["agent", "--check", "--bind", "127.0.0.1:0", "--data-dir"]);
+    let (_, text) = outcome(command.arg(dir.path()).env("GOSSIP_CLUSTER", "orders\r"));
+    assert!(text.contains(" orders\r\n") && text.contains("part of the name\n"), "{text:?}");
 }
 
 #[test]

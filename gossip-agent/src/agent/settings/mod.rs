@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::config::ConfigError;
-use gossip_tokio::{Config, KeyRing, SealMode};
+use gossip_tokio::{Config, KeyRing, KeysFile, SealMode};
 
 use self::error::SettingsError;
 use self::file::{File, read_text};
@@ -95,12 +95,14 @@ impl Settings {
         let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
+        let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
+        let cluster = first_non_empty([options.cluster, file.cluster]).unwrap_or_default();
         Ok(Self {
             config,
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
             advertise: address([options.advertise, file.advertise]),
             join: if join.is_empty() { addresses(file.join) } else { join },
-            cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
+            cluster: stored_cluster(&cluster, data_dir.as_deref()).unwrap_or(cluster),
             tags,
             ambiguous_tags,
             health: HealthSettings::read(
@@ -117,7 +119,7 @@ impl Settings {
             learn_keys,
             seal,
             transport,
-            data_dir: options.data_dir.or(file.data_dir).map(expand_tilde),
+            data_dir,
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options.socket.or(file.socket).map_or_else(socket::default_path, expand_tilde),
@@ -144,6 +146,19 @@ impl Settings {
             *timeout = self.max_pause.unwrap_or_default().max(*timeout);
         })
     }
+}
+
+/// Returns the value of `GOSSIP_CLUSTER` if it is `cluster` with surrounding whitespace.
+fn untrimmed_cluster(cluster: &str) -> Option<String> {
+    std::env::var("GOSSIP_CLUSTER").ok().filter(|name| name != cluster && name.trim() == cluster)
+}
+
+/// Returns the untrimmed name of the cluster if the keys file was written under it, so that an upgraded agent stays in
+/// its cluster and keeps its keys.
+fn stored_cluster(cluster: &str, data_dir: Option<&Path>) -> Option<String> {
+    let name = untrimmed_cluster(cluster)?;
+    KeysFile::new(data_dir?.join("keys"), &name, &Config::lan()).load().ok()??;
+    Some(name)
 }
 
 fn preset(profile: Profile) -> Config {
@@ -217,11 +232,15 @@ fn read_tags(
 /// Splits a list of tags at its commas. A piece without `=` continues the value before it.
 fn split_tags(list: &str) -> Vec<String> {
     let mut tags: Vec<String> = Vec::new();
-    for piece in list.split(',').filter(|piece| !piece.trim().is_empty()) {
+    for piece in list.split(',') {
         match tags.last_mut() {
             Some(tag) if !piece.contains('=') => *tag = format!("{tag},{piece}"),
+            _ if piece.trim().is_empty() => {}
             _ => tags.push(piece.into()),
         }
+    }
+    for tag in &mut tags {
+        tag.truncate(tag.trim_end_matches(|c: char| c == ',' || c.is_whitespace()).len());
     }
     tags
 }
@@ -272,8 +291,8 @@ mod tests {
 
     #[test]
     fn piece_without_a_key_continues_its_tag() {
-        let tags = read(&["--tag", "roles=web,db,zone=a"], "").unwrap().tags;
-        assert_eq!((&*tags["roles"], &*tags["zone"]), ("web,db", "a"));
+        let tags = read(&["--tag", ",roles=web,,db, ,zone=a"], "").unwrap().tags;
+        assert_eq!((&*tags["roles"], &*tags["zone"]), ("web,,db", "a"));
         for arguments in [&["--tag", "db,zone=a"][..], &["--tag", "zone=a", "--tag", "db"]] {
             assert!(read(arguments, "").unwrap_err().to_string().starts_with("the tag `db` "));
         }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use axum::http::HeaderValue;
 
-use super::Settings;
+use super::{Settings, untrimmed_cluster};
 use crate::agent::handlers::handler::duplicate_queries;
 use crate::api::is_loopback;
 use crate::cli::Udp;
@@ -33,8 +33,7 @@ impl Settings {
                 "`cluster` begins or ends with whitespace, which is part of the name",
             ),
             (
-                std::env::var("GOSSIP_CLUSTER")
-                    .is_ok_and(|name| name != self.cluster && name.trim() == self.cluster),
+                untrimmed_cluster(&self.cluster).is_some(),
                 "the whitespace around GOSSIP_CLUSTER is ignored: if it is part of the name, use --cluster",
             ),
             (
@@ -48,6 +47,14 @@ impl Settings {
             (
                 is_exposed && udp_beside_tls == Some(Udp::Receive),
                 "until `udp` is `off`, anyone on the network can join and forge traffic, despite TLS",
+            ),
+            (
+                self.health.probes.contains_key("port"),
+                "while the check of `port` fails, the member's other DNS names have the gossip port: check the tag that clients look up",
+            ),
+            (
+                self.health.probes.contains_key("zone"),
+                "while the check of `zone` fails, the member is in no zone: check the tag of a service",
             ),
             (is_open && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
             (
