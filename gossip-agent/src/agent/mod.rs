@@ -53,6 +53,9 @@ use tls::Certificates;
 /// Time within which two signals count as one: some programs send it to a process and to its group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
+/// Longest wait for blocking tasks when the agent exits.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(100);
+
 /// Time between two looks at the TLS files.
 const TLS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -76,7 +79,10 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     let (_log, level) = Log::start(format, &settings.log_level)?;
     let mut node = runtime::Builder::new_multi_thread();
     let node = node.worker_threads(1).thread_name("gossip-node").enable_all().build()?;
-    match api.block_on(serve(options, settings, level, node.handle())) {
+    let result = api.block_on(serve(options, settings, level, node.handle()));
+    // A health check may have left a name lookup behind, which cannot be cancelled.
+    api.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    match result {
         Err(error) if format == LogFormat::Json => {
             tracing::error!("{}{}", Report(&error), error.advice());
             Ok(error.exit_code())
@@ -180,7 +186,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     let mut tls_poll = interval(TLS_POLL_INTERVAL);
     tls_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
     notify(&[NotifyState::Ready]);
-    tracing::info!("the agent is ready");
+    tracing::info!("the agent is ready for commands");
     let mut first_signal: Option<Instant> = None;
     loop {
         tokio::select! {

@@ -61,14 +61,7 @@ impl Reloader {
     fn apply(&mut self, new: Settings) -> Vec<Outcome> {
         let mut outcomes = needing_restart(&self.settings, &new);
         outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
-        // In this order, a tag that comes or goes together with its check is never advertised unchecked.
-        if self.settings.health != new.health {
-            self.health.start(&self.agent, &new.health);
-        }
-        outcomes.extend(self.change_tags(new.tags));
-        self.health.retain(&self.agent, &new.health);
-        outcomes.extend(health_changes(&self.settings.health, &new.health).into_iter().map(Ok));
-        self.settings.health = new.health;
+        outcomes.extend(self.change_services(new.tags, new.health));
         self.settings.ambiguous_tags = new.ambiguous_tags;
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
@@ -105,6 +98,29 @@ impl Reloader {
         let certificates = self.certificates.as_mut()?;
         let has_changed = certificates.reload(new);
         has_changed.map(|has_changed| has_changed.then(|| certificates.summary())).transpose()
+    }
+
+    /// Changes the tags and their checks. A tag that comes or goes together with its check is never advertised unchecked.
+    fn change_services(
+        &mut self,
+        tags: BTreeMap<String, String>,
+        mut health: HealthSettings,
+    ) -> Vec<Outcome> {
+        if self.settings.health != health {
+            self.health.start(&self.agent, &health);
+        }
+        let mut outcomes = self.change_tags(tags.clone());
+        for (tag, probe) in &self.settings.health.probes {
+            let has_stayed = self.settings.tags.contains_key(tag) && !tags.contains_key(tag);
+            if has_stayed && !health.probes.contains_key(tag) {
+                health.probes.insert(tag.clone(), probe.clone());
+                outcomes.push(Err(format!("health check of {tag} stays with its tag")));
+            }
+        }
+        self.health.retain(&self.agent, &health);
+        outcomes.extend(health_changes(&self.settings.health, &health).into_iter().map(Ok));
+        self.settings.health = health;
+        outcomes
     }
 
     /// Changes the tags that differ between the old and the new settings. Others come from the API.

@@ -101,7 +101,7 @@ impl Agent {
         } else if gossip.is_ready() {
             None
         } else if gossip.read(|node| node.live_peer_count()) == 0 {
-            Some("the agent has found no other member: its log reports why the seeds do not answer")
+            Some("no other member is live: the log reports seeds that do not answer")
         } else if !gossip.is_settled() {
             Some("the members have not converged, or the join still waits for a seed")
         } else {

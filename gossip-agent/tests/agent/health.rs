@@ -56,7 +56,8 @@ impl Pair {
     }
 }
 
-/// Serves HTTP with the response that was sent last. An empty one means no answer. Returns the URL.
+/// Serves HTTP with the response that was sent last. An empty one means no answer, and a chunked one never ends.
+/// Returns the URL.
 fn serve_http() -> (String, Sender<&'static str>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -74,7 +75,7 @@ fn serve_http() -> (String, Sender<&'static str>) {
             ]) {
                 let _ = stream.write_all(response.as_bytes());
             }
-            if response.is_empty() {
+            if response.is_empty() || response.contains("chunked") {
                 lines.for_each(drop);
             }
         }
@@ -127,6 +128,10 @@ fn http_check_needs_a_status_below_400_in_time() {
     }
     respond.send("HTTP/1.0 302 Found\r\n\r\nelsewhere").unwrap();
     pair.until_passing();
+    respond.send("HTTP/1.1 500 Error\r\nTransfer-Encoding: chunked\r\n\r\n").unwrap();
+    pair.until_failing("returned 500");
+    respond.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n").unwrap();
+    pair.until_passing();
     assert!(!pair.server.log().contains("secret"));
 }
 
@@ -134,7 +139,8 @@ fn http_check_needs_a_status_below_400_in_time() {
 fn service_is_never_advertised_before_its_check_has_passed() {
     let client = Agent::start("client", &[]);
     let mut events = client.follow("GET", "/v1/events", "");
-    let check = ["--tag", "api=8080", "--health", "api=exec:test -e up || ! echo starting"];
+    let check =
+        ["--tag", "api=8080", "--health", "api=exec:test -e up || ! printf 'starting\\n\\n'"];
     let server = Agent::start("server", &[&check[..], &["--join", &client.address()]].concat());
     let up = events.find(|event| event["kind"] == "member-up").unwrap();
     assert_eq!(up["member"]["tags"], json!({"name": "server"}));
@@ -201,6 +207,10 @@ fn reload_adds_changes_and_removes_checks() {
     assert_eq!(pair.server.get("/v1/info")["checks"][0]["status"], "pending");
     assert_ne!(pair.server.get("/v1/targets?tag=api"), json!([]), "a new check causes no outage");
     reload("health.api = \"exec:sleep 60\"\nhealth-timeout = \"50ms\"");
+    pair.until_failing("longer than 50ms");
+    let too_long = format!("health-timeout = \"50ms\"\ntags.big = \"{}\"", "x".repeat(600));
+    write_settings(dir.path(), &too_long);
+    assert!(pair.server.reload().ends_with("health check of api stays with its tag"));
     pair.until_failing("longer than 50ms");
     assert!(reload("health-timeout = \"50ms\"").ends_with("health check of api is gone"));
     pair.until_passing();

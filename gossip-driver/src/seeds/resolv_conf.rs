@@ -43,6 +43,8 @@ fn server_address(word: &str) -> Option<SocketAddr> {
     let unscoped = word.split_once('%').and_then(|(ip, _)| ip.parse::<Ipv6Addr>().ok());
     match unscoped.filter(|ip| !ip.is_unicast_link_local()) {
         Some(ip) => Some((ip, PORT).into()),
+        // A host name would need a name server itself.
+        None if !word.contains(':') && !word.starts_with(|c: char| c.is_ascii_digit()) => None,
         None => (word, PORT).to_socket_addrs().ok()?.next(),
     }
 }
@@ -75,6 +77,7 @@ mod tests {
             b"lookup file bind",
             b"options timeout:2,attempts:3 ndots:x",
             b"nameserver",
+            b"nameserver localhost",
             b"nameserver fe80::1%absent0",
         ] {
             let file = [line, b"\nnameserver 127.0.0.53 # first\nnameserver\t::1\r\n"].concat();

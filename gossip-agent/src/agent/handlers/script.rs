@@ -70,7 +70,8 @@ impl Script<'_> {
         // The shell reports a syntax error before it redirects anything.
         let errors = if self.merge_stderr && errors.is_empty() { output } else { errors };
         // On a terminal, a carriage return would write over the line of the log.
-        let errors = sanitize(String::from_utf8_lossy(&errors).lines().last().unwrap_or_default());
+        let errors = String::from_utf8_lossy(&errors);
+        let errors = sanitize(errors.trim_end().lines().last().unwrap_or_default());
         Err(ScriptError::Status { status, errors })
     }
 

@@ -6,7 +6,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use gossip_tokio::{Gossip, Member};
 
 use super::script::tag_env_name;
-use crate::agent::members::name_of;
 use crate::api::types;
 
 /// The names of Serf's events of members, and the kinds of events here.
@@ -38,7 +37,7 @@ pub(super) fn is_superseded(gossip: &Gossip, event: &types::Event) -> bool {
     departed.as_ref().is_some_and(|departed| {
         let is_successor = |member: &Member| {
             member.status().is_live()
-                && name_of(member) == departed.name
+                && member.tag("name") == Some(&departed.name)
                 && member.id().to_string() != departed.id
         };
         gossip.read(|node| node.members().any(is_successor))

@@ -1,9 +1,9 @@
 //! The syntax of a health check: `TAG=tcp:HOST:PORT`, `TAG=http://…` or `TAG=exec:COMMAND`.
 
-use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use std::str::FromStr;
 
+use gossip_tokio::AmbiguousHost;
 use hyper::Uri;
 use hyper::http::uri::Authority;
 
@@ -78,7 +78,7 @@ impl Probe {
                 let address = rest.trim_start_matches("//").parse().ok();
                 address_of(address.as_ref(), None).map(Self::Tcp)
             }
-            ("http", _) => {
+            ("http", rest) if rest.starts_with("//") => {
                 let url: Uri = text.parse().or(Err("has an invalid URL"))?;
                 Ok(Self::Http { address: address_of(url.authority(), Some(80))?, url })
             }
@@ -104,12 +104,9 @@ fn address_of(authority: Option<&Authority>, default: Option<u16>) -> Result<Str
         None => default,
     };
     let port = port.filter(|_| !host.is_empty()).ok_or(INCOMPLETE)?;
-    // The system's resolver would read `127.0.0.010` as 127.0.0.8.
-    let is_numeric = host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    if is_numeric && host.parse::<Ipv4Addr>().is_err() {
-        return Err("has an invalid IP address: write four numbers without leading zeros");
-    }
-    Ok(format!("{host}:{port}"))
+    let address = format!("{host}:{port}");
+    let ambiguous = "has an invalid IP address: write four numbers without leading zeros";
+    AmbiguousHost::check(&address).map(|()| address).or(Err(ambiguous))
 }
 
 #[cfg(test)]
@@ -141,6 +138,7 @@ mod tests {
             ("exec:secret=1 ./a", "needs a tag"),
             ("name=tcp:db:1", "the agent's name"),
             ("api=db:1", "must begin with"),
+            ("api=http:8080", "must begin with"),
             ("api=tcp:8080", "a host and a port"),
             ("api=tcp::8080", "a host and a port"),
             ("api=tcp:db:0", "a host and a port"),

@@ -29,8 +29,15 @@ pub(super) async fn run(probe: &Probe, timeout: Duration) -> Result<(), String> 
             Err(_) => no_answer(address),
         },
         Probe::Http { address, url } => {
-            let result = tokio::time::timeout(timeout, get(address, url)).await;
-            result.unwrap_or_else(|_| no_answer(address))
+            // The body may take longer than the timeout, and only the status counts.
+            let mut status = None;
+            let ended = tokio::time::timeout(timeout, get(address, url, &mut status)).await;
+            match status {
+                Some(status) if status.is_success() || status.is_redirection() => Ok(()),
+                // The query may hold a secret.
+                Some(status) => Err(format!("http://{address}{} returned {status}", url.path())),
+                None => ended.unwrap_or_else(|_| no_answer(address)),
+            }
         }
         Probe::Exec(command) => {
             let script = Script { command, env: &[], input: &[], timeout, merge_stderr: true };
@@ -46,16 +53,10 @@ async fn connect(address: &str) -> Result<TcpStream, String> {
     stream.map_err(|error| format!("cannot connect to {address}: {error}"))
 }
 
-async fn get(address: &str, url: &Uri) -> Result<(), String> {
-    match status_of(connect(address).await?, url).await {
-        Ok(status) if status.is_success() || status.is_redirection() => Ok(()),
-        // The query may hold a secret.
-        Ok(status) => Err(format!("http://{address}{} returned {status}", url.path())),
-        Err(error) => Err(format!("{address} sent no HTTP response: {}", Report(&error))),
-    }
-}
-
-async fn status_of(stream: TcpStream, url: &Uri) -> hyper::Result<StatusCode> {
+/// Requests a URL, sets `status` as soon as it has arrived, and reads the body.
+async fn get(address: &str, url: &Uri, status: &mut Option<StatusCode>) -> Result<(), String> {
+    let no_response =
+        |error: hyper::Error| format!("{address} sent no HTTP response: {}", Report(&error));
     let target = url.query().map_or(url.path().into(), |query| format!("{}?{query}", url.path()));
     let request = Request::get(target)
         .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
@@ -63,16 +64,16 @@ async fn status_of(stream: TcpStream, url: &Uri) -> hyper::Result<StatusCode> {
         .header(ACCEPT, "*/*")
         .header(CONNECTION, "close")
         .body(Empty::<Bytes>::new())
-        .expect("the parts come from a valid URL");
-    let mut options = http1::Builder::new();
-    let (mut sender, connection) =
-        options.title_case_headers(true).handshake(TokioIo::new(stream)).await?;
+        .map_err(|error| format!("cannot build the request: {error}"))?;
+    let stream = TokioIo::new(connect(address).await?);
+    let handshake = http1::Builder::new().title_case_headers(true).handshake(stream);
+    let (mut sender, connection) = handshake.await.map_err(no_response)?;
     let exchange = async move {
-        let response = sender.send_request(request).await?;
-        let status = response.status();
-        // Closing with unread data would reset the connection, which many servers log. Only the status counts.
+        let response = sender.send_request(request).await.map_err(no_response)?;
+        *status = Some(response.status());
+        // Closing with unread data would reset the connection, which many servers log.
         drop(Limited::new(response.into_body(), MAX_BODY).collect().await);
-        Ok(status)
+        Ok(())
     };
     // The connection ends with the exchange, which also reports its errors.
     tokio::join!(exchange, connection).0

@@ -23,7 +23,7 @@ pub(crate) use rtt::{measure_rtts, round_trips};
 /// microseconds, or nothing if the asked agent holds the member in another state.
 pub(crate) const AGE: &str = "gossip-agent/age";
 
-/// Answers the questions of other agents until the node stops.
+/// Answers the queries of other agents until the node stops.
 pub(crate) async fn answer_queries(agent: Arc<Agent>) {
     tokio::join!(answer_at_once(&agent), answer_with_links(&agent));
 }
@@ -48,7 +48,7 @@ async fn answer_at_once(agent: &Agent) {
     }
 }
 
-/// Answers the question for the age of an update.
+/// Answers the query for the age of an update.
 fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
     let (id, fingerprint) = question.split_first_chunk::<16>()?;
     let age = agent.age(&NodeId(*id), u64::from_le_bytes(fingerprint.try_into().ok()?))?;

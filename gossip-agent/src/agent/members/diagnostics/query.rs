@@ -16,7 +16,7 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of members that one timed query asks.
 pub(super) const GROUP_SIZE: usize = 8;
 
-/// An answer to a question that few members got.
+/// An answer to a query that few members got.
 pub(crate) struct Reply {
     pub(crate) from: NodeId,
     pub(crate) payload: Vec<u8>,

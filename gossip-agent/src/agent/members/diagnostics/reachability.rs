@@ -18,17 +18,20 @@ const TIMEOUT: Duration = RUN_TIMEOUT.saturating_add(Duration::from_secs(1));
 /// Asks the members to probe each other, and which others they mark as suspect or dead.
 pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandError> {
     let (gossip, own) = (&agent.gossip, agent.gossip.id());
-    let mut members = gossip.members();
+    let before = gossip.members();
     let probers: HashSet<NodeId> = sample(agent).into_iter().chain([own]).collect();
     let (lost, links) = tokio::try_join!(
         Responses::collect(gossip.query(LOST)),
         Responses::collect(gossip.query(LINKS).members(probers.iter().copied())),
     )?;
-    // A member that has left meanwhile is silent for a good reason, and one that has returned was not asked.
-    members.retain(|before| match gossip.member(&before.id()).map(|now| now.status()) {
-        None | Some(Status::Left) => false,
-        Some(now) => before.status().is_live() || now == Status::Dead,
-    });
+    // A member that has left or died meanwhile is silent for a good reason, and one that has returned was not asked.
+    let now = |before: &Member| {
+        gossip.member(&before.id()).filter(|now| match now.status() {
+            Status::Left => false,
+            status => before.status().is_live() || status == Status::Dead,
+        })
+    };
+    let mut members: Vec<_> = before.iter().filter_map(now).collect();
     members.sort_by_cached_key(|member| (name_of(member), member.id()));
     let ids: HashMap<_, _> = members.iter().map(|it| (digest(&it.id()), it.id())).collect();
     let report = |member: &Member| {
