@@ -12,8 +12,9 @@ use super::zone::{Stage, Zone, lock};
 use crate::agent::state::Agent;
 use crate::api::types::Event;
 
-/// Longest wait for convergence after the first peer has appeared. Under constant churn the members never converge.
-const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time without further peers after which the list counts as complete. Convergence also waits for silent seeds, and
+/// never comes under constant churn.
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
 /// Updates the zone until the node has stopped.
 pub(super) async fn follow(agent: &Agent, zone: &Mutex<Zone>) {
@@ -52,15 +53,26 @@ async fn follow_join(gossip: &Gossip, zone: &Mutex<Zone>) {
         pending::<()>().await;
     };
     // Readiness also waits for the keys, which names do not need and a full store never gets.
-    let has_members = async {
-        gossip.until(|node| node.live_peer_count() > 0).await
-            && timeout(CONVERGENCE_TIMEOUT, gossip.settled()).await.unwrap_or(true)
-    };
     tokio::select! {
         Ok(()) = gossip.ready(Duration::MAX) => {}
-        true = has_members => {}
+        true = has_members(gossip) => {}
         () = first_attempt => {}
     }
     lock(zone).stage = Stage::Joined;
     pending::<()>().await;
+}
+
+/// Waits until the node has learned the members. Returns `false` if it stops first.
+async fn has_members(gossip: &Gossip) -> bool {
+    if !gossip.until(|node| node.live_peer_count() > 0).await {
+        return false;
+    }
+    loop {
+        let peers = gossip.live_peer_count();
+        match timeout(QUIET_PERIOD, gossip.settled()).await {
+            Ok(has_converged) => return has_converged,
+            Err(_) if gossip.live_peer_count() <= peers => return true,
+            Err(_) => {}
+        }
+    }
 }

@@ -118,6 +118,18 @@ fn agent_denies_no_name_until_it_has_joined() {
 }
 
 #[test]
+fn silent_seed_does_not_delay_the_answers() {
+    let (seed, silent) = (Agent::start("seed", &[]), UdpSocket::bind("127.0.0.1:0").unwrap());
+    let seeds = format!("{},{}", seed.address(), silent.local_addr().unwrap());
+    let settings = ["--dns", "127.0.0.1:0", "--join", &seeds, "--profile", "wan"];
+    let agent = Agent::start("new", &settings);
+    let server = dns_address(&agent);
+    let code = || ask_by_udp(&server, "seed.member.test.gossip").0;
+    wait_for("an answer", || (code() == Rcode::NOERROR).then_some(()));
+    assert_eq!(agent.get("/v1/info")["settled"], false, "the join still waits for the other seed");
+}
+
+#[test]
 fn agent_without_seeds_answers_at_once() {
     let agent = Agent::start("only", &["--dns", "127.0.0.1:0"]);
     let server = dns_address(&agent);

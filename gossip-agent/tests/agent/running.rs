@@ -84,8 +84,8 @@ impl Agent {
         let manager = dir.path().join(format!("manager-of-{name}"));
         let notices = UnixDatagram::bind(&manager).unwrap();
         notices.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let common = ["agent", "--name", name, "--bind", "127.0.0.1:0", "--profile", "local"];
-        let child = gossip(&common)
+        let child = gossip(&["agent", "--name", name, "--bind", "127.0.0.1:0"])
+            .env("GOSSIP_PROFILE", "local")
             .args(["--cluster", "test", "--socket"])
             .arg(dir.path().join("socket"))
             .args(arguments)
