@@ -45,7 +45,7 @@ pub(crate) enum Command {
     Join(Seeds),
     /// Wait until the agent has joined its cluster and received the keys
     Wait(Wait),
-    /// Reload the agent's settings, and print what was applied. Exits with 1 if a change was not
+    /// Reload the agent's settings, and print what changed. Exits with 1 if a change is not applied
     Reload(ClientOptions),
     /// Leave the cluster and stop the agent
     Leave(ClientOptions),

@@ -100,7 +100,8 @@ impl Reloader {
         has_changed.map(|has_changed| has_changed.then(|| certificates.summary())).transpose()
     }
 
-    /// Changes the tags and their checks. A tag that comes or goes together with its check is never advertised unchecked.
+    /// Changes the tags and their checks. A tag that comes or goes together with its check is never advertised
+    /// unchecked.
     fn change_services(
         &mut self,
         tags: BTreeMap<String, String>,

@@ -26,6 +26,7 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
     let health = match info.health {
         0 if !info.file_errors.is_empty() => "files are not saved".to_owned(),
+        0 if info.checks.iter().any(|it| it.reason.is_some()) => "a health check fails".to_owned(),
         0 => "good".to_owned(),
         score => format!("{score}, and 0 is good: this node is slow, or loses datagrams"),
     };

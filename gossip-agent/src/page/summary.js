@@ -76,7 +76,7 @@ export class Summary {
     document.title = `${suspect + dead ? "(!) " : ""}${info.cluster || "gossip"}`;
     const trips = this.#cluster.inState("up").flatMap(({ rtt_ms: rtt }) => (rtt === undefined ? [] : [rtt]));
     const middle = trips.sort((a, b) => a - b)[Math.floor(trips.length / 2)];
-    say(find("health"), info.health === 0 ? "good" : `impaired, ${info.health}`);
+    say(find("health"), health(info));
     say(find("round-trip"), middle === undefined ? "–" : `${middle.toFixed(1)} ms`);
     say(find("uptime"), duration(info.uptime_s));
     say(find("address"), info.address);
@@ -120,6 +120,12 @@ export class Summary {
     const time = took < 1000 ? `${Math.max(1, Math.round(took))} ms` : `${(took / 1000).toFixed(1)} s`;
     return `News of ${member.name} reached ${others} within ${time}.`;
   }
+}
+
+function health({ health: score, file_errors: files = [], checks = [] }) {
+  if (score) return `impaired, ${score}`;
+  if (files.length) return "files are not saved";
+  return checks.some(({ status }) => status === "failing") ? "a health check fails" : "good";
 }
 
 /** Keeps a short name in one piece: hyphens break lines. */

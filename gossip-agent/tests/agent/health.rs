@@ -145,7 +145,7 @@ fn service_is_never_advertised_before_its_check_has_passed() {
     let up = events.find(|event| event["kind"] == "member-up").unwrap();
     assert_eq!(up["member"]["tags"], json!({"name": "server"}));
     let pair = Pair { server, client };
-    pair.until_failing("exit status: 1: starting");
+    pair.until_failing("starting (exit status: 1)");
 
     // The API changes a withheld tag, and cannot take the room that it needs.
     let (filler, value) = ("x".repeat(300), "8".repeat(300));

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 #[non_exhaustive]
 pub enum AmbiguousHost {
     /// It is a small number, as in `7946`, which would be read as 0.0.31.10.
-    #[error("{0} is a port, not a host: write HOST:{0}, as in 127.0.0.1:{0}")]
+    #[error("{0} is a port, not a host: write HOST:{0}")]
     Port(u16),
     /// A part has a leading zero that changes its value, as in `192.168.001.010`. It holds the decimal reading.
     #[error("a leading zero makes a number octal: write {0}")]

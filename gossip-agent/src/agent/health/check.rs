@@ -78,6 +78,11 @@ impl Probe {
                 let address = rest.trim_start_matches("//").parse().ok();
                 address_of(address.as_ref(), None).map(Self::Tcp)
             }
+            ("http", rest)
+                if rest.split(',').skip(1).any(|piece| piece.parse::<Check>().is_ok()) =>
+            {
+                Err("is followed by another one: repeat --health instead of using commas")
+            }
             ("http", rest) if rest.starts_with("//") => {
                 let url: Uri = text.parse().or(Err("has an invalid URL"))?;
                 Ok(Self::Http { address: address_of(url.authority(), Some(80))?, url })
@@ -138,6 +143,7 @@ mod tests {
             ("exec:secret=1 ./a", "needs a tag"),
             ("name=tcp:db:1", "the agent's name"),
             ("api=db:1", "must begin with"),
+            ("api=http://a/,db=tcp:db:1", "repeat --health"),
             ("api=http:8080", "must begin with"),
             ("api=tcp:8080", "a host and a port"),
             ("api=tcp::8080", "a host and a port"),

@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 use super::check::Probe;
-use crate::agent::handlers::script::Script;
+use crate::agent::handlers::script::{Script, ScriptError};
 
 /// Bytes of a response body that a check reads before it closes the connection.
 const MAX_BODY: usize = 64 << 10;
@@ -41,8 +41,12 @@ pub(super) async fn run(probe: &Probe, timeout: Duration) -> Result<(), String> 
         }
         Probe::Exec(command) => {
             let script = Script { command, env: &[], input: &[], timeout, merge_stderr: true };
-            let result = script.run().await;
-            result.map(drop).map_err(|error| format!("the command failed: {}", Report(&error)))
+            script.run().await.map(drop).map_err(|error| match error {
+                ScriptError::Status { status, errors } if !errors.is_empty() => {
+                    format!("{errors} ({status})")
+                }
+                error => format!("the command failed: {}", Report(&error)),
+            })
         }
     };
     result.map_err(|reason| reason.chars().take(MAX_REASON).collect())

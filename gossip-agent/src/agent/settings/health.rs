@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer};
 use super::error::SettingsError;
 use super::read_duration;
 use crate::agent::health::check::{Check, Probe};
+use crate::cli::AgentOptions;
 
 /// Largest number of checks.
 const MAX_CHECKS: usize = 64;
@@ -87,7 +88,13 @@ impl<'de> Visitor<'de> for FileChecks {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut table: A) -> Result<Self, A::Error> {
         while let Some((tag, probe)) = table.next_entry::<String, String>()? {
-            self.0.push(Check::new(&tag, &probe).map_err(A::Error::custom)?);
+            let advice = if AgentOptions::has_setting(&tag) {
+                "; a setting belongs above [health]"
+            } else {
+                ""
+            };
+            let check = Check::new(&tag, &probe);
+            self.0.push(check.map_err(|error| A::Error::custom(format!("{error}{advice}")))?);
         }
         Ok(self)
     }

@@ -318,6 +318,7 @@ mod tests {
         assert_eq!(kinds(&[], table).unwrap(), ["http"]);
         for (arguments, file, problem) in [
             (&["--health", "a=exec:a", "--health", "a=exec:b"][..], "", "`a` has two checks"),
+            (&[], "[health]\nlog-level = \"info\"", "a setting belongs above [health]"),
             (&["--health-interval", "0s"], "", "choose 10ms to 1h"),
             (&[], "health = \"a=tcp:a:1\"", "expected a list, as in health = ["),
             (&[], "[health]\na = \"udp:a:1\"", "the check of `a` must begin with"),

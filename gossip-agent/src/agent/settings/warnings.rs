@@ -50,7 +50,7 @@ impl Settings {
             ),
             (
                 self.health.probes.contains_key("port"),
-                "while the check of `port` fails, the member's other DNS names have the gossip port: check the tag that clients look up",
+                "while the check of `port` fails, SRV records have the gossip port: check the tag of a service",
             ),
             (
                 self.health.probes.contains_key("zone"),
