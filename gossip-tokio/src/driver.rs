@@ -2,20 +2,24 @@
 
 use std::future::pending;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::time::Duration;
 
 use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
 use tokio::io::Interest;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::sleep_until;
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::requests::{self, Guarded};
 
 /// Number of hops that a datagram and the answer to it may take while simulated time stands still.
 const MAX_SIMULATED_HOPS: usize = 8;
+
+/// A timer that is postponed by more than this is replaced. The deadlines of a busy node move in smaller steps.
+const IDLE_POSTPONEMENT: Duration = Duration::from_millis(50);
 
 /// Drives a node without a transport, or a swarm, until it stops. Errors of sockets do not end it.
 ///
@@ -60,9 +64,7 @@ pub(crate) async fn run<E: Driven>(
         let deadline = engine.poll_timeout();
         let retry = udp.as_ref().and_then(|udp| udp.datagrams.deadline());
         let next = retry.map_or(deadline, |retry| retry.min(deadline));
-        if timer.deadline().into_std() != next {
-            timer.as_mut().reset(next.into());
-        }
+        move_timer(timer.as_mut(), next.into());
         // The order matters: an ack that has arrived comes before its deadline.
         let mut has_backlog = false;
         tokio::select! {
@@ -89,6 +91,16 @@ pub(crate) async fn run<E: Driven>(
         }
         // Neither a readable socket nor a wake-up yields to other tasks by itself.
         if has_backlog { yield_now().await } else { consume_budget().await }
+    }
+}
+
+/// Sets the deadline of a timer. `reset` is cheap, but tokio then still wakes the thread at an earlier deadline, which
+/// for an idle node is the timeout of each answered probe.
+fn move_timer(mut timer: Pin<&mut Sleep>, deadline: Instant) {
+    if deadline.saturating_duration_since(timer.deadline()) > IDLE_POSTPONEMENT {
+        timer.set(sleep_until(deadline));
+    } else if deadline != timer.deadline() {
+        timer.reset(deadline);
     }
 }
 
