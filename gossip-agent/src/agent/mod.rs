@@ -17,10 +17,12 @@ mod tags;
 mod tls;
 
 use std::fs::File;
+use std::future::pending;
 use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use axum::serve::ListenerExt;
@@ -77,9 +79,8 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     file_limit::raise();
     let format = settings.log_format;
     let (_log, level) = Log::start(format, &settings.log_level)?;
-    let mut node = runtime::Builder::new_multi_thread();
-    let node = node.worker_threads(1).thread_name("gossip-node").enable_all().build()?;
-    let result = api.block_on(serve(options, settings, level, node.handle()));
+    let node = spawn_node_thread()?;
+    let result = api.block_on(serve(options, settings, level, &node));
     // A health check may have left a name lookup behind, which cannot be cancelled.
     api.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match result {
@@ -89,6 +90,16 @@ fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
         }
         result => result.map(|()| ExitCode::SUCCESS),
     }
+}
+
+/// Starts a runtime on a thread that ends with the process. Its wake-ups cost less than those of a multi-threaded one.
+fn spawn_node_thread() -> io::Result<runtime::Handle> {
+    let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+    let handle = runtime.handle().clone();
+    thread::Builder::new()
+        .name("gossip-node".into())
+        .spawn(move || runtime.block_on(pending::<()>()))?;
+    Ok(handle)
 }
 
 /// Runs the node and its API until the node has stopped.

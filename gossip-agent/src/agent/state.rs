@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use super::leases::Leases;
 use super::members::cache::{MemberCache, fingerprint};
@@ -40,8 +40,8 @@ pub(crate) struct Agent {
     cache: Mutex<MemberCache>,
     /// Whether somebody asked the agent to end.
     is_stopping: AtomicBool,
-    /// Whether somebody has listed the members since the last measurement.
-    was_listed: AtomicBool,
+    /// Notified when somebody lists the members.
+    pub(super) listed: Notify,
 }
 
 /// Time in which a new member learns all that the others know.
@@ -72,7 +72,7 @@ impl Agent {
             tags,
             cache: Mutex::default(),
             is_stopping: AtomicBool::new(false),
-            was_listed: AtomicBool::new(false),
+            listed: Notify::new(),
         })
     }
 
@@ -166,15 +166,10 @@ impl Agent {
 
     /// Returns all known members: this node first, then by name.
     pub(crate) fn members(&self) -> Vec<Member> {
-        self.was_listed.store(true, Ordering::Relaxed);
+        self.listed.notify_one();
         let (mut members, own) = (self.gossip.members(), self.gossip.id());
         members.sort_by_cached_key(|member| (member.id() != own, name_of(member), member.id()));
         members
-    }
-
-    /// Returns whether somebody has listed the members since the last call.
-    pub(super) fn was_listed(&self) -> bool {
-        self.was_listed.swap(false, Ordering::Relaxed)
     }
 
     /// Describes a member for the API.

@@ -30,7 +30,7 @@ pub(super) async fn follow(agent: &Agent, zone: &Mutex<Zone>) {
 async fn follow_members(agent: &Agent, zone: &Mutex<Zone>) {
     let mut others = agent.gossip.events();
     let is_own = |event: &Event| event.member.as_ref().is_some_and(|member| member.is_self);
-    let mut own = agent.events.subscribe_filtered(is_own);
+    let mut own = agent.events.subscribe_filtered(1, is_own);
     loop {
         tokio::select! {
             update = others.next() => match update {

@@ -12,6 +12,9 @@ use super::serf;
 use crate::agent::state::Agent;
 use crate::api::types;
 
+/// Number of events that may wait for a handler: all members of a large cluster may come at once.
+const MAX_QUEUED_EVENTS: usize = 16_384;
+
 /// An event, a message or a query for which a handler runs.
 pub(super) struct Trigger {
     /// The kind of the event, `topic:NAME` or `query:NAME`.
@@ -32,7 +35,7 @@ pub(super) fn events(
     handler: &Handler,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
     let (wanted, gossip) = (handler.clone(), agent.gossip.clone());
-    let events = agent.events.subscribe_filtered(move |event| {
+    let events = agent.events.subscribe_filtered(MAX_QUEUED_EVENTS, move |event| {
         wanted.matches(event) && !(wanted.is_serf && serf::is_superseded(&gossip, event))
     });
     let handler = handler.triggers.clone();

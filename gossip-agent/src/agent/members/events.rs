@@ -11,9 +11,6 @@ use crate::api::types::Event;
 /// Number of events that a slow reader may lag behind. All readers share them.
 const READER_QUEUE: usize = 1_024;
 
-/// Number of events that may wait for a handler: all members of a large cluster may come at once.
-const HANDLER_QUEUE: usize = 16_384;
-
 /// Number of past events that an agent keeps for new readers.
 pub(crate) const HISTORY_LEN: usize = 100;
 
@@ -49,12 +46,13 @@ impl Events {
         (past, readers.map_or_else(|| broadcast::channel(1).1, broadcast::Sender::subscribe))
     }
 
-    /// Subscribes to some of the events to come. They may be about this node itself.
+    /// Subscribes to some of the events to come. They may be about this node itself. The queue takes its memory at once.
     pub(crate) fn subscribe_filtered(
         &self,
+        capacity: usize,
         is_wanted: impl Fn(&Event) -> bool + Send + 'static,
     ) -> Receiver<Arc<Event>> {
-        let (reader, events) = broadcast::channel(HANDLER_QUEUE);
+        let (reader, events) = broadcast::channel(capacity);
         let mut state = self.state();
         if state.readers.is_some() {
             state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), reader });
@@ -142,9 +140,9 @@ mod tests {
     #[test]
     fn unwanted_events_displace_no_other() {
         let events = Events::new();
-        let mut warnings = events.subscribe_filtered(|event| event.kind == "warning");
+        let mut warnings = events.subscribe_filtered(2, |event| event.kind == "warning");
         events.publish(event("warning", "first".into()));
-        for _ in 0..=HANDLER_QUEUE {
+        for _ in 0..3 {
             events.publish(event("key", String::new()));
         }
         events.publish(event("warning", "last".into()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use gossip_tokio::{CommandError, NodeId};
 use tokio::sync::broadcast::error::RecvError;
-use tokio::time::{MissedTickBehavior, sleep};
+use tokio::time::sleep;
 
 use super::probe::{PING, Prober};
 use super::query::{GROUP_SIZE, collect_replies, peers};
@@ -22,35 +22,43 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// Time in which further new members may come that are asked together with the first one.
 const BATCH_DELAY: Duration = Duration::from_secs(1);
 
+/// Number of new members that may wait for their first measurement.
+const MAX_ARRIVALS: usize = 1_024;
+
 /// Measures RTTs until the node stops: once to new members, and then to some at random while somebody looks at
 /// the members. An agent that nobody asks sleeps.
 pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
     let is_other = |event: &Event| event.member.as_ref().is_some_and(|member| !member.is_self);
-    let mut arrivals =
-        agent.events.subscribe_filtered(move |event| event.kind == "member-up" && is_other(event));
+    let mut arrivals = agent.events.subscribe_filtered(MAX_ARRIVALS, move |event| {
+        event.kind == "member-up" && is_other(event)
+    });
     let id = |event: Arc<Event>| event.member.as_ref()?.id.parse::<NodeId>().ok();
     async move {
-        let mut periods = tokio::time::interval(PING_INTERVAL);
-        periods.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            // A node without room for the query gets its samples later.
-            tokio::select! {
-                arrival = arrivals.recv() => {
-                    let first = match arrival {
-                        Ok(event) => id(event),
-                        // Sooner or later, chance finds those that are lost.
-                        Err(RecvError::Lagged(_)) => None,
-                        Err(RecvError::Closed) => return,
-                    };
-                    sleep(BATCH_DELAY).await;
-                    let others = std::iter::from_fn(|| arrivals.try_recv().ok()).filter_map(id);
-                    let new: Vec<NodeId> = first.into_iter().chain(others).take(GROUP_SIZE).collect();
-                    let _ = collect_replies(&agent, agent.gossip.query(PING).members(new)).await;
-                }
-                _ = periods.tick() => if agent.was_listed() {
-                    let _ = collect_replies(&agent, agent.gossip.query(PING).random(GROUP_SIZE)).await;
-                }
+        // A node without room for a query gets its samples later.
+        let to_arrivals = async {
+            loop {
+                let first = match arrivals.recv().await {
+                    Ok(event) => id(event),
+                    // Sooner or later, chance finds those that are lost.
+                    Err(RecvError::Lagged(_)) => None,
+                    Err(RecvError::Closed) => return,
+                };
+                sleep(BATCH_DELAY).await;
+                let others = std::iter::from_fn(|| arrivals.try_recv().ok()).filter_map(id);
+                let new: Vec<NodeId> = first.into_iter().chain(others).take(GROUP_SIZE).collect();
+                let _ = collect_replies(&agent, agent.gossip.query(PING).members(new)).await;
             }
+        };
+        let to_random_members = async {
+            loop {
+                agent.listed.notified().await;
+                let _ = collect_replies(&agent, agent.gossip.query(PING).random(GROUP_SIZE)).await;
+                sleep(PING_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = to_arrivals => {}
+            () = to_random_members => {}
         }
     }
 }
