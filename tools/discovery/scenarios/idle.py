@@ -8,7 +8,8 @@ from statistics import mean
 from report import Report
 from testbed.cluster import Cluster, Setup, new_cluster
 
-NODES = 5
+# The timers of an agent vary with its id, by several percent.
+NODES = 20
 WARM_UP_SECONDS = 20
 SECONDS = 120
 MAX_GROWTH_PERCENT = 10
@@ -19,7 +20,7 @@ VARIANTS = {
 
 
 def idle(setup: Setup, report: Report) -> None:
-    """An idle agent in a cluster of 5 takes at most 10% more CPU time and memory than the released agent."""
+    """An idle agent in a cluster of 20 takes at most 10% more CPU time and memory than the released agent."""
     setups = setup, replace(setup, agent=setup.released_agent)
     # All clusters run at once, so that the machine's load affects them equally.
     with ExitStack() as cleanup:

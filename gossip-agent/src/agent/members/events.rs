@@ -46,7 +46,8 @@ impl Events {
         (past, readers.map_or_else(|| broadcast::channel(1).1, broadcast::Sender::subscribe))
     }
 
-    /// Subscribes to some of the events to come. They may be about this node itself. The queue takes its memory at once.
+    /// Subscribes to some of the events to come. They may be about this node itself. The queue takes its memory at
+    /// once.
     pub(crate) fn subscribe_filtered(
         &self,
         capacity: usize,
