@@ -14,7 +14,7 @@ use clap::{Args, Parser, Subcommand, value_parser};
 pub(crate) use self::agent::{AgentOptions, LogFormat, Profile, Udp};
 pub(crate) use self::kv::{KeyName, Kv, Prefix, RemoveKey, SetKey};
 pub(crate) use self::lease::Lease;
-pub(crate) use self::read::{expand_tilde, variable};
+pub(crate) use self::read::{env_var, expand_tilde};
 use crate::agent::members::events::HISTORY_LEN;
 
 /// Run a node of a gossip cluster, and query and control it.

@@ -135,12 +135,12 @@ impl Agent {
         Ok(())
     }
 
-    /// Changes the agent's tags or their checks, and tells the members if that changes what they should see.
+    /// Changes the agent's tags or their checks, and notifies the members if that changes what they should see.
     pub(super) fn update_tags<T>(&self, change: impl FnOnce(&mut OwnTags) -> T) -> T {
         let mut tags = self.own_tags();
-        let before = tags.advertised();
+        let before: Tags = tags.advertised().collect();
         let result = change(&mut tags);
-        let after = tags.advertised();
+        let after: Tags = tags.advertised().collect();
         drop(tags);
         // Only a node that has stopped refuses tags that fit.
         if before != after && self.gossip.set_meta(&after.to_meta()).is_ok() {
@@ -152,11 +152,23 @@ impl Agent {
     }
 
     /// Returns the tags of a member. This node's own record lags while it is cut off and announces no changes.
-    pub(crate) fn tags_of(&self, member: &Member) -> Tags {
+    pub(crate) fn tags_of<T: FromIterator<(String, String)>>(&self, member: &Member) -> T {
+        let owned = |(key, value): (&str, &str)| (key.into(), value.into());
         if member.id() == self.gossip.id() {
-            self.own_tags().advertised()
+            self.own_tags().advertised().map(owned).collect()
         } else {
-            member.tags().collect()
+            member.tags().map(owned).collect()
+        }
+    }
+
+    /// Returns whether [`tags_of`](Self::tags_of) has a tag, with this value if one is given. It copies nothing,
+    /// because filters run for all members under the node's lock.
+    pub(crate) fn has_tag(&self, member: &Member, key: &str, value: Option<&str>) -> bool {
+        let fits = |tag: (&str, &str)| tag.0 == key && value.is_none_or(|value| tag.1 == value);
+        if member.id() == self.gossip.id() {
+            self.own_tags().advertised().any(fits)
+        } else {
+            member.tags().any(fits)
         }
     }
 
@@ -186,11 +198,7 @@ impl Agent {
             name: name_of(member),
             address: member.address().to_string(),
             status: status.to_string(),
-            tags: self
-                .tags_of(member)
-                .iter()
-                .map(|(key, value)| (key.into(), value.into()))
-                .collect(),
+            tags: self.tags_of(member),
             epoch: member.epoch().get(),
             is_self: id == self.gossip.id(),
             since_s: departed.flatten().or(since).unwrap_or_default().as_secs_f64(),

@@ -19,10 +19,11 @@ impl OwnTags {
         Self { all, checks: BTreeMap::new() }
     }
 
-    /// Returns the tags that the members should see.
-    pub(super) fn advertised(&self) -> Tags {
-        let is_withheld = |key| self.checks.get(key).is_some_and(CheckState::withholds_tag);
-        self.all.iter().filter(|(key, _)| !is_withheld(*key)).collect()
+    /// Iterates over the tags that the members should see.
+    pub(super) fn advertised(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.all
+            .iter()
+            .filter(|(key, _)| !self.checks.get(*key).is_some_and(CheckState::withholds_tag))
     }
 
     /// Adds a check, unless the tag has one. A tag that is not advertised yet waits for the first result.

@@ -233,9 +233,7 @@ fn describe_change(agent: &Agent, change: KeyChange) -> Option<types::KeyChange>
     match change {
         KeyChange::Set(key) => {
             let key = agent.gossip.read(|node| with_expiry(node, key));
-            let KeyValue { key, value, owner, owner_name, owner_status, ttl_ms } =
-                describe(agent, key);
-            Some(types::KeyChange::Set { key, value, owner, owner_name, owner_status, ttl_ms })
+            Some(types::KeyChange::Set(describe(agent, key)))
         }
         KeyChange::Removed { owner, key } => Some(types::KeyChange::Removed {
             key: key.as_slice().into(),

@@ -102,8 +102,7 @@ pub(super) async fn query(
         query.all()
     } else {
         query.filter(|member| {
-            let tags = agent.tags_of(member);
-            let has = |(key, value): (&String, &String)| tags.get(key) == Some(value);
+            let has = |(key, value): (&String, &String)| agent.has_tag(member, key, Some(value));
             (asked.is_empty() || asked.contains(&member.id())) && question.tags.iter().all(has)
         })
     };

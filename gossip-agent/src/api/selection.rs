@@ -1,6 +1,5 @@
 //! The list of members: all of them, the owners of a key, or the nearest ones.
 
-use std::cell::LazyCell;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -96,10 +95,9 @@ impl Selection {
             LIVE => member.status().is_live(),
             status => status == member.status().to_string(),
         };
-        let tags = LazyCell::new(|| agent.tags_of(member));
         let has_tag = |tag: &String| match tag.split_once('=') {
-            Some((key, value)) => tags.get(key) == Some(value),
-            None => tags.get(tag).is_some(),
+            Some((key, value)) => agent.has_tag(member, key, Some(value)),
+            None => agent.has_tag(member, tag, None),
         };
         (self.status.is_empty() || self.status.iter().any(has_status))
             && self.tag.iter().all(has_tag)
@@ -139,7 +137,7 @@ fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult
 
 /// List the members
 ///
-/// With `status`, only those in these states: repeat it or give a list, as in `up,suspect`. `live` stands for up,
+/// With `status`, only those in these states: repeat it or give a list, as in `up,suspect`. `live` means up,
 /// leaving and suspect. This agent comes first and the others by name, unless `owners` or `nearest` asks for another
 /// order.
 #[utoipa::path(

@@ -10,7 +10,7 @@ use rustix::fs::Mode;
 use rustix::process::{getuid, umask};
 use tokio::net::UnixListener;
 
-use crate::cli::{expand_tilde, variable};
+use crate::cli::{env_var, expand_tilde};
 
 /// Returns the path at which an agent listens and a client looks for it. The services of root have no
 /// runtime directory of their own, so the variable does not count for root.
@@ -27,7 +27,7 @@ pub(crate) fn default_path() -> PathBuf {
 /// Returns the socket of this user's agent: the one that `GOSSIP_SOCKET` names, or that of an agent which was started with
 /// other variables, as from cron or by a service manager.
 pub(crate) fn find() -> PathBuf {
-    if let Some(path) = variable("GOSSIP_SOCKET") {
+    if let Some(path) = env_var("GOSSIP_SOCKET") {
         return expand_tilde(path.into());
     }
     let user = getuid().as_raw();

@@ -50,7 +50,7 @@ pub(super) async fn targets(
     let mut members = agent.gossip.live_members();
     members.retain(|member| service::is_serving(member.status()));
     let group = |member: &Member| {
-        let tags = agent.tags_of(member);
+        let tags: Tags = agent.tags_of(member);
         let target = match &tag {
             Some(key) => target(member, tags.get(key)?)?,
             None => member.address().to_string(),

@@ -23,7 +23,7 @@ const MAX_QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 impl Cli {
     /// Reads the command line of this process, and ends the process if it is wrong.
     pub(crate) fn read() -> Self {
-        let mut command = with_trimmed_variables(Self::command());
+        let mut command = with_trimmed_env(Self::command());
         let matches = command.try_get_matches_from_mut(std::env::args_os());
         let cli = matches.and_then(|matches| Self::from_arg_matches(&matches));
         cli.unwrap_or_else(|error| with_tip(error).exit())
@@ -32,17 +32,17 @@ impl Cli {
 
 /// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
 /// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
-pub(crate) fn variable(name: impl AsRef<OsStr>) -> Option<OsString> {
+pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
     let value = std::env::var_os(name)?;
     let text = value.to_str().filter(|_| !Path::new(&value).exists());
     Some(text.map(|text| text.trim().into()).unwrap_or(value)).filter(|value| !value.is_empty())
 }
 
-/// Makes all options read their environment variables as [`variable`] does.
-fn with_trimmed_variables(command: Command) -> Command {
+/// Makes all options read their environment variables as [`env_var`] does.
+fn with_trimmed_env(command: Command) -> Command {
     let trim = |arg: Arg| {
         let Some(name) = arg.get_env() else { return arg };
-        match variable(name) {
+        match env_var(name) {
             value if value == std::env::var_os(name) => arg,
             None => arg.env(Resettable::Reset),
             // The help would show a default. Secrets are trimmed where they are used.
@@ -52,7 +52,7 @@ fn with_trimmed_variables(command: Command) -> Command {
             }
         }
     };
-    command.mut_args(trim).mut_subcommands(with_trimmed_variables)
+    command.mut_args(trim).mut_subcommands(with_trimmed_env)
 }
 
 /// Names the command that does the work of an unknown one of Serf.

@@ -118,7 +118,7 @@ async fn watch(prefix: &Prefix) -> Result<(), CliError> {
             continue;
         }
         let (key, owner, name, change) = match change {
-            KeyChange::Set { key, value, owner, owner_name, .. } => {
+            KeyChange::Set(KeyValue { key, value, owner, owner_name, .. }) => {
                 (key, owner, owner_name, format!("= {}", payload(&value)))
             }
             KeyChange::Removed { key, owner, owner_name } => {

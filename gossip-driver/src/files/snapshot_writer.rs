@@ -28,7 +28,7 @@ pub(crate) struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Writes the snapshot of a new generation, before any other node hears of it.
+    /// Writes the snapshot of a new generation, before any other node learns of it.
     ///
     /// # Errors
     ///

@@ -63,7 +63,7 @@ pub(crate) struct Links {
     pub(crate) small_only: Vec<String>,
 }
 
-/// The round trip to a member.
+/// The RTT to a member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct RoundTrip {
     pub(crate) member: String,

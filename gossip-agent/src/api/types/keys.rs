@@ -31,24 +31,8 @@ pub(crate) struct KeyValue {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "change", rename_all = "lowercase")]
 pub(crate) enum KeyChange {
-    Set {
-        key: Bytes,
-        value: Bytes,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner: Option<String>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        owner_name: Option<String>,
-        /// The owner's status at the time of this message. A later change of it causes none.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(schema_with = status)]
-        owner_status: Option<String>,
-        /// Milliseconds until the key expires. A renewal with the same value causes no message.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
-        ttl_ms: Option<u64>,
-    },
+    /// A change of the owner's status, or a renewal with the same value, causes no message.
+    Set(KeyValue),
     Removed {
         key: Bytes,
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -96,7 +96,7 @@ fn conclusive(probes: Vec<(NodeId, Link, Duration)>) -> Vec<(NodeId, Link)> {
     links.filter(|(_, link)| *link == Link::Working || !is_overloaded).collect()
 }
 
-/// The states of a link, each at the index that stands for it in a report.
+/// The states of a link, indexed by their codes in a report.
 const STATES: [Link; 3] = [Link::Working, Link::SmallOnly, Link::Missing];
 
 fn write_links(links: &[(NodeId, Link)]) -> Vec<u8> {
