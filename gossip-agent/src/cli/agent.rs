@@ -72,8 +72,8 @@ pub(crate) struct AgentOptions {
     /// `exec:COMMAND` passes if the command exits with status 0. It runs with `sh -c` as the agent's user, and may
     /// write up to 64 KiB. A background process that keeps its output open causes a timeout.
     ///
-    /// The tag is withdrawn from startup until the check first passes, and whenever it is failing. The member stays up
-    /// with its other tags. The failure reason, up to 200 characters, is published to all members in the key
+    /// The tag is withdrawn from startup until the check's first result, and whenever it is failing. The member stays
+    /// up with its other tags. The failure reason, up to 200 characters, is published to all members in the key
     /// `gossip/health/TAG`, and refreshed at most every 10s.
     ///
     /// An agent runs up to 64 checks, one per tag. This flag overrides the config file's check for the same tag. The
