@@ -272,6 +272,17 @@ impl Swarm {
         self.member().shared.command(|state, _| state.core.remove_seal_key(id))
     }
 
+    /// Reseeds the nonce generator with fresh entropy.
+    ///
+    /// Call this on each [sibling](Self::sibling) after the process's memory has been cloned or restored, as with a VM
+    /// snapshot, because the copy would otherwise repeat nonces.
+    ///
+    /// The member reseeds automatically when the wall clock jumps by more than a second, the machine resumes from
+    /// sleep, or it becomes isolated. Calling this method covers the time until one of those happens.
+    pub fn reseed(&self) {
+        self.member().shared.update(|state, _| state.reseed());
+    }
+
     /// Hands this member's published messages to its peers and leaves the swarm.
     ///
     /// Resolves once the member has [`stopped`](Self::stopped), to `true` if peers received the messages within
@@ -312,5 +323,38 @@ impl fmt::Debug for Swarm {
         let mut debug = f.debug_struct("Swarm");
         debug.field("name", &self.name()).field("id", &self.id());
         debug.field("local_addr", &self.local_addr()).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip_core::Suite;
+
+    use super::*;
+    use crate::Link;
+    use crate::clock::Clock;
+    use crate::testing::SESSION_NAME;
+
+    /// Makes the member contact a seed, and returns the session name in that datagram.
+    fn session(swarm: &Swarm) -> Vec<u8> {
+        swarm.set_seeds([""; 0]).unwrap();
+        swarm.set_seeds(["127.0.0.1:2"]).unwrap();
+        let mut buf = [0; 1_200];
+        swarm.member().poll_datagram(&mut buf).unwrap();
+        buf[SESSION_NAME].to_vec()
+    }
+
+    #[test]
+    fn reseed_starts_a_new_sequence_of_nonces() {
+        let clock = Clock::new(std::time::Instant::now);
+        let link = Link::new(NodeId::from_u128(1), ([127, 0, 0, 1], 1).into(), clock);
+        let mut settings = Settings::default();
+        settings.key_ring = SealKey::new(Suite::default(), [1; 32]).into();
+        let swarm = Swarm::start(Arc::new(SwarmEngine::new(link)), settings).unwrap();
+
+        let first = session(&swarm);
+        assert_eq!(session(&swarm), first);
+        swarm.reseed();
+        assert_ne!(session(&swarm), first);
     }
 }

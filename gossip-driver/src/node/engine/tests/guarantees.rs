@@ -2,7 +2,6 @@
 
 use std::fmt::{Debug, Write as _};
 use std::fs;
-use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -11,13 +10,11 @@ use tracing::field::Field;
 use tracing::{Event, Level};
 
 use super::{Engine, Nodes, SEED, cluster, gossip, run, start};
+use crate::testing::SESSION_NAME;
 use crate::testing::listener::Listener;
 use crate::{Builder, Options, TopicUpdate};
 
 const SECOND: Duration = Duration::from_secs(1);
-
-/// The bytes of an encrypted datagram that identify the sender's sequence of nonces.
-const SESSION_NAME: Range<usize> = 25..31;
 
 fn key(byte: u8) -> SealKey {
     SealKey::new(Suite::default(), [byte; 32])
