@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use gossip_tokio::{Gossip, Member, Report, Status, Verdict};
+use gossip_tokio::{Gossip, Member, NodeId, Report, Status, Verdict};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -241,10 +241,33 @@ fn find(gossip: &Gossip, text: &str, is_wanted: impl Fn(Status) -> bool) -> ApiR
         }
         1 => Ok(found.remove(0)),
         count => {
-            let ids: Vec<_> = found.iter().take(5).map(|it| format!("{:.8}", it.id())).collect();
-            let text =
-                format!("{count} members match {text}: use one of the ids {}", ids.join(", "));
+            let ids = list_ids(found.iter().map(|it| (it.id(), it.status())).collect());
+            let text = format!("{count} members match {text}: use one of the ids {ids}");
             Err(ApiError::new(StatusCode::CONFLICT, text))
         }
+    }
+}
+
+/// Lists up to five members by id and status, with the live ones first.
+fn list_ids(mut members: Vec<(NodeId, Status)>) -> String {
+    members.sort_by_key(|(_, status)| !status.is_live());
+    let listed = members.iter().take(5).map(|(id, status)| format!("{id:.8} ({status})"));
+    listed.collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn live_member_is_listed_however_often_it_has_restarted() {
+        let run = |number: u128| {
+            let status = if number == 9 { Status::Up } else { Status::Left };
+            (NodeId::from_u128(number << 96), status)
+        };
+        assert_eq!(
+            list_ids((1..=9).map(run).collect()),
+            "00000009 (up), 00000001 (left), 00000002 (left), 00000003 (left), 00000004 (left)"
+        );
     }
 }
