@@ -259,7 +259,10 @@ pub enum NotReady {
     /// The node has seeds but no live peer, because the seeds are down, unreachable or rejecting it.
     ///
     /// [`Warning::NoSeed`](crate::Warning::NoSeed) gives the reason for each seed.
-    #[error("not ready in time: no other member was found through the seeds")]
+    #[error(
+        "not ready in time: no other member was found through the seeds; check their addresses, the cluster name and \
+         the encryption key"
+    )]
     NoMember,
     /// The node has a live peer, but the member list is still changing or a join is waiting for an unresponsive seed.
     #[error(
