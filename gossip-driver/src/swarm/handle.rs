@@ -274,8 +274,8 @@ impl Swarm {
 
     /// Reseeds the nonce generator with fresh entropy.
     ///
-    /// Call this on each [sibling](Self::sibling) after the process's memory has been cloned or restored, as with a VM
-    /// snapshot, because the copy would otherwise repeat nonces.
+    /// Call this on the member and each [sibling](Self::sibling) after the process's memory has been cloned or
+    /// restored, as with a VM snapshot, because the copy would otherwise repeat nonces.
     ///
     /// The member reseeds automatically when the wall clock jumps by more than a second, the machine resumes from
     /// sleep, or it becomes isolated. Calling this method covers the time until one of those happens.
