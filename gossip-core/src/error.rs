@@ -124,6 +124,8 @@ pub enum CommandError {
     Stopped,
     /// The command needs a protocol that was not attached with [`NodeBuilder`](crate::NodeBuilder).
     NotAttached,
+    /// The shared key has the highest possible timestamp, which is forged or corrupt, so no write can replace it.
+    KeyFrozen,
 }
 
 impl Display for CommandError {
@@ -140,6 +142,9 @@ impl Display for CommandError {
             }
             Self::RequestsDisabled => f.write_str("streams are disabled (`requests.enabled`)"),
             Self::KeyReserved => f.write_str("key is reserved for internal use"),
+            Self::KeyFrozen => {
+                f.write_str("key has the highest possible timestamp and cannot be changed")
+            }
             Self::KeyLength => f.write_str("a key must have 1 to 255 bytes"),
             Self::StoreFull => f.write_str(
                 "key limit reached: `keys.max_per_member` (preset 1,024) or `keys.max_bytes_per_member` (4 MiB) for \

@@ -76,6 +76,7 @@ impl ReplicatedKeys {
                 Ok(())
             }
             Ok(None) => Ok(()),
+            Err(Refusal::Implausible) => Err(CommandError::KeyFrozen),
             Err(_) => Err(CommandError::StoreFull),
         }
     }

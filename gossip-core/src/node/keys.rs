@@ -233,6 +233,7 @@ impl<A: Address> Node<A> {
     /// - [`CommandError::TooLarge`] if the value exceeds the [size limit](crate::KeysConfig::max_value).
     /// - [`CommandError::StoreFull`] if the store or this member's quota is full. [`Keys::exceeded_limit`] returns the
     ///   specific limit.
+    /// - [`CommandError::KeyFrozen`] if the shared key has a forged timestamp that no write can exceed.
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn set_key(
         &mut self,
@@ -257,8 +258,8 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// Returns [`CommandError::KeyLength`], [`CommandError::KeyReserved`], [`CommandError::StoreFull`] or
-    /// [`CommandError::Stopped`], as [`set_key`](Self::set_key) does.
+    /// Returns [`CommandError::KeyLength`], [`CommandError::KeyReserved`], [`CommandError::StoreFull`],
+    /// [`CommandError::KeyFrozen`] or [`CommandError::Stopped`], as [`set_key`](Self::set_key) does.
     pub fn remove_key(
         &mut self,
         now: Instant,

@@ -169,6 +169,7 @@ impl<'a> Keys<'a> {
     /// - [`CommandError::TooLarge`] if the value is too large.
     /// - [`CommandError::StoreFull`] if a store limit is reached. The log and [`exceeded_limit`](Self::exceeded_limit)
     ///   name the limit.
+    /// - [`CommandError::KeyFrozen`] if the shared key has a forged timestamp that no write can exceed.
     /// - [`CommandError::Stopped`] if the node has stopped.
     pub fn set(
         self,
@@ -257,7 +258,8 @@ impl<'a> Keys<'a> {
     /// # Errors
     ///
     /// Returns [`CommandError::KeyLength`], [`KeyReserved`](CommandError::KeyReserved),
-    /// [`StoreFull`](CommandError::StoreFull) or [`Stopped`](CommandError::Stopped), as [`set`](Self::set) does.
+    /// [`StoreFull`](CommandError::StoreFull), [`KeyFrozen`](CommandError::KeyFrozen) or
+    /// [`Stopped`](CommandError::Stopped), as [`set`](Self::set) does.
     pub fn remove(self, scope: Scope, key: impl AsRef<[u8]>) -> Result<bool, CommandError> {
         self.0.command_node(|node, now| node.remove_key(now, scope, key.as_ref()))
     }

@@ -9,7 +9,7 @@
 //! catches up.
 //!
 //! Stamps beyond the year 6429 are rejected. A stamp in the last five hours before that limit applies to its key but
-//! moves no clock, and a writer that exceeds it picks a new name.
+//! moves no clock, and a writer that exceeds it picks a new name. A write that would exceed the limit fails.
 //!
 //! A newcomer may write before it learns that the cluster's clock is ahead. If the first reading that it receives is
 //! more than `keys.max_clock_drift` ahead, and its keys have not converged yet, it repeats its writes of the last
@@ -26,9 +26,12 @@ const COUNTER_BITS: u32 = 16;
 /// The latest time of a stamp, in milliseconds: the year 6429.
 const MAX_WALL: u64 = 1 << 47;
 
+/// The greatest stamp that a node accepts.
+const MAX_PLAUSIBLE: u64 = MAX_WALL << COUNTER_BITS;
+
 /// The greatest stamp that moves a clock. It leaves room for later writes, so a forged stamp beyond it
 /// counts for one key alone.
-const MAX_STAMP: u64 = (MAX_WALL << COUNTER_BITS) - (1 << 40);
+const MAX_STAMP: u64 = MAX_PLAUSIBLE - (1 << 40);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clock {
@@ -73,16 +76,19 @@ impl Clock {
         self.writes = 0;
     }
 
-    /// Returns the stamp of a new write, which exceeds `above` and all that this node has seen.
-    pub(crate) fn tick(&mut self, now: Instant, above: u64) -> u64 {
-        self.writes += 1;
+    /// Returns the stamp of a new write, which exceeds `above` and all that this node has seen, or `None` if other
+    /// nodes would reject that stamp.
+    pub(crate) fn tick(&mut self, now: Instant, above: u64) -> Option<u64> {
+        let writes = self.writes + 1;
         let least = self.reading(now).max(above).saturating_add(1);
         let least = least.max(self.wall(now).unwrap_or(0) << COUNTER_BITS);
         // The least stamp from there on that has the count in its lowest bits.
-        let ahead = self.writes.wrapping_sub(least as u16);
+        let ahead = writes.wrapping_sub(least as u16);
         let stamp = least.saturating_add(ahead.into());
-        self.observe(now, stamp);
-        stamp
+        self.observe(now, stamp).then(|| {
+            self.writes = writes;
+            stamp
+        })
     }
 
     /// Returns whether the writer must take a new name after this write of its own: the counter is exhausted, or the
@@ -96,7 +102,7 @@ impl Clock {
         if (self.reading(now) + 1..=MAX_STAMP).contains(&stamp) {
             (self.last, self.moved_at) = (stamp, now.as_micros());
         }
-        stamp <= MAX_WALL << COUNTER_BITS
+        stamp <= MAX_PLAUSIBLE
     }
 }
 
@@ -112,10 +118,10 @@ mod tests {
     fn stamps_grow_though_the_wall_clock_goes_back() {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
-        let first = clock.tick(at(5), 0);
+        let first = clock.tick(at(5), 0).unwrap();
         assert_eq!(first, 1_000_005 << 16 | 1);
         clock.set(WallTime::at(at(5), 900_000));
-        assert_eq!([clock.tick(at(5), 0), clock.tick(at(6), 0)], [first + 1, first + 2]);
+        assert_eq!([5, 6].map(|millis| clock.tick(at(millis), 0).unwrap()), [first + 1, first + 2]);
     }
 
     #[test]
@@ -123,7 +129,7 @@ mod tests {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
         clock.observe(at(0), 1_010_000 << 16);
-        let times = [4_000, 20_000, 30_000].map(|millis| clock.tick(at(millis), 0) >> 16);
+        let times = [4_000, 20_000, 30_000].map(|millis| clock.tick(at(millis), 0).unwrap() >> 16);
         assert_eq!(times, [1_012_000, 1_020_000, 1_030_000]);
     }
 
@@ -133,21 +139,23 @@ mod tests {
         clock.set(WallTime::at(at(0), 1_000_000));
         for (write, seen) in (1..).zip([5, 2_000_000 << 16, 3_000_000 << 16 | 9_000]) {
             assert!(clock.observe(at(0), seen));
-            let stamp = clock.tick(at(0), 0);
+            let stamp = clock.tick(at(0), 0).unwrap();
             assert!(stamp > seen && stamp - seen < 1 << 36, "{stamp}");
             assert_eq!(stamp as u16, write);
         }
         let held = 4_000_000 << 16;
-        assert!(clock.tick(at(0), held) > held);
+        assert!(clock.tick(at(0), held) > Some(held));
     }
 
     #[test]
     fn impossible_stamp_moves_no_clock() {
         let mut clock = Clock::default();
-        assert!(clock.observe(at(0), MAX_WALL << COUNTER_BITS));
+        assert!(clock.observe(at(0), MAX_PLAUSIBLE));
         assert!(!clock.observe(at(0), 253_402_300_799_000 << COUNTER_BITS), "the year 9999");
         assert!(!clock.observe(at(0), u64::MAX), "no write could follow");
-        let stamp = clock.tick(at(0), 0);
+        assert_eq!(clock.tick(at(0), MAX_PLAUSIBLE), None);
+        let stamp = clock.tick(at(0), 0).unwrap();
+        assert_eq!(stamp as u16, 1, "the failed write has left no gap");
         assert!(Clock::default().observe(at(0), stamp), "others believe later writes");
     }
 }

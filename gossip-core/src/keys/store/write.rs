@@ -157,7 +157,7 @@ impl Store {
         let held = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
         let stamp = match scope {
             Scope::Own => self.next_own_version(held),
-            Scope::Shared => self.clock.tick(now, held),
+            Scope::Shared => self.clock.tick(now, held).ok_or(Refusal::Implausible)?,
         };
         let record = self.own_record(scope, stamp, key, value, ttl);
         if scope == Scope::Shared && self.clock.needs_new_name(stamp) {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, KeyEvent, KeyStats, NodeId, Scope};
+use gossip_core::{CommandError, Config, Event, KeyEvent, KeyStats, NodeId, Scope};
 use testkit::driven::Input;
 use testkit::forge::{Forge, KeyRecord, Writer, kind, put_bytes, put_message};
 use testkit::net::{CLUSTER, Net, id};
@@ -201,6 +201,21 @@ fn stamps_of_the_year_9999_are_refused() {
         let known = |net: &Net| net.nodes().all(|node| node.keys().get_shared(b"config").is_some());
         net.run_until(10, known);
     }
+}
+
+/// No node accepts a write that exceeds the highest timestamp, so the writer must not keep it either.
+#[test]
+fn key_with_the_highest_stamp_refuses_writes() {
+    let mut net = net(&config());
+    inject(&mut net, 0, &[KeyRecord::new(last_writer(HOSTILE), 1 << 63, b"config")]);
+    let node = &mut net.hosts[0].driven.node;
+    let written = node.set_key(net.now, Scope::Shared, b"config", b"true", None);
+    assert_eq!(written, Err(CommandError::KeyFrozen));
+    assert_eq!(node.remove_key(net.now, Scope::Shared, b"config"), Err(CommandError::KeyFrozen));
+
+    net.apply(0, &set(Scope::Shared, "other", b"true"));
+    net.run_until(60, |net| agree(net) && net.nodes().all(|node| node.keys().is_settled()));
+    assert!(net.nodes().all(|node| node.keys().get_shared(b"other").is_some()));
 }
 
 /// A key record with an extreme length, age or TTL is either rejected and counted, or expires as it states.
