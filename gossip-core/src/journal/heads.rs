@@ -88,18 +88,20 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Handles a message other than a head, which its host has to check first. Returns what to send to its sender.
     ///
-    /// Only one message of a datagram may bring more than buckets. `may_answer` takes that right.
+    /// A sum leads to buckets only if `may_compare` is set. Only one message of a datagram may bring more than buckets,
+    /// and `may_answer` takes that right.
     pub(crate) fn on_message(
         &mut self,
         host: &mut impl Host,
         message: HeadsMessage<'_>,
+        may_compare: bool,
         may_answer: impl FnOnce() -> bool,
     ) -> Option<JournalDraft> {
         if let HeadsMessage::Sum { horizon, .. } | HeadsMessage::Buckets { horizon, .. } = message {
             self.adopt_horizon(host, horizon);
         }
         match message {
-            HeadsMessage::Sum { sum, .. } => self.on_sum(host, sum),
+            HeadsMessage::Sum { sum, .. } => self.on_sum(host, sum, may_compare),
             _ if !may_answer() => None,
             HeadsMessage::Buckets { salt, max_age, hashes, .. } => {
                 self.on_buckets(salt, max_age, hashes)
@@ -109,13 +111,25 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    fn on_sum(&mut self, host: &impl Host, sum: [u8; 8]) -> Option<JournalDraft> {
+    /// Returns whether a peer with this sum has other heads.
+    pub(crate) fn differs_from(&self, sum: [u8; 8]) -> bool {
+        u64::from_le_bytes(sum) != self.window.sum
+    }
+
+    fn on_sum(
+        &mut self,
+        host: &impl Host,
+        sum: [u8; 8],
+        may_compare: bool,
+    ) -> Option<JournalDraft> {
         let (now, difference) = (host.now(), u64::from_le_bytes(sum) ^ self.window.sum);
         if difference == 0 {
             return None;
         }
         self.expect_differences(now);
-        if now < self.schedule.next_comparison || !self.schedule.count_difference(difference as u32)
+        if !may_compare
+            || now < self.schedule.next_comparison
+            || !self.schedule.count_difference(difference as u32)
         {
             return None;
         }

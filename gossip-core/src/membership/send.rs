@@ -70,6 +70,12 @@ impl<A: Address> Context<'_, A> {
         let nonce =
             if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
-        self.respond(source, reply, Draft::Detector(ping));
+        let ping = Draft::Detector(ping);
+        // An ack reserves most of what the source may get, and usually has room to spare.
+        let is_spent = reply.bytes.is_some_and(|left| Some(left) < ping.reserve(false));
+        match self.transport.outbox.ping_in_last_ack(source.address).filter(|_| is_spent) {
+            Some(place) => *place = Some((nonce, target_tag)),
+            None => self.respond(source, reply, ping),
+        }
     }
 }

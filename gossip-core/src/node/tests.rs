@@ -24,6 +24,7 @@ use crate::{
     NodeId, Reject, Status,
 };
 
+mod amplification;
 mod application;
 #[cfg(feature = "signed")]
 mod attacks;

@@ -129,6 +129,16 @@ impl<A: Address> Outbox<A> {
         true
     }
 
+    /// Returns the place for a ping in the datagram that was queued last, if that is an ack to this address.
+    pub(crate) fn ping_in_last_ack(&mut self, address: &A) -> Option<&mut Option<(u32, u32)>> {
+        match self.control.back_mut()? {
+            Outgoing {
+                to, draft: Draft::Detector(DetectorDraft::Ack { ping_back, .. }), ..
+            } => (to == address).then_some(ping_back),
+            _ => None,
+        }
+    }
+
     /// Returns whether a datagram may be sent. A ping takes its place if the address has not answered some datagrams.
     fn take_allowance(&mut self, now: Instant, table: &Table<A>, out: &mut Outgoing<A>) -> bool {
         let slot = out.member.and_then(|id| table.get(&id));

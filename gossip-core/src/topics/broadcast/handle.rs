@@ -1,6 +1,6 @@
 //! Messages of broadcasts that arrive.
 
-use super::{Outcome, name_of, repair};
+use super::{Outcome, name_of};
 use crate::id::ShortId;
 use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::HeadsMessage;
@@ -34,7 +34,8 @@ impl Topics {
             BroadcastMessage::Have(items) => {
                 let Some(from) = source.member else { return };
                 for have in items.iter().map(Have::from_bytes) {
-                    let outcome = self.broadcast.on_have(&mut base.cx(), have, from);
+                    let (outcome, request) = self.broadcast.on_have(&mut base.cx(), have, from);
+                    send_request(base, request, source, reply);
                     on_outcome(base, outcome, have.origin.short, reply);
                 }
             }
@@ -104,12 +105,21 @@ impl Topics {
         let (journal, cx) = (&mut self.broadcast.journal, &mut base.cx());
         if let HeadsMessage::Head(head) = message {
             let Some(name) = name_of(cx.table, head.author) else { return };
-            let outcome = self.broadcast.on_head(cx, name, &head, attributed_sender);
+            let (outcome, request) = self.broadcast.on_head(cx, name, &head, attributed_sender);
+            send_request(base, attributed_sender.and(request), source, reply);
             return on_outcome(base, outcome, name.short, reply);
         }
-        match journal.on_message(cx, message, || reply.take_answer() > 0) {
+        // The amplification limit leaves no room for buckets beside an ack. The answer to a ping lifts the limit, and
+        // repeats the sum.
+        let may_compare = reply.bytes.is_none();
+        if !may_compare
+            && matches!(message, HeadsMessage::Sum { sum, .. } if journal.differs_from(sum))
+        {
+            cx.ping_back(&from, source, reply);
+        }
+        match journal.on_message(cx, message, may_compare, || reply.take_answer() > 0) {
             Some(heads) if heads.is_answer() => send_answer(base, heads, source, reply),
-            draft => repair::send(cx, Some(from), draft),
+            request => send_request(base, request, source, reply),
         }
     }
 }
@@ -158,6 +168,21 @@ fn on_outcome<A: Address>(
         Outcome::Accepted | Outcome::Refused => {}
         Outcome::UnknownOrigin => reply.want_owner(origin),
         Outcome::NeedsNewGeneration => _ = base.begin_generation(),
+    }
+}
+
+/// Asks the sender for messages or heads. A request is padded, so it counts as a reply to an unverified source.
+fn send_request<A: Address>(
+    base: &mut Membership<A>,
+    request: Option<JournalDraft>,
+    source: &Source<'_, A>,
+    reply: &mut Reply,
+) {
+    let Some((to, request)) = source.member.zip(request) else { return };
+    let draft = Draft::Broadcast(BroadcastDraft::Journal(request));
+    match reply.bytes {
+        Some(_) => base.cx().respond(source, reply, draft),
+        None => base.cx().send(to, draft),
     }
 }
 

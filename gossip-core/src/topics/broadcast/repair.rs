@@ -33,50 +33,51 @@ impl Broadcast {
         }
     }
 
-    /// Handles a member's announcement of a message that it holds.
+    /// Handles a member's announcement of a message that it holds. Also returns the request to send there.
     pub(crate) fn on_have<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         have: Have,
         from: NodeId,
-    ) -> Outcome {
+    ) -> (Outcome, Option<JournalDraft>) {
         if self.is_own(cx, have.origin) {
             // A `Have` is not signed.
             let is_accepted = have.is_valid() && cx.table.proofs.is_none();
-            return if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted };
+            return (
+                if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted },
+                None,
+            );
         }
         if self.publisher_of(cx.table, have.origin).is_none() {
             cx.stats.broadcast.unknown_origin += 1;
-            return Outcome::UnknownOrigin;
+            return (Outcome::UnknownOrigin, None);
         }
-        if have.is_valid() {
-            let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
-            let wait = if is_late { Default::default() } else { cx.reorder_delay() };
-            let request = self.journal.on_have(cx, have, from, wait);
-            send(cx, Some(from), request);
+        if !have.is_valid() {
+            return (Outcome::Accepted, None);
         }
-        Outcome::Accepted
+        let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
+        let wait = if is_late { Default::default() } else { cx.reorder_delay() };
+        (Outcome::Accepted, self.journal.on_have(cx, have, from, wait))
     }
 
-    /// Handles a head, which has been verified if it is new.
+    /// Handles a head, which has been verified if it is new. Also returns the request to send to its sender.
     pub(crate) fn on_head<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         name: OriginName,
         head: &Head<'_>,
         from: Option<NodeId>,
-    ) -> Outcome {
+    ) -> (Outcome, Option<JournalDraft>) {
         if self.is_own(cx, name) && head.last.sequence > self.publisher.numbering.last {
-            return self.on_own(cx, head.last.sequence);
+            return (self.on_own(cx, head.last.sequence), None);
         }
         // A name covers only 32 bits of a generation, so the member's own claim counts first.
         let is_new = self.journal.window.get(&name).is_none();
         let claimed = is_new.then(|| super::author(cx.table, name)).flatten();
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
         let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
-        send(cx, from, request);
         self.advance_check_if_caught_up(cx, name);
-        Outcome::Accepted
+        (Outcome::Accepted, request)
     }
 
     /// Sends the requests that are due. Every other one goes to the origin, which surely has its messages.
@@ -133,13 +134,6 @@ impl Broadcast {
         }
         self.transmit(cx);
         answer
-    }
-}
-
-/// Sends a member what the journal has for it.
-pub(super) fn send<A>(cx: &mut Context<'_, A>, to: Option<NodeId>, draft: Option<JournalDraft>) {
-    if let Some((to, draft)) = to.zip(draft) {
-        cx.send(to, BroadcastDraft::Journal(draft));
     }
 }
 

@@ -97,7 +97,15 @@ impl Bench {
 
     /// Takes a have from a member.
     fn take_have(&mut self, member: u32, have: Have) -> Outcome {
-        self.broadcast.on_have(&mut self.world.cx(), have, id(member))
+        let (outcome, request) = self.broadcast.on_have(&mut self.world.cx(), have, id(member));
+        self.send(member, request);
+        outcome
+    }
+
+    fn send(&mut self, member: u32, request: Option<JournalDraft>) {
+        if let Some(request) = request {
+            self.world.cx().send(id(member), BroadcastDraft::Journal(request));
+        }
     }
 
     /// Takes a head of member 1 from a member: its last number and an old one, each with its age in milliseconds.
@@ -117,7 +125,9 @@ impl Bench {
             [last, old].map(|(sequence, age)| AgedSequence { sequence, surplus: 0, age });
         let name = name_of(&self.world.table, author).unwrap();
         let head = Head { author, last, old, is_dropped: true, proof: &[] };
-        self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));
+        let (_, request) =
+            self.broadcast.on_head(&mut self.world.cx(), name, &head, Some(id(member)));
+        self.send(member, request);
     }
 
     /// Takes the requests that the node sends: the member asked, and the holes.

@@ -20,7 +20,7 @@ fn long_running(config: Config) -> Bench {
 }
 
 fn receive(bench: &mut Bench, message: HeadsMessage<'_>) -> Option<JournalDraft> {
-    bench.broadcast.journal.on_message(&mut bench.world.cx(), message, || true)
+    bench.broadcast.journal.on_message(&mut bench.world.cx(), message, true, || true)
 }
 
 /// Returns the head that the node has of member 1.
@@ -58,7 +58,7 @@ fn head_brings_a_request_for_all_that_has_not_expired() {
     assert_eq!(head(&bench), 0, "the node cannot answer for it yet");
     let origin = bench.name(1);
     let next = receive(&mut bench, HeadsMessage::Next { origin, sequence: 500 });
-    repair::send(&mut bench.world.cx(), Some(id(2)), next);
+    bench.send(2, next);
     assert_eq!(bench.requests(), [(id(2), vec![(500, 9_000)])]);
 }
 
