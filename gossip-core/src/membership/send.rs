@@ -41,9 +41,7 @@ impl<A: Address> Context<'_, A> {
     pub(crate) fn respond(&mut self, source: &Source<'_, A>, reply: &mut Reply, draft: Draft) {
         match source.via {
             Via::Datagram => {
-                let reserve = draft.reserve(self.table.proofs.is_some());
-                let max_len =
-                    reply.take_bytes(reserve.map(|bytes| bytes + self.transport.overhead));
+                let max_len = reply.take_bytes(self.reserve(&draft));
                 let (to, member) = (source.address.clone(), source.member);
                 let out =
                     Outgoing { to, member, max_len, answered: Some(source.protection), draft };
@@ -61,6 +59,11 @@ impl<A: Address> Context<'_, A> {
         }
     }
 
+    /// Returns the bytes of the amplification limit that a reply takes, encryption included; `None` for all of them.
+    fn reserve(&self, draft: &Draft) -> Option<usize> {
+        draft.reserve(self.table.proofs.is_some()).map(|bytes| bytes + self.transport.overhead)
+    }
+
     /// Pings a source, so that it is verified or validated when it sends more.
     pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
         let table = self.table;
@@ -72,7 +75,7 @@ impl<A: Address> Context<'_, A> {
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
         let ping = Draft::Detector(ping);
         // An ack reserves most of what the source may get, and usually has room to spare.
-        let is_spent = reply.bytes.is_some_and(|left| Some(left) < ping.reserve(false));
+        let is_spent = reply.bytes.is_some_and(|left| Some(left) < self.reserve(&ping));
         match self.transport.outbox.ping_in_last_ack(source.address).filter(|_| is_spent) {
             Some(place) => *place = Some((nonce, target_tag)),
             None => self.respond(source, reply, ping),

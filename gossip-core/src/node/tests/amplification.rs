@@ -1,4 +1,4 @@
-//! The padded requests with which a node reacts when a member announces broadcasts that it lacks.
+//! The traffic that a member can draw to an address which it has not shown to be its own.
 
 use super::*;
 use crate::journal::author::AuthorRef;
@@ -8,27 +8,31 @@ use crate::topics::broadcast::name_of;
 use crate::wire::AMPLIFICATION;
 use crate::wire::kind::{HAVE, HEADS};
 
-/// Lets member 1 announce messages in each possible way. Returns the bytes received and sent back for each.
-fn announce(is_verified: bool) -> [(usize, usize); 4] {
-    let mut node = taught(1, Config::lan());
-    if is_verified {
-        node.membership.state.table.verify(at(1), &id(1), &1);
-    }
+/// Returns the datagrams in which member 1 announces messages: a sum, a head, a next and a have.
+fn announcements(node: &Node<u32>) -> [Vec<u8>; 4] {
     let Incarnation { epoch, nonce, .. } = claim(1, 0).incarnation;
     let author = AuthorRef { id: id(1), epoch: epoch.get(), nonce, credentials: &[] };
     let origin = name_of(&node.membership.state.table, author).unwrap();
     let [last, old] = [9, 0].map(|sequence| AgedSequence { sequence, surplus: 0, age: 1_000 });
     let head = Head { author, last, old, is_dropped: false, proof: &[] };
     let have = Have { origin, high: 20, count: 20, age: 10_000 }.to_bytes();
-    let heads = |message| forge(&node, 1, |writer| assert!(writer.put(HEADS, &message)));
-    let datagrams = [
+    let heads = |message| forge(node, 1, |writer| assert!(writer.put(HEADS, &message)));
+    [
         heads(HeadsMessage::Sum { sum: [1; 8], horizon: 0 }),
         heads(HeadsMessage::Head(head)),
         heads(HeadsMessage::Next { origin, sequence: 5 }),
-        forge(&node, 1, |writer| assert!(writer.put(HAVE, &Items::<{ Have::SIZE }>(&have)))),
-    ];
+        forge(node, 1, |writer| assert!(writer.put(HAVE, &Items::<{ Have::SIZE }>(&have)))),
+    ]
+}
+
+/// Sends each announcement. Returns the bytes received and sent back for each.
+fn announce(is_verified: bool) -> [(usize, usize); 4] {
+    let mut node = taught(1, Config::lan());
+    if is_verified {
+        node.membership.state.table.verify(at(1), &id(1), &1);
+    }
     let mut now = at(1);
-    datagrams.map(|mut datagram| {
+    announcements(&node).map(|mut datagram| {
         now = now + Duration::from_secs(2);
         node.handle_datagram(now, &1, &mut datagram).unwrap();
         (datagram.len(), bytes_to(&drain(&mut node, now), 1))
@@ -62,4 +66,42 @@ fn unverified_member_with_another_sum_gets_a_ping_with_its_ack() {
         assert!(bytes_to(&drain(&mut node, at(2)), 1) <= AMPLIFICATION * datagram.len());
         assert_eq!(node.stats().sent.detector.ping - before, expected);
     }
+}
+
+#[cfg(feature = "signed")]
+#[test]
+fn ping_for_another_sum_has_room_with_encryption() {
+    let key = crate::SealKey::new(crate::Suite::default(), [7; 32]);
+    let config = datagrams_only();
+    let mut cluster = cluster::Cluster::with(&config, 2, |_, local| local.key_ring(key.clone()));
+    let (now, to, mut buf) = (cluster.now, cluster.id(1), [0; 1_200]);
+    let [sender, node] = &mut cluster.nodes[..] else { unreachable!() };
+    let table = &node.membership.state.table;
+    let target_tag = table.target_tag(&to, node.local().incarnation());
+    let (digest, keys) = (table.records.digest(), node.store().records.digest());
+    let channel = crate::wire::Channel::Datagram;
+    let envelope = sender.envelope(Some(to), None, channel);
+    let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id());
+    assert!(writer.put(PING, &Ping { nonce: 7, target_tag, digest, ring: Ping::NO_RING, keys }));
+    assert!(writer.put(HEADS, &HeadsMessage::Sum { sum: [1; 8], horizon: 0 }));
+    let (len, _) = writer.finish();
+    sender.close(&mut buf[..len], channel);
+
+    let before = node.stats().sent.detector.ping;
+    node.handle_datagram(now, &99, &mut buf[..len]).unwrap();
+    assert!(bytes_to(&drain(node, now), 99) <= AMPLIFICATION * len);
+    assert_eq!(node.stats().sent.detector.ping - before, 1);
+}
+
+#[test]
+fn validated_address_draws_no_request_to_another_address() {
+    let mut node = taught(1, Config::lan());
+    let state = &mut node.membership.state;
+    state.transport.outbox.unverified.validate(state.table.address_hash(&99));
+    let [_, mut head, _, mut have] = announcements(&node);
+    node.handle_datagram(at(4_000), &99, &mut head).unwrap();
+    node.handle_datagram(at(4_000), &99, &mut have).unwrap();
+    let sent = drain(&mut node, at(4_000));
+    assert!(bytes_to(&sent, 99) > AMPLIFICATION * have.len(), "{sent:?}");
+    assert_eq!(bytes_to(&sent, 1), 0);
 }

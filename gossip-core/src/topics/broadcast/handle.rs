@@ -106,7 +106,7 @@ impl Topics {
         if let HeadsMessage::Head(head) = message {
             let Some(name) = name_of(cx.table, head.author) else { return };
             let (outcome, request) = self.broadcast.on_head(cx, name, &head, attributed_sender);
-            send_request(base, attributed_sender.and(request), source, reply);
+            send_request(base, request, source, reply);
             return on_outcome(base, outcome, name.short, reply);
         }
         // The amplification limit leaves no room for buckets beside an ack. The answer to a ping lifts the limit, and
@@ -171,7 +171,7 @@ fn on_outcome<A: Address>(
     }
 }
 
-/// Asks the sender for messages or heads. A request is padded, so it counts as a reply to an unverified source.
+/// Asks the sender for messages or heads. A request is padded, so the amplification limit must cover it.
 fn send_request<A: Address>(
     base: &mut Membership<A>,
     request: Option<JournalDraft>,
@@ -180,9 +180,9 @@ fn send_request<A: Address>(
 ) {
     let Some((to, request)) = source.member.zip(request) else { return };
     let draft = Draft::Broadcast(BroadcastDraft::Journal(request));
-    match reply.bytes {
-        Some(_) => base.cx().respond(source, reply, draft),
-        None => base.cx().send(to, draft),
+    match source.via {
+        Via::Datagram => base.cx().respond(source, reply, draft),
+        Via::Request | Via::Reply => base.cx().send(to, draft),
     }
 }
 
