@@ -106,13 +106,13 @@ impl<A: Address> Outbox<A> {
         stats: &mut TrafficStats,
         mut out: Outgoing<A>,
     ) -> bool {
-        // Answers have a bound of their own, and joins and payloads come from this application.
+        let (max_len, was_empty) = (self.max_len, self.is_empty());
+        // Replies have a bound of their own, and joins and payloads come from this application.
         let is_exempt = out.answered.is_some() || out.draft.is_user_initiated();
         if !is_exempt && !self.take_allowance(now, table, &mut out) {
             stats.withheld += 1;
             return false;
         }
-        let (max_len, was_empty) = (self.max_len, self.is_empty());
         let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
         let lane = self.queue_for(&out.draft);
         if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
@@ -139,26 +139,43 @@ impl<A: Address> Outbox<A> {
         }
     }
 
-    /// Returns whether a datagram may be sent. A ping takes its place if the address has not answered some datagrams.
+    /// Returns whether a datagram may be sent. If the address is unverified, a ping may precede it or take its place.
     fn take_allowance(&mut self, now: Instant, table: &Table<A>, out: &mut Outgoing<A>) -> bool {
         let slot = out.member.and_then(|id| table.get(&id));
         if slot.is_some_and(|slot| slot.is_verified()) {
             return true;
         }
-        match self.unverified.take(now, table.address_hash(&out.to), out.draft.is_copy()) {
+        let hash = table.address_hash(&out.to);
+        let is_allowed = match self.unverified.take(now, hash, out.draft.class()) {
             Allowance::Anything => true,
-            Allowance::Ping if out.draft.is_ack_eliciting() => true,
-            Allowance::Ping => {
-                let Some(Slot { member, .. }) = slot else { return false };
-                out.draft = Draft::Detector(DetectorDraft::Ping {
-                    nonce: table.cookie(&member.id, 0),
-                    target_tag: table.target_tag(&member.id, member.incarnation()),
-                    attach: None,
-                    ring: None,
-                });
-                true
-            }
-            Allowance::Nothing => false,
+            Allowance::AckEliciting => out.draft.is_ack_eliciting(),
+            Allowance::Ping => out.draft.is_ping(),
+            Allowance::Nothing => return false,
+        };
+        let Some(Slot { member, .. }) = slot else { return is_allowed };
+        let ping = || {
+            Draft::Detector(DetectorDraft::Ping {
+                nonce: table.cookie(&member.id, 0),
+                target_tag: table.target_tag(&member.id, member.incarnation()),
+                attach: None,
+                ring: None,
+            })
+        };
+        if !is_allowed {
+            out.draft = ping();
+        } else if self.unverified.is_ping_due(hash)
+            && !out.draft.is_ping()
+            && self.control.len() < self.max_len
+        {
+            self.control.push_back(Outgoing { to: out.to.clone(), draft: ping(), ..*out });
+        }
+        true
+    }
+
+    /// Notes that a member has acked a ping to the address that it claims.
+    pub(crate) fn on_verified(&mut self, table: &Table<A>, id: &NodeId) {
+        if let Some(slot) = table.get(id) {
+            self.unverified.on_verified(table.address_hash(&slot.member.claim.address));
         }
     }
 

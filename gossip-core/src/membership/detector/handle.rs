@@ -167,6 +167,7 @@ impl<A: Address> Membership<A> {
         if is_reached {
             if !was_verified {
                 self.detector.on_verified(&mut self.state.cx(), &id);
+                self.state.transport.outbox.on_verified(&self.state.table, &id);
             }
             source.has_answered = source.member == Some(id);
             if source.has_answered && !is_here {

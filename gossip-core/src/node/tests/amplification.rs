@@ -5,8 +5,10 @@ use crate::journal::author::AuthorRef;
 use crate::journal::message::Have;
 use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::topics::broadcast::name_of;
+use crate::topics::query::message::Question;
 use crate::wire::AMPLIFICATION;
-use crate::wire::kind::{HAVE, HEADS};
+use crate::wire::kind::{HAVE, HEADS, QUESTION};
+use crate::{QueryEvent, Topic};
 
 /// Returns the datagrams in which member 1 announces messages: a sum, a head, a next and a have.
 fn announcements(node: &Node<u32>) -> [Vec<u8>; 4] {
@@ -104,4 +106,46 @@ fn validated_address_draws_no_request_to_another_address() {
     let sent = drain(&mut node, at(4_000));
     assert!(bytes_to(&sent, 99) > AMPLIFICATION * have.len(), "{sent:?}");
     assert_eq!(bytes_to(&sent, 1), 0);
+}
+
+/// Sends 2,000 datagrams in the name of member 1 and from its address, runs the timers, and answers each query at
+/// length. Returns how many datagrams larger than a ping or ack the address gets. It answers pings if it `is_genuine`.
+fn large_datagrams(is_genuine: bool, datagram: impl Fn(&Node<u32>, u32) -> Vec<u8>) -> usize {
+    let mut node = taught(1, datagrams_only());
+    node.accept_queries(Topic::new("large"));
+    let mut count = 0;
+    for round in 1..=2_000 {
+        let now = at(u64::from(round) * 100);
+        let pings = node.stats().sent.detector.ping;
+        let mut datagram = datagram(&node, round);
+        node.handle_datagram(now, &1, &mut datagram).unwrap();
+        for event in events(&mut node) {
+            if let Event::Query(QueryEvent::Asked { question, .. }) = event {
+                node.answer(now, question, &[0; 1_000]).unwrap();
+            }
+        }
+        node.handle_timeout(now);
+        count += drain(&mut node, now).iter().filter(|(_, len)| *len > 300).count();
+        if is_genuine && node.stats().sent.detector.ping > pings {
+            node.membership.state.table.verify(now, &id(1), &1);
+        }
+    }
+    count
+}
+
+#[test]
+fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
+    for repeats in [1, 10] {
+        let question = |node: &Node<u32>, round| {
+            let (id, topic) = (round / repeats, Topic::new("large"));
+            let question =
+                Question { id, topic, spread: 0, timeout: 2_000, payload: &[], call: None };
+            forge(node, 1, |writer| assert!(writer.put(QUESTION, &question)))
+        };
+        assert_eq!(large_datagrams(true, question), 2_000);
+        let answers = large_datagrams(false, question);
+        assert!((1..=128).contains(&answers), "{answers}");
+    }
+    let requests = large_datagrams(false, |node, _| announcements(node)[3].clone());
+    assert!((1..=128).contains(&requests), "{requests}");
 }

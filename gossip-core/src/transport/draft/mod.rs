@@ -14,6 +14,7 @@ pub(crate) use replica::{Content, RepairDraft, RumorDraft, padded_want};
 use smallvec::SmallVec;
 pub(crate) use topics::{BroadcastDraft, QueryDraft};
 
+use super::unverified::Class;
 use crate::id::ShortId;
 use crate::replica::Set;
 use crate::signed::CLAIM_PROOF;
@@ -55,21 +56,25 @@ impl Draft {
 
     /// Returns whether the application of this node initiated this message.
     pub(crate) fn is_user_initiated(&self) -> bool {
-        matches!(self, Self::Join(_) | Self::Direct(_) | Self::Query(_))
+        matches!(self, Self::Join(_) | Self::Direct(_) | Self::Query(QueryDraft::Question { .. }))
     }
 
-    /// Returns whether the receiver answers this immediately, so that its address is soon verified.
+    pub(crate) fn is_ping(&self) -> bool {
+        matches!(self, Self::Detector(DetectorDraft::Ping { .. }))
+    }
+
+    /// Returns whether the receiver answers this immediately.
     pub(crate) fn is_ack_eliciting(&self) -> bool {
-        match self {
-            Self::Detector(draft) => matches!(draft, DetectorDraft::Ping { .. }),
-            Self::Broadcast(draft) => draft.is_ack_eliciting(),
-            _ => false,
-        }
+        self.is_ping() || matches!(self, Self::Broadcast(draft) if draft.is_ack_eliciting())
     }
 
-    /// Returns whether this is a copy of a message that its receiver acknowledges.
-    pub(crate) fn is_copy(&self) -> bool {
-        matches!(self, Self::Broadcast(draft) if draft.is_pushed_copy())
+    /// Returns how this counts against the limit for an unverified address.
+    pub(crate) fn class(&self) -> Class {
+        match self {
+            Self::Query(QueryDraft::Answer(_)) => Class::Answer,
+            Self::Broadcast(draft) if draft.is_pushed_copy() => Class::Copy,
+            _ => Class::Other,
+        }
     }
 
     /// Returns whether this is bulk anti-entropy traffic: possibly large and not urgent. This node's own
