@@ -5,6 +5,7 @@
 pub(crate) mod watch;
 pub(crate) mod watchers;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -324,7 +325,7 @@ impl<'a> Keys<'a> {
 }
 
 /// A copy of an entry in the key-value store.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeyValue {
     /// The owner, or `None` for a shared key.
@@ -340,9 +341,33 @@ pub struct KeyValue {
     pub owner_status: Option<Status>,
 }
 
+impl fmt::Debug for KeyValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyValue")
+            .field("owner", &self.owner)
+            .field("key", &format_args!("b\"{}\"", self.key.escape_ascii()))
+            .field("value", &format_args!("b\"{}\"", self.value.escape_ascii()))
+            .field("version", &self.version)
+            .field("owner_status", &self.owner_status)
+            .finish()
+    }
+}
+
 impl From<Value<'_>> for KeyValue {
     fn from(value: Value<'_>) -> Self {
         let Value { owner, key, value, version, owner_status, .. } = value;
         Self { owner, key: key.to_vec(), value: value.to_vec(), version, owner_status }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entry_is_debugged_as_byte_strings() {
+        let (key, value) = (b"mode".to_vec(), b"on\xff".to_vec());
+        let entry = KeyValue { owner: None, key, value, version: 1, owner_status: None };
+        assert!(format!("{entry:?}").contains(r#"key: b"mode", value: b"on\xff","#));
     }
 }
