@@ -62,7 +62,7 @@ impl<A: Address> Table<A> {
         let Merged { claim_changed, visible, accusation_changed } =
             entry.member.merge(claim, accusation);
         if visible.is_some_and(|changes| changes.address) {
-            entry.unverify();
+            entry.on_moved();
         }
         if claim_changed {
             entry.on_claim(now, before, known);

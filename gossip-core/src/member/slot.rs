@@ -19,8 +19,8 @@ pub(crate) struct Slot<A> {
     pub(crate) short: ShortId,
     /// Index in the table's `live` or `departed` list.
     pub(super) position: u32,
-    /// When the member last answered from the address that it claims, in [`tenths`] of a second. Zero
-    /// if it never did.
+    /// When the member last answered from the address that it claims, in [`tenths`] of a second. If it
+    /// never did, [`NEVER`] or [`MOVED`], which are even.
     last_ack: u32,
     /// Set when the retention has ended: this node no longer offers or shows the record.
     pub(crate) expired: bool,
@@ -29,6 +29,12 @@ pub(crate) struct Slot<A> {
     /// Time of the last refutation, in units of ten seconds modulo 2^16 (a week).
     refuted_at: u16,
 }
+
+/// The `last_ack` of a member that has never answered.
+const NEVER: u32 = 0;
+
+/// The `last_ack` of a member that has not answered since it changed its address.
+const MOVED: u32 = 2;
 
 /// Units of ten seconds after which a refutation no longer counts, if the member has made no other.
 const REFUTATION_WINDOW: u16 = 60;
@@ -44,7 +50,7 @@ impl<A> Slot<A> {
             departed_at: 0,
             short,
             position: 0,
-            last_ack: 0,
+            last_ack: NEVER,
             expired: false,
             refutations: 0,
             refuted_at: 0,
@@ -67,13 +73,18 @@ impl<A> Slot<A> {
         self.last_ack = tenths(now);
     }
 
-    pub(super) fn unverify(&mut self) {
-        self.last_ack = 0;
+    pub(super) fn on_moved(&mut self) {
+        self.last_ack = MOVED;
+    }
+
+    /// Returns whether the member has changed its address, and is not verified at the new one.
+    pub(crate) fn has_moved(&self) -> bool {
+        self.last_ack == MOVED
     }
 
     /// Returns whether the member has answered from the address that it claims.
     pub(crate) fn is_verified(&self) -> bool {
-        self.last_ack != 0
+        !matches!(self.last_ack, NEVER | MOVED)
     }
 
     /// Returns the time since the member last answered from the address that it claims.

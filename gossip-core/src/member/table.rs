@@ -124,6 +124,11 @@ impl<A: Address> Table<A> {
         self.secret.hash(&self.address_hash(address).to_le_bytes()) as u32
     }
 
+    /// Returns the [hash](Self::address_hash) of the address that a member claims.
+    pub(crate) fn claimed_hash(&self, id: &NodeId) -> Option<u64> {
+        self.get(id).map(|slot| self.address_hash(&slot.member.claim.address))
+    }
+
     /// Returns a secret hash of an address.
     pub(crate) fn address_hash(&self, address: &A) -> u64 {
         let mut bytes = [0; MAX_ADDRESS];

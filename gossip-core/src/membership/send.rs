@@ -21,6 +21,13 @@ impl<A: Address> Context<'_, A> {
         self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out)
     }
 
+    /// Resets the backoff towards the address that a member claims. Its own datagrams do not if it is behind a NAT.
+    pub(crate) fn reset_backoff(&mut self, id: &NodeId) {
+        if let Some(hash) = self.table.claimed_hash(id) {
+            self.transport.outbox.unverified.on_heard(hash);
+        }
+    }
+
     /// Starts a request. Returns `false` if requests are disabled or too many are in flight.
     pub(crate) fn request(&mut self, to: NodeId, kind: RequestKind) -> bool {
         self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)

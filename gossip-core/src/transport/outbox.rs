@@ -172,13 +172,6 @@ impl<A: Address> Outbox<A> {
         true
     }
 
-    /// Notes that a member has acked a ping to the address that it claims.
-    pub(crate) fn on_verified(&mut self, table: &Table<A>, id: &NodeId) {
-        if let Some(slot) = table.get(id) {
-            self.unverified.on_verified(table.address_hash(&slot.member.claim.address));
-        }
-    }
-
     /// Takes the next datagram to encode. Bulk beyond its rate limit waits, and all else overtakes it.
     pub(crate) fn pop(&mut self, now: Instant, stats: &mut RepairStats) -> Option<Outgoing<A>> {
         while let Some(out) =

@@ -5,6 +5,7 @@ use core::time::Duration;
 use super::RINGS;
 use super::message::{Ack, DetectorMessage, Ping, PingRequest};
 use super::relay::relay_nonce;
+use crate::member::Slot;
 use crate::membership::Membership;
 use crate::membership::claim::LocalCondition;
 use crate::membership::protocol::{Notice, Protocols};
@@ -161,13 +162,18 @@ impl<A: Address> Membership<A> {
         self.detector.on_reached(&mut self.state.cx());
         let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
-        let is_here = !via_stream && table.verify(now, &id, source.address);
+        // A probe's nonce may have gone to the previous address. A cookie depends on the address.
+        let is_stale =
+            table.get(&id).is_some_and(Slot::has_moved) && ack.nonce != table.cookie(&id, 0);
+        let is_here = !via_stream && !is_stale && table.verify(now, &id, source.address);
         // A node behind a NAT answers from elsewhere.
         let is_reached = is_here || !via_stream && table.verify_by_cookie(now, &id, ack.nonce);
         if is_reached {
             if !was_verified {
                 self.detector.on_verified(&mut self.state.cx(), &id);
-                self.state.transport.outbox.on_verified(&self.state.table, &id);
+                if let Some(hash) = self.state.table.claimed_hash(&id) {
+                    self.state.transport.outbox.unverified.on_verified(hash);
+                }
             }
             source.has_answered = source.member == Some(id);
             if source.has_answered && !is_here {
@@ -206,16 +212,10 @@ impl<A: Address> Membership<A> {
         protocols.notify(self, Notice::Digest { from, digest });
     }
 
-    /// Pings a member that answered a probe over a stream, or from behind a NAT. The bound on unverified addresses
-    /// would withhold that, since no datagram has come from the address that it claims.
+    /// Pings a member whose answer to a probe did not verify it: it came over a stream or from behind a NAT, or the
+    /// member has moved.
     fn ping_unverified(&mut self, id: NodeId) {
-        let table = &self.state.table;
-        let Some(slot) = table.get(&id) else { return };
-        self.state
-            .transport
-            .outbox
-            .unverified
-            .on_heard(table.address_hash(&slot.member.claim.address));
+        self.cx().reset_backoff(&id);
         self.cx().ping_once(id, None);
     }
 

@@ -4,10 +4,13 @@ use super::*;
 use crate::journal::author::AuthorRef;
 use crate::journal::message::Have;
 use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
+use crate::member::Claim;
+use crate::membership::detector::message::Ack;
 use crate::topics::broadcast::name_of;
 use crate::topics::query::message::Question;
+use crate::transport::draft::DetectorDraft;
 use crate::wire::AMPLIFICATION;
-use crate::wire::kind::{HAVE, HEADS, QUESTION};
+use crate::wire::kind::{ACK, HAVE, HEADS, QUESTION};
 use crate::{QueryEvent, Topic};
 
 /// Returns the datagrams in which member 1 announces messages: a sum, a head, a next and a have.
@@ -148,4 +151,50 @@ fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
     }
     let requests = large_datagrams(false, |node, _| announcements(node)[3].clone());
     assert!((1..=128).contains(&requests), "{requests}");
+}
+
+#[test]
+fn question_from_behind_a_nat_earns_a_ping_once_the_quota_is_spent() {
+    let mut node = taught(1, datagrams_only());
+    let mut ask = |id| {
+        let (topic, before) = (Topic::new("declined"), node.stats().sent.detector.ping);
+        let question = Question { id, topic, spread: 0, timeout: 2_000, payload: &[], call: None };
+        let mut datagram = forge(&node, 1, |writer| assert!(writer.put(QUESTION, &question)));
+        let now = at(u64::from(id) * 100);
+        node.handle_datagram(now, &99, &mut datagram).unwrap();
+        (drain(&mut node, now).len(), node.stats().sent.detector.ping - before)
+    };
+    let sent: Vec<_> = (1..=200).map(&mut ask).collect();
+    assert_eq!(sent[128..], [(1, 1); 72]);
+}
+
+#[test]
+fn probe_of_the_previous_address_verifies_no_new_one() {
+    let mut node = taught(1, datagrams_only());
+    let (now, nonce) = loop {
+        let now = node.poll_timeout().unwrap();
+        node.handle_timeout(now);
+        let mut queued = node.membership.state.transport.outbox.control.iter();
+        let nonce = queued.find_map(|out| match out.draft {
+            Draft::Detector(DetectorDraft::Ping { nonce, ring: Some(0..8), .. }) => Some(nonce),
+            _ => None,
+        });
+        drain(&mut node, now);
+        if let Some(nonce) = nonce {
+            break (now, nonce);
+        }
+    };
+    let moved = (255u8, 0u32, id(1), Claim { address: 99, ..claim(1, 1) }, None::<&Accusation>);
+    let mut record = forge(&node, 1, |writer| assert!(writer.put(RECORD, &moved)));
+    node.handle_datagram(now, &1, &mut record).unwrap();
+
+    let cookie = node.membership.state.table.cookie(&id(1), 0);
+    let digest = node.membership.state.table.records.digest();
+    for (nonce, is_verified) in [(nonce, false), (cookie, true)] {
+        let ack =
+            Ack { nonce, digest, acquainted: true, appointment: Ack::NO_APPOINTMENT, keys: 0 };
+        let mut datagram = forge(&node, 1, |writer| assert!(writer.put(ACK, &ack)));
+        node.handle_datagram(now, &99, &mut datagram).unwrap();
+        assert_eq!(node.membership.state.table.is_verified(&id(1)), is_verified);
+    }
 }

@@ -68,6 +68,9 @@ impl Topics {
         let Some(from) = source.member else { return };
         match message {
             QueryMessage::Question(question) => {
+                if !source.is_verified {
+                    base.cx().reset_backoff(&from);
+                }
                 let is_taken = self.queries.on_question(&mut base.cx(), from, question);
                 if is_taken && source.via == Via::Request {
                     reply.push(Draft::Direct(DirectDraft::Ack { nonce: question.id }));
