@@ -119,6 +119,22 @@ fn payload_that_left_the_window_is_one_gap() {
 }
 
 #[test]
+fn hole_in_a_payload_that_left_the_window_is_no_gap_of_the_message_before_it() {
+    let mut bench = Bench::new(3);
+    let first = fragment(bench.copy(1), 0, 0, 3);
+    let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
+    let last = behind(fragment(bench.copy(4), 3, 2, 3), 2);
+    assert_eq!(bench.reports([first, between, last]), []);
+    for sequence in [1, 2, 4] {
+        bench.broadcast.journal.drop(&mut bench.world.cx(), first.origin, sequence);
+    }
+    assert_eq!(bench.take_reports(), [Gap(1, 1)]);
+    bench.pass(Duration::from_secs(3));
+    assert_eq!(bench.world.stats.broadcast.lost, 1);
+    assert_eq!(bench.take_reports(), []);
+}
+
+#[test]
 fn others_may_come_between_fragments() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 2);
