@@ -3,7 +3,7 @@
 use std::slice;
 use std::time::Duration;
 
-use crate::network::Access;
+use crate::network::{Access, Link, SharedLink};
 
 /// A node or network fault, represented as plain data so that a test can generate, print and shrink it.
 ///
@@ -100,6 +100,13 @@ pub enum Fault {
         /// The new limits. The default value removes all limits.
         access: Access,
     },
+    /// Changes a link that several nodes share; see [`Sim::set_shared_link`](crate::Sim::set_shared_link).
+    SharedLink {
+        /// The nodes that share the link.
+        place: SharedLink,
+        /// The new rate and queue. `None` removes the limit.
+        link: Option<Link>,
+    },
 }
 
 impl Fault {
@@ -121,6 +128,7 @@ impl Fault {
             | Self::Access { node, .. }
             | Self::WallClock { node, .. } => (slice::from_ref(node), &[]),
             Self::Partition(nodes) | Self::CutRequests(nodes) => (nodes, &[]),
+            Self::SharedLink { place, .. } => (&place.near, &place.far),
             Self::OneWay { from, to } => (from, to),
             Self::Slow { from, to, .. } => (slice::from_ref(from), slice::from_ref(to)),
             Self::CutLarger(_) | Self::Heal | Self::Loss(_) => (&[], &[]),

@@ -49,6 +49,8 @@
 //! | latency, loss, duplication and reordering | [`Network`] |
 //! | crashes, pauses, sleep, partitions, address changes and clock skew | [`Fault`] |
 //! | bandwidth, queueing, competing TCP flows, path MTU and send buffers | [`Access`] |
+//! | a link between sites, or a bus | [`SharedLink`] |
+//! | healthy members that are marked as dead | [`Sim::forbid_false_deaths`] |
 //! | processing time, which is zero by default | [`Sim::set_datagram_time`] |
 //! | lost writes and resurrected keys | [`Sim::check_writes`], [`Sim::keep_keys_files`] |
 //! | lost messages | [`Sim::check_deliveries`] |
@@ -90,7 +92,9 @@ pub use host::app::{App, Cx};
 pub use host::keys_file::KeysFile;
 pub use host::protocols::Protocols;
 pub use network::traffic::Traffic;
-pub use network::{Access, AccessStats, Latency, Link, LinkStats, Network};
+pub use network::{
+    Access, AccessStats, Latency, Link, LinkStats, Network, SharedLink, SharedLinkStats,
+};
 pub use report::log::{LoggedEvent, PacketTap, Place};
 pub use scenarios::{
     DeliveryCounts, LeaseCounts, random_absences, random_churn, random_deliveries, random_faults,

@@ -4,11 +4,8 @@ use std::time::Duration;
 
 use super::link::{Link, LinkState, LinkStats};
 use super::send_buffer::SendBuffer;
+use super::{TCP_HEADERS, UDP_HEADERS};
 use crate::random::Random;
-
-/// Bytes of the IPv4 header together with that of UDP, and of TCP.
-const UDP_HEADERS: usize = 28;
-const TCP_HEADERS: usize = 40;
 
 /// The limits of a host's network connection: bandwidth, path MTU and send buffer. The default is unlimited.
 ///
@@ -122,6 +119,11 @@ impl Accesses {
     pub(crate) fn stats(&self, now: u64, host: usize) -> AccessStats {
         let state = self.hosts.get(host).and_then(Option::as_ref);
         state.map(|state| state.stats(now)).unwrap_or_default()
+    }
+
+    pub(super) fn is_limited(&self, host: usize) -> bool {
+        let state = self.hosts.get(host).and_then(Option::as_ref);
+        state.is_some_and(|state| state.access != Access::default())
     }
 
     /// Lets a host send a datagram. Returns when it enters the network, unless it is dropped.

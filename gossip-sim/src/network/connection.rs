@@ -73,7 +73,7 @@ impl Transfer {
         (from, to): (usize, usize),
         up: bool,
     ) -> Progress {
-        let transmit = |_| links.accesses.transmit_segment(now, (from, to), self.segment_len);
+        let transmit = |_| links.transmit_segment(now, from, to, self.segment_len);
         let waits = (0..self.outstanding).map_while(transmit);
         let (accepted, queued) = waits.fold((0, 0), |(count, _), wait| (count + 1, wait));
         let has_overflowed = accepted < self.outstanding;

@@ -1,4 +1,4 @@
-//! One direction of a host's connection: a rate, a queue, and what competes for them.
+//! One direction of a link: a rate, a queue, and what competes for them.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::micros;
 use super::queue::Queue;
 use super::tcp_flow::TcpFlow;
 
-/// An uplink or downlink with a fixed bandwidth and a drop-tail queue.
+/// An uplink, downlink or [shared link](crate::SharedLink) with a fixed bandwidth and a drop-tail queue.
 ///
 /// Packet sizes include the IPv4 and UDP or TCP headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,15 +44,15 @@ impl Link {
     }
 }
 
-/// The counters of an uplink or downlink. A packet is counted when it enters the queue.
+/// The counters of one direction of a link. A packet is counted when it enters the queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LinkStats {
-    /// The host's datagrams and TCP segments accepted by the link.
+    /// The nodes' datagrams and TCP segments accepted by the link.
     pub packets: u64,
     /// The total size of those packets, including headers.
     pub bytes: u64,
-    /// The host's packets dropped because the queue was full.
+    /// The nodes' packets dropped because the queue was full.
     pub dropped: u64,
     /// The bytes accepted from the [competing flow](Link::tcp_flow), including headers.
     pub tcp_bytes: u64,
@@ -90,6 +90,10 @@ impl LinkState {
             self.stats.dropped += 1;
         }
         crossed
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.queue.is_some()
     }
 
     pub(super) fn stats(&self, now: u64) -> LinkStats {

@@ -6,6 +6,7 @@ mod link;
 pub(crate) mod packets;
 mod queue;
 mod send_buffer;
+mod shared;
 mod tcp_flow;
 pub(crate) mod traffic;
 
@@ -15,8 +16,14 @@ use std::time::Duration;
 use access::Accesses;
 pub use access::{Access, AccessStats};
 pub use link::{Link, LinkStats};
+use shared::SharedLinks;
+pub use shared::{SharedLink, SharedLinkStats};
 
 use crate::random::{Chance, Random};
+
+/// Bytes of the IPv4 header together with that of UDP, and of TCP.
+pub(crate) const UDP_HEADERS: usize = 28;
+const TCP_HEADERS: usize = 40;
 
 /// A one-way latency distribution, sampled independently for each packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -156,6 +163,7 @@ pub struct Links {
     pub(crate) distances: Option<Distances>,
     cuts: Vec<Cut>,
     pub(crate) accesses: Accesses,
+    pub(crate) shared: SharedLinks,
 }
 
 impl Links {
@@ -179,6 +187,7 @@ impl Links {
             distances: None,
             cuts: Vec::new(),
             accesses: Accesses::default(),
+            shared: SharedLinks::default(),
         };
         links.set_network(network);
         links
@@ -232,6 +241,32 @@ impl Links {
     /// Returns whether a cut drops this packet.
     pub(crate) fn is_cut(&self, from: usize, to: usize, kind: PacketKind) -> bool {
         self.cuts.iter().any(|cut| cut(from, to, kind))
+    }
+
+    /// Returns whether nothing drops or holds up datagrams of `len` bytes from one node to another.
+    pub(crate) fn is_clear(&self, from: usize, to: usize, len: usize) -> bool {
+        let losses = [
+            Some(self.loss),
+            self.nodes.get(to).map(|chances| chances[0]),
+            self.nodes.get(from).map(|chances| chances[1]),
+            self.links.get(&(from, to)).copied(),
+        ];
+        losses.into_iter().flatten().all(|loss| loss == Chance::default())
+            && self.slow.get(&(from, to)).is_none_or(|&delay| delay == 0)
+            && !self.is_cut(from, to, PacketKind::Datagram(len))
+            && !self.accesses.is_limited(from)
+            && !self.accesses.is_limited(to)
+            && !self.shared.is_limited(from, to)
+    }
+
+    /// Passes a TCP segment through all links on its path. Returns the delay that they add, unless a queue is full.
+    fn transmit_segment(&mut self, now: u64, from: usize, to: usize, len: usize) -> Option<u64> {
+        let delay = self.accesses.transmit_segment(now, (from, to), len)?;
+        if self.is_cut(from, to, PacketKind::Segment) {
+            return Some(delay);
+        }
+        let crossed = self.shared.transmit(now, from, to, len + TCP_HEADERS)?;
+        Some(delay.max(crossed - now))
     }
 
     /// Draws whether a packet between these two is lost.

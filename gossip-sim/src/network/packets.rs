@@ -7,6 +7,8 @@ pub(crate) type Slot = u32;
 pub(crate) struct Packet {
     /// The source address.
     pub(crate) from: u32,
+    /// The sending host.
+    pub(crate) sender: u32,
     /// The destination.
     pub(crate) to: u32,
     len: u32,
@@ -40,7 +42,7 @@ impl PacketPool {
     /// Returns a packet with a buffer of at least `capacity` bytes.
     pub(crate) fn acquire(&mut self, capacity: usize) -> Slot {
         let slot = self.free.pop().unwrap_or_else(|| {
-            self.packets.push(Packet { from: 0, to: 0, len: 0, buffer: Box::default() });
+            self.packets.push(Packet { from: 0, sender: 0, to: 0, len: 0, buffer: Box::default() });
             (self.packets.len() - 1) as Slot
         });
         let buffer = &mut self.packets[slot as usize].buffer;
@@ -59,7 +61,10 @@ impl PacketPool {
             unreachable!("a packet in use is not free")
         };
         copied.buffer[..len].copy_from_slice(&original.buffer[..len]);
-        (copied.from, copied.to, copied.len) = (original.from, original.to, original.len);
+        copied.from = original.from;
+        copied.sender = original.sender;
+        copied.to = original.to;
+        copied.len = original.len;
         copy
     }
 

@@ -4,6 +4,7 @@ use gossip_core::Instant;
 
 use super::{Entry, Sim};
 use crate::host::{Input, NEVER, State};
+use crate::network::UDP_HEADERS;
 use crate::network::packets::Slot;
 use crate::network::traffic::Traffic;
 use crate::report::log::Place;
@@ -11,10 +12,12 @@ use crate::report::log::Place;
 impl Sim {
     /// Runs the next entry, unless it is later than `limit`.
     pub(super) fn step(&mut self, limit: Instant) -> bool {
+        self.update_clear_paths();
         let Some((at, entry)) = self.timeline.pop(limit.as_micros()) else { return false };
         self.now = Instant::from_micros(at);
         match entry {
             Entry::Wake(index) => self.wake(index as usize),
+            Entry::InTransit(slot) => self.enter_shared_links(slot),
             Entry::Packet(slot) => self.enter_downlink(slot),
             Entry::Received(slot) => {
                 let to = self.packets.get(slot).to as usize;
@@ -84,6 +87,17 @@ impl Sim {
                 host.wake_at = at;
                 self.timeline.push(at, Entry::Wake(index as u32));
             }
+        }
+    }
+
+    fn enter_shared_links(&mut self, slot: Slot) {
+        let now = self.now.as_micros();
+        let packet = self.packets.get(slot);
+        let size = packet.bytes().len() + UDP_HEADERS;
+        match self.links.shared.transmit(now, packet.sender as usize, packet.to as usize, size) {
+            Some(at) if at == now => self.enter_downlink(slot),
+            Some(at) => self.timeline.push(at, Entry::Packet(slot)),
+            None => self.drop_packet(slot),
         }
     }
 
@@ -211,13 +225,14 @@ impl Sim {
         let is_absent = || to.is_none_or(|to| !self.hosts[to].state.is_on());
         let departure = self.links.accesses.send(ready, from, len, is_absent);
         let Some((to, departure)) = to.zip(departure) else { return self.drop_packet(slot) };
+        packet.sender = from as u32;
         packet.to = to as u32;
         let Some(passage) = self.links.send(from, to, len) else { return self.drop_packet(slot) };
         if let Some(delay) = passage.double {
             let copy = self.packets.copy(slot);
-            self.timeline.push(departure + delay, Entry::Packet(copy));
+            self.timeline.push(departure + delay, Entry::InTransit(copy));
         }
-        self.timeline.push(departure + passage.delay, Entry::Packet(slot));
+        self.timeline.push(departure + passage.delay, Entry::InTransit(slot));
     }
 
     /// Returns the node at an address.

@@ -63,6 +63,12 @@ impl Sim {
                 let failed = member.status() == Status::Dead;
                 if failed && alive && self.hosts[last].state == State::Running {
                     self.log.false_deaths += 1;
+                    if self.is_death_forbidden(index, last) {
+                        self.fail(
+                            index,
+                            &format!("marked node {last} as dead despite a clear path: {event:?}"),
+                        );
+                    }
                 }
                 self.check_member_event(index, first, event, alive);
                 let live = member.status().is_live() && self.is_current_generation(last, member);

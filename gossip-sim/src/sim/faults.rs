@@ -31,6 +31,7 @@ impl Sim {
             panic!("node {node} was not added: the simulation has {} nodes", self.len());
         }
         self.note_fault(fault);
+        self.on_disturbance();
         match *fault {
             Fault::Crash(node) => self.crash(node),
             Fault::Exit(node) => self.exit(node),
@@ -62,6 +63,7 @@ impl Sim {
             Fault::Loss(loss) => self.set_network(self.network().loss(loss)),
             Fault::Slow { from, to, by } => self.links.set_slow(from, to, by),
             Fault::Access { node, access } => self.set_access(node, access),
+            Fault::SharedLink { ref place, link } => self.set_shared_link(place, link),
             Fault::Heal => self.heal(),
             Fault::Partition(_)
             | Fault::OneWay { .. }
@@ -88,6 +90,7 @@ impl Sim {
     pub fn end_faults(&mut self) {
         self.links.reset(self.config.network);
         self.links.accesses.reset(self.now.as_micros());
+        self.links.shared.reset(self.now.as_micros());
         for index in 0..self.len() {
             self.set_clock_rate(index, Clock::NOMINAL_RATE);
             self.hosts[index].wall_clock.ahead = 0;
@@ -205,6 +208,7 @@ impl Sim {
         assert!(host.state == State::Running, "node {index} is not running");
         host.state = state;
         host.pauses += u64::from(host.is_suspended());
+        self.on_disturbance();
         self.deliveries.cancel_node(index);
     }
 
@@ -241,6 +245,7 @@ impl Sim {
         self.routes[before as usize] = None;
         self.bind_address(address, index);
         self.hosts[index].address = address;
+        self.on_disturbance();
         self.deliveries.cancel_node(index);
     }
 

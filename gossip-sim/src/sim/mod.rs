@@ -7,6 +7,7 @@ mod time;
 mod nodes;
 
 mod apps;
+mod false_deaths;
 mod faults;
 mod network;
 
@@ -28,6 +29,7 @@ use std::collections::HashMap;
 
 use gossip_core::{Instant, NodeId};
 
+use false_deaths::ClearPaths;
 pub use faults::DetectionTimes;
 use properties::Property;
 pub use setup::{SimConfig, local};
@@ -60,6 +62,8 @@ pub(crate) struct NodesWithId {
 enum Entry {
     /// The node's timer.
     Wake(u32),
+    /// A datagram reaches the shared links on its path.
+    InTransit(Slot),
     /// A datagram reaches the downlink of its host.
     Packet(Slot),
     /// A datagram has crossed a limited downlink.
@@ -99,6 +103,7 @@ pub struct Sim {
     frame: Vec<u8>,
     views: Views,
     checks: Option<Checks>,
+    clear_paths: Option<ClearPaths>,
     deliveries: Deliveries,
     writes: Writes,
     log: Log,

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::Sim;
 use crate::host::Input;
-use crate::network::{Access, AccessStats, Network, PacketKind, micros};
+use crate::network::{
+    Access, AccessStats, Link, Network, PacketKind, SharedLink, SharedLinkStats, micros,
+};
 
 /// Network: change latency, loss and bandwidth, create partitions, and inject datagrams.
 impl Sim {
@@ -17,6 +19,7 @@ impl Sim {
     /// Replaces the network-wide settings. Cuts and per-node or per-link overrides are unaffected.
     pub fn set_network(&mut self, network: Network) {
         self.links.set_network(network);
+        self.on_disturbance();
     }
 
     /// Adds a one-way delay of `one_way(from, to)` to every packet, for example to model zones.
@@ -30,11 +33,13 @@ impl Sim {
     /// Sets the loss probabilities for a node's incoming and outgoing packets, in addition to the network-wide loss.
     pub fn set_node_loss(&mut self, index: usize, inwards: f64, outwards: f64) {
         self.links.set_node_loss(index, inwards, outwards);
+        self.on_disturbance();
     }
 
     /// Sets the loss probability for packets from one node to another, in addition to the network-wide loss.
     pub fn set_link_loss(&mut self, from: usize, to: usize, loss: f64) {
         self.links.set_link_loss(from, to, loss);
+        self.on_disturbance();
     }
 
     /// Sets the bandwidth, path MTU and send buffer of a node's host.
@@ -48,6 +53,7 @@ impl Sim {
     pub fn set_access(&mut self, index: usize, access: Access) {
         assert!(index < self.len(), "node {index} was not added");
         self.links.accesses.set(self.now.as_micros(), index, access);
+        self.on_disturbance();
     }
 
     /// Returns a host's link counters, which start at the first [`set_access`](Self::set_access) for that host.
@@ -56,12 +62,29 @@ impl Sim {
         self.links.accesses.stats(self.now.as_micros(), index)
     }
 
+    /// Sets the rate and the queue of a link that several nodes share. With `None`, it is unlimited and only counts.
+    ///
+    /// The limit lasts until [`end_faults`](Self::end_faults). A packet that crosses several shared links takes room in
+    /// each, and waits for the slowest. To simulate an outage, add a [`Fault::Partition`](crate::Fault::Partition).
+    /// `place` may name nodes that are added later.
+    pub fn set_shared_link(&mut self, place: &SharedLink, link: Option<Link>) {
+        self.links.shared.set(self.now.as_micros(), place, link);
+        self.on_disturbance();
+    }
+
+    /// Returns a shared link's counters, which start at the first [`set_shared_link`](Self::set_shared_link) for it.
+    #[must_use]
+    pub fn shared_link_stats(&self, place: &SharedLink) -> SharedLinkStats {
+        self.links.shared.stats(self.now.as_micros(), place)
+    }
+
     /// Sets the processing time for each datagram that a node sends or receives, rounded down to microseconds.
     ///
     /// The default is zero. Datagrams that arrive while the host is busy are queued up to
     /// [`SimConfig::backlog`](crate::SimConfig::backlog), and any more are dropped.
     pub fn set_datagram_time(&mut self, index: usize, time: Duration) {
         self.hosts[index].datagram_time = micros(time);
+        self.on_disturbance();
     }
 
     /// Drops all packets for which `cut(from, to)` returns `true`, replacing any earlier cuts.
@@ -71,6 +94,7 @@ impl Sim {
         self.links.end_cuts();
         self.links.add_cut(Box::new(move |from, to, _| cut(from, to)));
         self.cancel_partitioned_deliveries();
+        self.on_disturbance();
     }
 
     /// Returns whether a cut drops all packets from `from` to `to`. The opposite direction may still work.

@@ -89,6 +89,7 @@ impl Sim {
             frame: Vec::new(),
             views: Views::default(),
             checks: config.checks.then(Checks::default),
+            clear_paths: None,
             deliveries: Deliveries::default(),
             writes: Writes::default(),
             log: Log::default(),
@@ -225,6 +226,7 @@ impl Sim {
             checks.reset(index);
             checks.topics.on_start(self.hosts[index].local.id);
         }
+        self.reset_clear_paths(index);
         self.start_leases(index);
         self.start_app(index);
         self.drain(index);
