@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Parser, value_parser};
-use gossip_lab::scenario::{Error, Outcome, Scenario, in_parallel, links, soak::Failure};
+use gossip_lab::scenario::{Error, Outcome, Scenario, in_parallel, links, recovery, soak::Failure};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use serde_json::Map;
@@ -65,6 +65,16 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             };
             return run_seeds(options, scenario.runs, "links --runs 1", run);
         }
+        Scenario::Recovery(scenario) => {
+            let run = |done: OnProgress<'_>| {
+                let runs = scenario.run(options.seed, cores(), done);
+                if !options.json {
+                    runs.iter().for_each(|run| println!("{run}"));
+                }
+                recovery::summarize(&runs)
+            };
+            return run_seeds(options, scenario.runs, "recovery --runs 1", run);
+        }
         _ => {}
     }
     let outcomes = trials(options)?;
@@ -112,13 +122,18 @@ fn run_seeds(
     again: &str,
     run: impl FnOnce(OnProgress<'_>) -> Result<(Outcome, Option<Failure>), Error>,
 ) -> Result<(), Error> {
-    if options.svg.is_some() || options.trials > 1 {
-        return Err("this scenario runs many seeds and does not support --trials or --svg".into());
+    if options.trials > 1 {
+        return Err("this scenario runs many seeds and does not support --trials".into());
+    }
+    if options.svg.is_some() && !matches!(options.scenario, Scenario::Recovery(_)) {
+        return Err("this scenario runs many seeds and does not support --svg".into());
     }
     let bar = progress(seeds);
     let (outcome, failure) = run(&|| bar.inc(1))?;
     bar.finish_and_clear();
-    print(options, &Summary::new(&[outcome], Map::new()))?;
+    let outcomes = [outcome];
+    print(options, &Summary::new(&outcomes, Map::new()))?;
+    plot(options, &outcomes)?;
     let Some(Failure { seed, what }) = failure else { return Ok(()) };
     Err(format!("{what}; to reproduce: cargo run --release -p gossip-lab -- {again} --seed {seed}"))
 }
@@ -165,6 +180,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Liar(_) => "liar",
         Scenario::Lease(_) => "lease",
         Scenario::Links(_) => "links",
+        Scenario::Recovery(_) => "recovery",
         Scenario::Swarm(_) => "swarm",
         Scenario::Zones(_) => "zones",
     }

@@ -29,6 +29,7 @@ pub mod partition;
 pub mod protocols;
 pub mod query;
 pub mod reconcile;
+pub mod recovery;
 pub mod scale;
 pub mod seal;
 pub mod soak;
@@ -136,6 +137,18 @@ pub enum Scenario {
     /// payloads saturate the links for about 20 s. Without --json, each run prints the arguments that reproduce it. See
     /// `flow --help` for the figures.
     Links(links::Links),
+    /// Recovery from random incidents on shared links: a search for metastable failures.
+    ///
+    /// Each seed selects 6 to 150 members at one to three sites, with or without zone tags. Each pair of sites shares a
+    /// link, and a single site shares a bus. A link has at least 64 kbit/s, of which steady traffic uses up to 30%, and
+    /// a queue of four full datagrams to 2 s. The incident is an outage, a competing TCP flow, a mass start, a mass
+    /// restart, or a crash of all but two or more members.
+    ///
+    /// A run fails unless all member lists are right from 120 probe intervals after the incident on, and the traffic of
+    /// the next 30 is at most 1.5 times the steady traffic. It also fails if members with no shared link between them
+    /// mark each other as dead. --svg plots the link load of the first run that does not recover, or else of the first
+    /// run. The incident starts at 30 s, and the load exceeds 100% while a queue fills.
+    Recovery(recovery::Recovery),
     /// CPU cost of encryption (wall clock).
     Seal(seal::Seal),
     /// Staleness and traffic of key-value writes.
@@ -237,7 +250,7 @@ impl Scenario {
             Self::Store(scenario) => scenario.run(seed),
             Self::Zombie(scenario) => scenario.run(seed),
             Self::Swarm(scenario) => scenario.run(seed),
-            Self::Soak(_) | Self::Liar(_) | Self::Lease(_) | Self::Links(_) => {
+            Self::Soak(_) | Self::Liar(_) | Self::Lease(_) | Self::Links(_) | Self::Recovery(_) => {
                 Err("this scenario consists of many runs".into())
             }
         }

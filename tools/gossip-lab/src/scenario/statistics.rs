@@ -1,5 +1,12 @@
 //! Statistics of samples.
 
+use gossip_sim::raw::Random;
+
+/// Draws a number whose logarithm is uniform, so that each order of magnitude is as likely.
+pub(super) fn log_uniform(random: &mut Random, min: f64, max: f64) -> f64 {
+    min * libm::pow(max / min, random.below(1_001) as f64 / 1e3)
+}
+
 pub(super) fn mean(numbers: &[f64]) -> f64 {
     numbers.iter().sum::<f64>() / numbers.len() as f64
 }

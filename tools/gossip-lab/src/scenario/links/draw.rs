@@ -2,6 +2,8 @@
 
 use gossip_sim::raw::Random;
 
+use crate::scenario::statistics::log_uniform;
+
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 4;
 
@@ -48,9 +50,4 @@ pub(super) fn arguments(seed: u64) -> String {
          {links} --queue {queue:.0} --latency {:.1} --loss {loss} --seed {seed}",
         rtt / 2.0
     )
-}
-
-/// Draws a number whose logarithm is uniform, so that each order of magnitude is as likely.
-fn log_uniform(random: &mut Random, min: f64, max: f64) -> f64 {
-    min * libm::pow(max / min, random.below(1_001) as f64 / 1e3)
 }

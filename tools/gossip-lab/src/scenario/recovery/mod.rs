@@ -1,0 +1,94 @@
+//! A search for metastable failures: incidents after which a cluster does not return to its idle state.
+
+mod plan;
+mod run;
+
+use std::fmt::{self, Display, Formatter};
+
+use clap::{Args, value_parser};
+use serde::Serialize;
+
+use super::parallel::{CallOnDrop, in_parallel};
+use super::soak::Failure;
+use super::statistics::quantile;
+use super::{Curve, Error, Outcome};
+use plan::Plan;
+use run::Measured;
+
+/// Runs clusters on shared links through an incident each, all drawn from the seed.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Recovery {
+    /// Number of runs, with consecutive seeds starting at --seed.
+    #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=1_000_000))]
+    pub runs: u64,
+}
+
+/// One run. It displays as a line with its conditions and its result.
+pub struct Run {
+    seed: u64,
+    /// An error if the run violated an invariant.
+    result: Result<Measured, Error>,
+}
+
+#[derive(Serialize)]
+struct Figures {
+    runs: usize,
+    failures: usize,
+    recovered_s_median: f64,
+    recovered_s_max: f64,
+    traffic_ratio_max: f64,
+}
+
+impl Recovery {
+    /// Runs all seeds from `first` on in several threads. Calls `done` after each.
+    pub fn run(&self, first: u64, threads: usize, done: impl Fn() + Sync) -> Vec<Run> {
+        let results = in_parallel(self.runs, threads, |number| {
+            let _done = CallOnDrop(&done);
+            let seed = first.wrapping_add(number);
+            Ok(run::measure(&Plan::draw(seed), seed))
+        });
+        let run = |(number, result)| Run { seed: first.wrapping_add(number), result };
+        (0..).zip(results).map(run).collect()
+    }
+}
+
+impl Run {
+    fn check(&self) -> Result<&Measured, Error> {
+        let measured = self.result.as_ref()?;
+        measured.check().map(|()| measured)
+    }
+}
+
+/// Returns the figures of all runs together, and the first run that failed. The curve is the link load of that run, or
+/// of the first run if none failed.
+///
+/// # Errors
+///
+/// The figures cannot be serialised.
+pub fn summarize(runs: &[Run]) -> Result<(Outcome, Option<Failure>), Error> {
+    let measured = || runs.iter().filter_map(|run| run.result.as_ref().ok());
+    let seconds: Vec<_> = measured().map(|run| run.recovered.as_secs_f64()).collect();
+    let failed = |run: &Run| Some(Failure { seed: run.seed, what: run.check().err()? });
+    let figures = Figures {
+        runs: runs.len(),
+        failures: runs.iter().filter_map(failed).count(),
+        recovered_s_median: quantile(&seconds, 0.5),
+        recovered_s_max: quantile(&seconds, 1.0),
+        traffic_ratio_max: measured().map(|run| run.traffic_ratio).fold(0.0, f64::max),
+    };
+    let plotted = measured().find(|run| run.check().is_err()).or_else(|| measured().next());
+    let loads = plotted.iter().flat_map(|run| &run.loads).copied();
+    let points = (1..).map(f64::from).zip(loads).collect();
+    let curve = Curve { label: "load of the busiest link in percent", points };
+    Ok((Outcome::new(figures, curve)?, runs.iter().find_map(failed)))
+}
+
+impl Display for Run {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "seed {}: {}: ", self.seed, Plan::draw(self.seed))?;
+        match self.check() {
+            Ok(measured) => write!(f, "recovered after {:?}", measured.recovered),
+            Err(error) => write!(f, "FAILED: {error}"),
+        }
+    }
+}
