@@ -49,7 +49,7 @@ pub struct Events {
 /// Creates a node with an index at a time, which joins through node 0.
 pub type Release = fn(u8, u64) -> Box<dyn Member>;
 
-/// Makes a module for the core of a minor version of the protocol.
+/// Makes a module for one version of the core. Releases are named after their minor protocol version.
 macro_rules! release {
     ($module:ident, $core:ident) => {
         pub mod $module {
@@ -159,12 +159,13 @@ macro_rules! release {
 
 release!(v0, first);
 release!(v1, second);
-release!(v2, present);
+release!(v2, third);
+release!(current, present);
 
 /// Creates a node of the current version without keys and topics.
 pub fn light(index: u8, now: u64) -> Box<dyn Member> {
-    v2::start(index, now, |local, config| {
-        present::Node::builder(local, config).seal().build(v2::at(now), [index; 32]).unwrap()
+    current::start(index, now, |local, config| {
+        present::Node::builder(local, config).seal().build(current::at(now), [index; 32]).unwrap()
     })
 }
 

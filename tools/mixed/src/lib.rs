@@ -1,4 +1,4 @@
-//! Clusters and swarms during a rolling upgrade, mixing the current core with `6c89f0c` and `5bf2f5d`.
+//! Clusters and swarms during a rolling upgrade, mixing the current core with `6c89f0c`, `5bf2f5d` and `f33dc80d`.
 
 #![cfg(test)]
 
@@ -7,10 +7,10 @@ mod swarm;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Events, Release, light, v0, v1, v2};
+use cluster::{Cluster, Events, Release, current, light, v0, v1, v2};
 
-const RELEASES: [Release; 2] = [v0::node, v1::node];
-const PRESENT: Release = v2::node;
+const RELEASES: [Release; 3] = [v0::node, v1::node, v2::node];
+const PRESENT: Release = current::node;
 
 #[test]
 fn all_versions_accept_each_others_signatures() {

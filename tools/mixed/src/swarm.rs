@@ -1,4 +1,4 @@
-//! Swarms that mix `5bf2f5d` and the current core, on a network with symmetric NAT and 1 ms latency.
+//! Swarms that mix `5bf2f5d` or `f33dc80d` with the current core, on a network with symmetric NAT and 1 ms latency.
 
 use std::collections::HashMap;
 
@@ -58,8 +58,9 @@ macro_rules! release {
     };
 }
 
-release!(old, second);
-release!(new, present);
+release!(v1, second);
+release!(v2, third);
+release!(current, present);
 
 /// The lowest byte of an address is the index of its member.
 #[derive(Default)]
@@ -123,15 +124,18 @@ impl Net {
     }
 }
 
-const MIXES: [fn(u8) -> Release; 3] = [
-    |index| [old::member, new::member][usize::from(index % 2)],
-    |index| if index == 0 { old::member } else { new::member },
-    |index| if index == 7 { new::member } else { old::member },
-];
+const RELEASES: [Release; 2] = [v1::member, v2::member];
+
+/// Returns swarms in which half, all but one, or one of the members have upgraded from a release.
+fn mixes(old: Release) -> [impl Fn(u8) -> Release + Copy; 3] {
+    let upgrades: [fn(u8) -> bool; 3] =
+        [|index| index % 2 == 1, |index| index != 0, |index| index == 7];
+    upgrades.map(|is_upgraded| move |index| if is_upgraded(index) { current::member } else { old })
+}
 
 #[test]
 fn first_message_after_an_idle_time_needs_no_repair() {
-    for mix in MIXES {
+    for mix in RELEASES.into_iter().flat_map(mixes) {
         let mut net = Net::of(20, mix, |_| true);
         net.run_for(120_000);
         net.all_hear(&[0, 7], 10);
@@ -140,12 +144,12 @@ fn first_message_after_an_idle_time_needs_no_repair() {
 
 #[test]
 fn members_behind_symmetric_nat_take_part_and_come_to_rest() {
-    for mix in MIXES {
+    for (old, mix) in RELEASES.into_iter().flat_map(|old| mixes(old).map(|mix| (old, mix))) {
         let mut net = Net::of(20, mix, |index| index < 6);
         net.run_for(60_000);
         net.all_hear(&[0, 1, 6, 7], 10_000);
 
-        let mut before = Net::of(20, |_| old::member, |index| index < 6);
+        let mut before = Net::of(20, |_| old, |index| index < 6);
         let [mixed, before] = [&mut net, &mut before].map(|net| {
             net.run_for(120_000 - net.now);
             net.datagrams = 0;
@@ -158,7 +162,7 @@ fn members_behind_symmetric_nat_take_part_and_come_to_rest() {
 
 #[test]
 fn member_of_either_release_changes_its_address() {
-    for (mix, mover) in MIXES.into_iter().flat_map(|mix| [(mix, 6), (mix, 7)]) {
+    for (mix, mover) in RELEASES.into_iter().flat_map(mixes).flat_map(|mix| [(mix, 6), (mix, 7)]) {
         let mut net = Net::of(10, mix, |_| true);
         net.run_for(60_000);
         net.addresses[mover] = Some(1 << 8 | mover as u32);
