@@ -2,9 +2,10 @@
 
 use alloc::collections::VecDeque;
 
-use super::detector::rules::Rules;
 use super::effect::Effect;
 use super::paths::PathStats;
+use super::rules::Rules;
+use super::timing::Timing;
 use crate::events::Report;
 use crate::member::Table;
 use crate::transport::Transport;
@@ -25,6 +26,7 @@ pub(crate) struct State<A> {
     pub(crate) is_stopped: bool,
     pub(crate) config: Config,
     pub(crate) rules: Rules,
+    pub(crate) timing: Timing,
     pub(crate) table: Table<A>,
     pub(crate) transport: Transport<A>,
     pub(crate) paths: PathStats,
@@ -42,6 +44,7 @@ impl<A: Address> State<A> {
             is_blocked: false,
             is_stopped: false,
             rules: Rules::of(&config.detector),
+            timing: Timing::new(&config),
             transport: Transport::new(now, &config, &table),
             table,
             paths: PathStats::UNKNOWN,
@@ -62,6 +65,7 @@ impl<A> State<A> {
             is_blocked: self.is_blocked,
             config: &self.config,
             rules: &self.rules,
+            timing: &mut self.timing,
             table: &self.table,
             transport: &mut self.transport,
             paths: &mut self.paths,
@@ -78,6 +82,7 @@ pub(crate) struct Context<'a, A> {
     pub(crate) is_blocked: bool,
     pub(crate) config: &'a Config,
     pub(crate) rules: &'a Rules,
+    pub(crate) timing: &'a mut Timing,
     pub(crate) table: &'a Table<A>,
     pub(crate) transport: &'a mut Transport<A>,
     pub(crate) paths: &'a mut PathStats,

@@ -66,12 +66,14 @@ pub(crate) mod records;
 pub(crate) mod repair;
 pub(crate) mod replication;
 pub(crate) mod requests;
+mod rules;
 pub(crate) mod rumor;
 pub(crate) mod run;
 pub(crate) mod send;
 pub(crate) mod signatures;
 #[cfg(test)]
 pub(crate) mod testing;
+pub(crate) mod timing;
 
 use core::time::Duration;
 
@@ -229,7 +231,7 @@ impl<A: Address> Membership<A> {
         let was_blocked = core::mem::take(&mut state.is_blocked);
         if was_blocked {
             let pause = state.now.saturating_duration_since(since);
-            self.detector.resume(&state.cx(), pause);
+            self.detector.resume(&mut state.cx(), pause);
         }
         was_blocked
     }

@@ -210,7 +210,7 @@ impl<A: Address> Node<A> {
     /// suspects other members.
     #[must_use]
     pub fn health(&self) -> u8 {
-        self.membership.detector().health()
+        self.membership.state.timing.health.score()
     }
 
     /// Returns whether this node is isolated, meaning that no member is responding to it.

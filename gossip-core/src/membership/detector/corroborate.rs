@@ -2,12 +2,12 @@
 
 use super::FailureDetector;
 use super::suspicion::{ACCUSERS_NEEDED, Evaluation};
-use super::suspicion_timeout::min_suspicion_timeout;
 use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::suspicion::min_suspicion_timeout;
 use crate::{Address, NodeId};
 
 impl FailureDetector {

@@ -19,9 +19,9 @@ use smallvec::SmallVec;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::probe_timeout::ack_timeout;
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::probe::ack_timeout;
 use crate::util::rtt::Rtt;
 use crate::{Address, DetectorEvent, Instant, NodeId};
 
@@ -166,7 +166,7 @@ impl FailureDetector {
         for to in recent_peers {
             cx.ping_once(to, None);
         }
-        let until = cx.now + self.health.scale(ack_timeout(cx, Rtt::UNKNOWN));
+        let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN) * cx.timing.health_factor();
         let probes =
             self.isolation.self_check.take().map_or(Vec::new(), |self_check| self_check.probes);
         self.isolation.self_check = Some(SelfCheck { until, probes });
@@ -191,7 +191,7 @@ impl FailureDetector {
             self.confirm_isolation(cx, 0);
         }
         for probe in self_check.probes {
-            self.health.worsen(probe.health_penalty);
+            cx.timing.health.worsen(probe.health_penalty);
             if self.isolation.is_searching() {
                 cx.stats.detector.accusations_withheld += 1;
                 self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
@@ -233,7 +233,7 @@ impl FailureDetector {
     /// Notes a packet of a verified member. A searching node pings the member back.
     pub(crate) fn on_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         self.quorum.on_heard(cx.now, id);
-        let recent = |at| cx.now.saturating_duration_since(at) < cx.config.detector.probe_timeout;
+        let recent = |at| cx.now.saturating_duration_since(at) < cx.timing.probe_timeout();
         if self.isolation.is_searching() && !self.isolation.pinged_back.is_some_and(recent) {
             self.isolation.pinged_back = Some(cx.now);
             cx.ping_once(id, None);

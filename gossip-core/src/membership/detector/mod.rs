@@ -14,7 +14,7 @@
 //!   here that nack would arrive after the probe has ended, and the prober would blame its own link for a dead member's
 //!   silence. After the nack, the relay forwards an ack for another probe timeout, or 1.25 typical RTTs if that is
 //!   longer.
-//! - **RTT-based timeouts** (`probe_timeout`). Probing a nearby member takes half a second, while a probe of a distant
+//! - **RTT-based timeouts** (`timing`). Probing a nearby member takes half a second, while a probe of a distant
 //!   member waits for the first ack before it sends more. Only the first ping has a unique nonce, so its ack is a valid
 //!   RTT sample however late it arrives.
 //! - **Corroboration** (`suspicion`, `quorum`). A timeout alone never marks a member as dead.
@@ -27,29 +27,22 @@
 //! node that sees such an answer suspects the old member immediately (`replaced`).
 
 mod corroborate;
-mod degradation;
 pub(crate) mod encode;
 pub(crate) mod handle;
-mod health;
 mod isolation;
 pub(crate) mod message;
 mod probe;
-pub(crate) mod probe_timeout;
 mod quorum;
 mod relay;
 mod replaced;
 mod rings;
-pub(crate) mod rules;
 mod schedule;
 mod suspicion;
-mod suspicion_timeout;
 mod target;
 mod verdict;
 
 use core::time::Duration;
 
-use degradation::Degradation;
-use health::LocalHealth;
 use isolation::Isolation;
 use probe::Probe;
 use quorum::Quorum;
@@ -89,8 +82,6 @@ pub(crate) struct FailureDetector {
     next_unsigned_probe: Instant,
     quorum: Quorum,
     isolation: Isolation,
-    health: LocalHealth,
-    degradation: Degradation,
 }
 
 impl FailureDetector {
@@ -106,14 +97,7 @@ impl FailureDetector {
             next_unsigned_probe: now,
             quorum: Quorum::default(),
             isolation: Isolation::default(),
-            health: LocalHealth::new(config.detector.max_local_health),
-            degradation: Degradation::default(),
         }
-    }
-
-    /// Returns Lifeguard's local health score: 0 is healthy.
-    pub(crate) fn health(&self) -> u8 {
-        self.health.score()
     }
 
     /// Returns the RTT to a member, if this node monitors it and has measured one.
@@ -140,8 +124,8 @@ impl FailureDetector {
     }
 
     /// Resumes the probes after a `pause` in which this node could not send.
-    pub(crate) fn resume<A: Address>(&mut self, cx: &Context<'_, A>, pause: Duration) {
-        self.degradation.note(cx.now);
+    pub(crate) fn resume<A: Address>(&mut self, cx: &mut Context<'_, A>, pause: Duration) {
+        cx.timing.health.on_degraded(cx.now);
         if cx.rules.waits_for_outbox {
             self.extend_deadlines(pause);
         }
@@ -174,7 +158,7 @@ impl FailureDetector {
         }
         if cx.table.live().len() == 0 {
             // No member is left whose answers would measure this node's health.
-            self.health.improve(u8::MAX);
+            cx.timing.health.improve(u8::MAX);
         }
         self.schedule.on_change(cx, &mut self.rng, id, came_up);
     }
@@ -200,18 +184,11 @@ impl FailureDetector {
         self.schedule.on_change(cx, &mut self.rng, id, false);
     }
 
-    /// Lowers the local health: this node was accused. Accusations count once per interval.
-    pub(crate) fn on_accused(&mut self, cx: &Context<'_, impl Address>) {
-        if self.degradation.counts_accusation(cx.now, cx.config.detector.probe_interval) {
-            self.health.worsen(1);
-        }
-    }
-
     /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
             self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;
-        is_unpinged || self.isolation.is_searching() || self.degradation.is_recent(state.now)
+        is_unpinged || self.isolation.is_searching() || state.timing.health.is_degraded(state.now)
     }
 
     /// Returns whether this node hears from no member.
@@ -288,7 +265,7 @@ impl FailureDetector {
         if !cx.is_blocked {
             self.on_isolation_timeout(cx);
         }
-        let interval = self.health.scale(cx.config.detector.probe_interval);
+        let interval = cx.config.detector.probe_interval * cx.timing.health_factor();
         while !cx.is_blocked
             && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
         {
@@ -298,8 +275,8 @@ impl FailureDetector {
         }
     }
 
-    pub(crate) fn postpone<A: Address>(&mut self, state: &State<A>, pause: Duration) {
-        self.degradation.note(state.now);
+    pub(crate) fn postpone<A: Address>(&mut self, state: &mut State<A>, pause: Duration) {
+        state.timing.health.on_degraded(state.now);
         self.extend_deadlines(pause);
     }
 }

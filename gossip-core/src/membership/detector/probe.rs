@@ -5,7 +5,6 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::FailureDetector;
-use super::probe_timeout::{Timing, expected_ack_time};
 use super::quorum::is_reachable;
 use super::relay::relay_nonce;
 use super::target::ProbeTarget;
@@ -15,6 +14,7 @@ use crate::member::zone::rtts;
 use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_timeout};
 use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
@@ -33,7 +33,7 @@ pub(crate) struct Probe {
     begun: Instant,
     /// The connectivity epoch in which the probe began.
     pub(super) connectivity_epoch: u32,
-    timing: Timing,
+    timing: ProbeTiming,
     /// When the probe has failed.
     end: Instant,
     /// Whether this is a full probe, and not just another ping to a suspect.
@@ -91,7 +91,7 @@ impl FailureDetector {
     ) -> Option<u32> {
         let member = cx.table.get(&target.id).map(|slot| &slot.member);
         let is_suspect = member.is_some_and(|member| member.status() == Status::Suspect);
-        let timing = self.timing(cx, target);
+        let timing = ProbeTiming::of(cx, target.rtt);
         // A suspect is not expected to answer the first ping.
         let timing = if is_suspect { timing } else { timing.extend_for_rtt(cx, target.rtt) };
         cx.stats.detector.probes += 1;
@@ -106,12 +106,7 @@ impl FailureDetector {
         length: Duration,
     ) -> Option<u32> {
         let member = &cx.table.get(&target.id)?.member;
-        Some(self.start_probe(cx, target, member, Timing::one_ping(length), 0))
-    }
-
-    /// Returns the timing of a full probe of a suspect.
-    pub(super) fn timing<A>(&self, cx: &Context<'_, A>, target: ProbeTarget) -> Timing {
-        Timing::of(cx, target.rtt, self.health.factor())
+        Some(self.start_probe(cx, target, member, ProbeTiming::one_ping(length), 0))
     }
 
     fn start_probe<A: Address>(
@@ -119,7 +114,7 @@ impl FailureDetector {
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
         member: &Member<A>,
-        timing: Timing,
+        timing: ProbeTiming,
         rounds: u8,
     ) -> u32 {
         let is_suspect = member.status() == Status::Suspect;
@@ -153,7 +148,7 @@ impl FailureDetector {
     fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
         let ProbeTarget { id: to, ring, .. } = probe.target;
         let attach = (is_suspect && cx.rules.notifies_suspects).then_some(to);
-        let Timing { first_gap, gap, .. } = probe.timing;
+        let ProbeTiming { first_gap, gap, .. } = probe.timing;
         let (sent, gap) =
             if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ RETRY_BIT, gap) };
         cx.push(Effect::Ping { to, nonce: sent, attach, ring });
@@ -189,7 +184,7 @@ impl FailureDetector {
         // The last round is left to all members: the path to the whole zone may be broken.
         if probe.remaining.rounds > 1
             && self.add_relay_in_zone(cx, target, &mut relays)
-            && left >= cx.rules.nack_after + zone_ack_time(cx, probe.target)
+            && left >= nack_timeout(cx) + zone_ack_time(cx, probe.target)
         {
             probe.zone_answered.get_or_insert(false);
         }
@@ -202,7 +197,7 @@ impl FailureDetector {
         }
         probe.relays += relays.len() as u8;
         // A nack would come too late in the last of several rounds, or from far away.
-        let is_in_time = left >= cx.rules.nack_after + expected_ack_time(cx, Rtt::UNKNOWN);
+        let is_in_time = left >= nack_timeout(cx) + expected_ack_time(cx, Rtt::UNKNOWN);
         if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
@@ -278,7 +273,7 @@ impl FailureDetector {
             return Some(target);
         }
         let probe = self.probes.remove(&nonce)?;
-        self.health.improve(1);
+        cx.timing.health.improve(1);
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
@@ -340,12 +335,12 @@ impl FailureDetector {
                 cx.paths.on_unverified(false);
             }
             if missing > 0 {
-                self.degradation.note(cx.now);
+                cx.timing.health.on_degraded(cx.now);
             }
             if cx.rules.detects_isolation {
                 probe.health_penalty = missing;
             } else {
-                self.health.worsen(missing);
+                cx.timing.health.worsen(missing);
             }
         }
         if is_same && probe.is_full_probe {

@@ -1,10 +1,10 @@
 //! Indirect probes on behalf of other members.
 
-use super::probe_timeout::ack_timeout;
 use super::{FailureDetector, MAX_RELAYS};
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::probe::{ack_timeout, nack_timeout};
 use crate::transport::draft::DetectorDraft;
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
@@ -43,7 +43,7 @@ impl FailureDetector {
         }
         let ours = self.rng.next_u32();
         let probe = ForwardedProbe { origin, nonce, target, nacked: false };
-        self.forwarded.set(ours, cx.now + cx.rules.nack_after, probe);
+        self.forwarded.set(ours, cx.now + nack_timeout(cx), probe);
         cx.push(Effect::Ping { to: target, nonce: ours, attach: None, ring: None });
     }
 

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use super::FailureDetector;
 use super::suspicion::{Suspicion, announce_suspicion};
-use super::suspicion_timeout::suspicion_timeout_for;
 use crate::member::Slot;
 use crate::membership::context::Context;
+use crate::membership::timing::suspicion::suspicion_timeout_for;
 use crate::{Address, FailedProbe, Incarnation, NodeId};
 
 /// Number of members that a node accuses at once because another one answered at their address.

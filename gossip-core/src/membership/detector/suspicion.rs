@@ -28,15 +28,17 @@ use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::probe_timeout::{ack_timeout, direct_timeout, expected_ack_time};
 use super::quorum::{QUORUM_SIZE, is_reachable};
 use super::rings::notify_watchers;
-use super::suspicion_timeout::{announce_delay, flap_delay, suspicion_timeout_for};
 use super::target::ProbeTarget;
 use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::probe::{
+    ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
+};
+use crate::membership::timing::suspicion::{announce_delay, flap_delay, suspicion_timeout_for};
 use crate::util::rtt::Rtt;
 use crate::{Address, FailedProbe, Incarnation, Instant, NodeId};
 
@@ -140,7 +142,7 @@ impl FailureDetector {
         } else if is_accuser && is_free && left.is_zero() {
             // The suspicion has been confirmed after its timeout: the last probe is due.
             suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
-        } else if is_accuser && is_free && left < self.timing(cx, target).length * 2 {
+        } else if is_accuser && is_free && left < ProbeTiming::of(cx, target.rtt).length * 2 {
             suspicion.probe = self.next_ping(cx, &suspicion);
         }
         self.reschedule(cx, suspicion);
@@ -257,7 +259,7 @@ impl FailureDetector {
     ) -> Option<u32> {
         let target = ProbeTarget { ring: None, ..suspicion.target };
         let left = suspicion.expires_at.saturating_duration_since(cx.now);
-        let spare = left.saturating_sub(self.timing(cx, target).length);
+        let spare = left.saturating_sub(ProbeTiming::of(cx, target.rtt).length);
         if left.is_zero() {
             // The last probe could not decide. Another follows when the suspicion is rechecked.
             return None;
@@ -371,7 +373,7 @@ pub(super) fn announce_suspicion<A: Address>(
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
     // Where a hop is slow, the rumour takes longer to the other monitors than their probes do.
-    if expected_ack_time(cx, Rtt::UNKNOWN) > cx.config.detector.probe_timeout / 2 {
+    if expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2 {
         notify_watchers(cx, id);
     }
 }

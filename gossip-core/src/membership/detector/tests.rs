@@ -15,6 +15,7 @@ use super::*;
 use crate::member::{Accusation, Level};
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
+use crate::membership::timing::probe::ProbeTiming;
 use crate::transport::draft::{DetectorDraft, Draft};
 use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
@@ -98,7 +99,7 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
         (world.stats.detector.probes_failed, world.stats.detector.suspicions_raised),
         (1, 1)
     );
-    assert_eq!(detector.health(), 1);
+    assert_eq!(world.timing.health.score(), 1);
 }
 
 #[test]
@@ -173,11 +174,11 @@ fn accusers_shorten_timeout_and_suspect_is_notified() {
 fn losing_the_last_live_member_resets_local_health() {
     let mut world = World::new(lifeguard(), 2);
     let mut detector = detector(&world);
-    detector.on_accused(&world.cx());
+    world.timing.health.worsen(1);
     for (index, health) in [(1, 1), (2, 0)] {
         world.accuse(index, Level::Dead, 77);
         detector.on_change(&mut world.cx(), id(index), false);
-        assert_eq!(detector.health(), health);
+        assert_eq!(world.timing.health.score(), health);
     }
 }
 
@@ -304,7 +305,7 @@ fn until_accused(
 
 /// Returns how long an accuser keeps a suspicion private.
 fn announce_delay(world: &mut World) -> Duration {
-    suspicion_timeout::announce_delay(&world.cx())
+    crate::membership::timing::suspicion::announce_delay(&world.cx())
 }
 
 #[test]
@@ -335,7 +336,7 @@ fn short_rtt_allows_more_pings_per_probe() {
         let mut rtt = Rtt::UNKNOWN;
         (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
         let target = ProbeTarget { id: target, ring: Some(0), rtt };
-        let direct_timeout = detector.timing(&world.cx(), target).length / 2;
+        let direct_timeout = ProbeTiming::of(&world.cx(), target.rtt).length / 2;
         let nonce = detector.probe(&mut world.cx(), target).unwrap();
         let begun = world.now;
         let mut sent = world.effects().len();
@@ -366,12 +367,12 @@ fn missing_nacks_of_late_relays_do_not_count() {
             (0..seen.1).for_each(|_| {
                 detector.on_nack(&world.table, id(2), relay_nonce(&world.table, &id(2), nonce));
             });
-            let before = detector.health.score();
+            let before = world.timing.health.score();
             world.now = detector.probes.next().unwrap();
             let probe = detector.probes.pop(world.now).unwrap();
             assert_eq!(probe.0, nonce);
             detector.on_probe_timeout(&mut world.cx(), nonce, probe.1);
-            assert_eq!(detector.health.score(), before);
+            assert_eq!(world.timing.health.score(), before);
         }
         assert_eq!(seen, counts);
     }

@@ -116,7 +116,7 @@ impl Reconciler {
     pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
         self.agreed.clear();
         if self.next_catch_up.is_none() {
-            let spread = cx.config.repair.interval.as_micros() as usize;
+            let spread = cx.timing.repair_interval().as_micros() as usize;
             let delay = Duration::from_micros(self.rng.below(spread) as u64);
             self.next_catch_up = Some(cx.now + delay);
         }
@@ -168,7 +168,7 @@ impl Reconciler {
                 self.differed = u16::MAX;
             }
             if !hot && !view.is_overflowing() {
-                self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
+                self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
             }
         }
     }
@@ -211,7 +211,7 @@ impl Reconciler {
         let again = if catching_up { differing } else { differing & before & !hot };
         self.differed = differing;
         if differing & !hot != 0 && !lacks_room {
-            self.next_recheck.get_or_insert(cx.now + cx.config.repair.interval);
+            self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
         }
         if again == 0 || cx.now < self.next_repair {
             return;
@@ -223,7 +223,7 @@ impl Reconciler {
         // A set that lacks room stays different. What it misses of its own records still has to come.
         let failed_repairs = if lacks_room { u8::MAX } else { self.repairs };
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
-        self.next_repair = cx.now + cx.config.repair.interval * (1 << doublings) * 3 / 4;
+        self.next_repair = cx.now + cx.timing.repair_interval() * (1 << doublings) * 3 / 4;
         self.repairs = self.repairs.saturating_add(1);
         if self.repairs > MAX_DATAGRAM_REPAIRS {
             cx.push(Effect::Exchange { set: self.set, with, prefer_request: true });
@@ -252,7 +252,7 @@ impl Reconciler {
             (self.next_catch_up, self.next_recheck) = (None, None);
         }
         // One comparison serves both purposes.
-        let next = cx.now + cx.config.repair.interval;
+        let next = cx.now + cx.timing.repair_interval();
         self.next_catch_up = self.next_catch_up.map(|_| next);
         self.next_recheck = self.next_recheck.map(|_| next);
         if self.next_catch_up.or(self.next_recheck).is_some()

@@ -182,13 +182,13 @@ impl Rumors {
             self.next_push.get_or_insert(cx.now + delay);
         }
         self.hot.push(update);
-        self.next_round.get_or_insert(cx.now + cx.config.rumors.interval);
+        self.next_round.get_or_insert(cx.now + cx.timing.rumor_interval());
     }
 
     /// Returns whether a key changes again within a round of its last push. This node then only
     /// advertises it: a key that changes all the time costs no more than one push per round.
     fn is_too_frequent<A>(&self, cx: &Context<'_, A>, update: &Rumor) -> bool {
-        let interval = cx.config.rumors.interval;
+        let interval = cx.timing.rumor_interval();
         self.set == Set::Keys && update.pushed_at.is_some_and(|at| cx.now < at + interval)
     }
 
@@ -275,7 +275,7 @@ impl Rumors {
     /// Draws members that have answered this node, once in a while: that reads the whole table.
     fn resample_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.resample_at.is_none_or(|at| at <= cx.now) {
-            self.resample_at = Some(cx.now + cx.config.rumors.interval * RESAMPLE_ROUNDS);
+            self.resample_at = Some(cx.now + cx.timing.rumor_interval() * RESAMPLE_ROUNDS);
             self.verified =
                 cx.table.sample_verified(Group::of(self.set), &mut self.rng, MAX_VERIFIED);
         }
@@ -300,7 +300,7 @@ impl Rumors {
         if self.hot.is_empty() {
             return;
         }
-        self.next_round = Some(cx.now + cx.config.rumors.interval);
+        self.next_round = Some(cx.now + cx.timing.rumor_interval());
         let old = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
         if let Some(min) = old().map(|rumor| rumor.unrequested_rounds).min() {
             let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
@@ -426,7 +426,7 @@ impl Rumors {
         advert: Advert,
         fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
     ) {
-        let retry_at = cx.now + cx.config.rumors.interval / 4;
+        let retry_at = cx.now + cx.timing.rumor_interval() / 4;
         self.requests.push_back(Request { advert, retry_at, fallbacks });
     }
 

@@ -5,7 +5,7 @@ use core::time::Duration;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
 use crate::membership::context::Context;
-use crate::membership::detector::probe_timeout::ack_timeout;
+use crate::membership::timing::probe::ack_timeout;
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 

@@ -9,7 +9,7 @@ fn pause_postpones_verdicts() {
     accuse(&mut world, &mut detector, 7, 1);
     let verdict = detector.suspicions.next().unwrap();
     let pause = Duration::from_secs(600);
-    detector.postpone(&world, pause);
+    detector.postpone(&mut world, pause);
     assert_eq!(detector.suspicions.next(), Some(verdict + pause));
     world.now = world.now + pause;
     detector.on_timeout(&mut world);
@@ -25,7 +25,7 @@ fn pause_postpones_suspicion_that_is_confirmed_later() {
     let mut detector = detector(&world);
     accuse(&mut world, &mut detector, 7, 1);
     let pause = Duration::from_secs(600);
-    detector.postpone(&world, pause);
+    detector.postpone(&mut world, pause);
     world.now = world.now + pause;
     accuse(&mut world, &mut detector, 7, 2);
     assert_eq!(detector.suspicions.next(), Some(world.now + Duration::from_micros(34_521_484)));
@@ -39,7 +39,7 @@ fn block(world: &mut World, detector: &mut FailureDetector) {
     detector.on_timeout(world);
     assert_eq!((world.effects(), detector.next_timeout(world)), (vec![], None));
     world.is_blocked = false;
-    detector.resume(&world.cx(), blocked);
+    detector.resume(&mut world.cx(), blocked);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn blocked_datagrams_postpone_second_opinion() {
     assert_eq!(world.effects(), []);
     let blocked = Duration::from_secs(3);
     world.is_blocked = false;
-    detector.resume(&world.cx(), blocked);
+    detector.resume(&mut world.cx(), blocked);
     let released = world.now;
     let mut begun = None;
     loop {
@@ -124,5 +124,5 @@ fn swim_probe_requests_relays_before_it_fails() {
     assert!(
         effects.iter().any(|effect| matches!(effect, Effect::Accuse { id, .. } if *id == target))
     );
-    assert_eq!(detector.health(), 3, "no nacks arrived");
+    assert_eq!(world.timing.health.score(), 3, "no nacks arrived");
 }

@@ -13,8 +13,7 @@ fn probe_waits_for_the_answer_of_a_far_member() {
     let course = |millis| {
         let mut world = World::new(Config::lan(), 1);
         let cx = world.cx();
-        let timing = super::super::probe_timeout::Timing::of(&cx, rtt(millis), 1)
-            .extend_for_rtt(&cx, rtt(millis));
+        let timing = ProbeTiming::of(&cx, rtt(millis)).extend_for_rtt(&cx, rtt(millis));
         [timing.first_gap, timing.gap, timing.length].map(|time| time.as_millis())
     };
     assert_eq!(course(2), [50, 50, 500]);

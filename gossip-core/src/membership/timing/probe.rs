@@ -7,26 +7,26 @@ use crate::util::rtt::Rtt;
 
 /// The timing of a probe that gets no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Timing {
+pub(crate) struct ProbeTiming {
     /// Number of direct pings.
-    pub(super) pings: u8,
+    pub(crate) pings: u8,
     /// Time from the first ping to the next step.
-    pub(super) first_gap: Duration,
+    pub(crate) first_gap: Duration,
     /// Time from each further ping to the next step.
-    pub(super) gap: Duration,
+    pub(crate) gap: Duration,
     /// Time from the first ping until the probe has failed.
-    pub(super) length: Duration,
+    pub(crate) length: Duration,
 }
 
-impl Timing {
+impl ProbeTiming {
     /// Returns the timing of a single ping.
-    pub(super) const fn one_ping(length: Duration) -> Self {
+    pub(crate) const fn one_ping(length: Duration) -> Self {
         Self { pings: 1, first_gap: length, gap: length, length }
     }
 
-    /// Returns the timing of a full probe, with all times multiplied by `scale`. Its steps come at even times, whether
-    /// an answer can have come or not.
-    pub(super) fn of<A>(cx: &Context<'_, A>, rtt: Rtt, scale: u32) -> Self {
+    /// Returns the timing of a full probe. Its steps come at even times, whether an answer can have come or not.
+    pub(crate) fn of<A>(cx: &Context<'_, A>, rtt: Rtt) -> Self {
+        let scale = cx.timing.health_factor();
         let timeout = direct_timeout(cx, rtt) * scale;
         let length = if cx.rules.adapts_to_rtt {
             timeout * 2
@@ -46,7 +46,7 @@ impl Timing {
 
     /// Leaves a far member the time to answer the first ping, and relays the time for their two round trips. Otherwise
     /// each probe of such a member would take several steps.
-    pub(super) fn extend_for_rtt<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
+    pub(crate) fn extend_for_rtt<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let wait = expected_ack_time(cx, rtt);
         if wait <= self.gap {
             return self;
@@ -60,20 +60,25 @@ impl Timing {
 }
 
 /// Returns how long a healthy node sends direct pings: three RTOs, within a half and the whole of the probe timeout.
-pub(super) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    let longest = cx.config.detector.probe_timeout;
+pub(crate) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
+    let longest = cx.timing.probe_timeout();
     let measured = rtt.timeout().filter(|_| cx.rules.adapts_to_rtt);
     measured.map_or(longest, |timeout| (timeout * 3).clamp(longest / 2, longest))
 }
 
 /// Returns the time in which an ack usually comes: a quarter more than the RTT, which is that of all members together
 /// if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
-pub(super) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
+pub(crate) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     let smoothed = rtt.smoothed().or(cx.paths.rtt().smoothed()).filter(|_| cx.rules.adapts_to_rtt);
-    (smoothed.unwrap_or_default() * 5 / 4).min(cx.config.detector.probe_timeout * 2)
+    (smoothed.unwrap_or_default() * 5 / 4).min(cx.timing.probe_timeout() * 2)
 }
 
 /// Returns the probe timeout, or the [`expected_ack_time`] where that is longer.
 pub(crate) fn ack_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    cx.config.detector.probe_timeout.max(expected_ack_time(cx, rtt))
+    cx.timing.probe_timeout().max(expected_ack_time(cx, rtt))
+}
+
+/// Returns the time after which a relay reports that the target has not answered.
+pub(crate) fn nack_timeout<A>(cx: &Context<'_, A>) -> Duration {
+    cx.timing.probe_timeout() * cx.rules.nack_fifths / 5
 }

@@ -19,8 +19,8 @@ pub(crate) struct Rules {
     pub(super) accepts_late_acks: bool,
     /// Whether a ping tells a suspect about the suspicion.
     pub(super) notifies_suspects: bool,
-    /// Time after which a relay reports that the target has not answered.
-    pub(super) nack_after: Duration,
+    /// Time after which a relay reports that the target has not answered, in fifths of the probe timeout.
+    pub(super) nack_fifths: u32,
     /// Whether only an accuser, a node whose own probe failed, may declare a suspect dead. If not,
     /// any node does once the suspicion timeout expires.
     pub(super) needs_evidence: bool,
@@ -56,7 +56,7 @@ impl Rules {
             adapts_to_rtt: false,
             accepts_late_acks: false,
             notifies_suspects: config.buddy_system,
-            nack_after: config.probe_timeout * 4 / 5,
+            nack_fifths: 4,
             needs_evidence: false,
             recheck_after: Duration::from_micros(1),
             announces_late: false,
@@ -79,7 +79,7 @@ impl Rules {
             adapts_to_rtt: true,
             accepts_late_acks: true,
             notifies_suspects: true,
-            nack_after: config.probe_timeout / 5,
+            nack_fifths: 1,
             needs_evidence: true,
             recheck_after: config.probe_interval * 4,
             announces_late: true,

@@ -2,36 +2,36 @@
 
 use core::time::Duration;
 
-use super::probe_timeout::direct_timeout;
+use super::probe::direct_timeout;
 use crate::member::{Accusers, Phase};
 use crate::membership::context::Context;
-use crate::{Address, Config, NodeId};
+use crate::{Address, NodeId};
 
 /// Returns how long an accuser keeps a suspicion private while it pings on. A suspect that is only
 /// slow answers by then, and the other monitors still have time to confirm.
-pub(super) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
+pub(crate) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
     if !cx.rules.announces_late {
         return Duration::ZERO;
     }
     let minimum = suspicion_timeout(cx, Accusers::MAX);
     // The rumour, the other monitors' probes, and this node's last one must fit.
-    minimum.saturating_sub(cx.config.rumors.interval + probe_time(cx) * 2).min(minimum / 3)
+    minimum.saturating_sub(cx.timing.rumor_interval() + probe_time(cx) * 2).min(minimum / 3)
 }
 
 /// Returns the additional delay of a suspicion if the suspect refuted recently. Such a member may
 /// lose packets or be slow at times, and a few pings cost less than a suspicion and a refutation,
 /// which go to all members.
-pub(super) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
+pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
     let slot = cx.table.get(id).filter(|_| cx.rules.announces_late);
     let refutations = slot.map_or(0, |slot| slot.refutations(cx.now));
     // Zero, about the length of a probe, three times that.
-    let step = announce_delay(cx).max(cx.config.detector.probe_timeout * 2);
+    let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2);
     step * ((1 << refutations) - 1)
 }
 
 /// Returns the suspicion timeout of a member. A member that is known to leave gets the minimum: it
 /// may have stopped, and its end is no failure.
-pub(super) fn suspicion_timeout_for<A: Address>(
+pub(crate) fn suspicion_timeout_for<A: Address>(
     cx: &Context<'_, A>,
     id: &NodeId,
     accusers: usize,
@@ -42,24 +42,19 @@ pub(super) fn suspicion_timeout_for<A: Address>(
 }
 
 fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
-    lifeguard_timeout(
-        cx.config,
-        timeout_floor(cx, probe_time(cx)),
-        cx.table.live().len() + 1,
-        accusers,
-    )
+    lifeguard_timeout(cx, timeout_floor(cx, probe_time(cx)), accusers)
 }
 
 /// Returns the shortest suspicion timeout that any member may have, whatever its RTTs.
-pub(super) fn min_suspicion_timeout<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let floor = timeout_floor(cx, cx.config.detector.probe_timeout);
-    lifeguard_timeout(cx.config, floor, cx.table.live().len() + 1, Accusers::MAX)
+pub(crate) fn min_suspicion_timeout<A: Address>(cx: &Context<'_, A>) -> Duration {
+    let floor = timeout_floor(cx, cx.timing.probe_timeout());
+    lifeguard_timeout(cx, floor, Accusers::MAX)
 }
 
 /// Returns the time that a suspicion needs where a probe takes so long: for private pings, the probes of the other
 /// monitors, and the last probe. SWIM has none of these, and takes the shortest probe.
 fn timeout_floor<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
-    3 * if cx.rules.adapts_to_rtt { probe } else { cx.config.detector.probe_timeout }
+    3 * if cx.rules.adapts_to_rtt { probe } else { cx.timing.probe_timeout() }
 }
 
 /// Returns how long a probe of a suspect takes, by the RTTs to all members.
@@ -69,16 +64,16 @@ fn probe_time<A>(cx: &Context<'_, A>) -> Duration {
 
 /// Returns Lifeguard's LHA-Suspicion: the timeout falls from its maximum to its minimum with the
 /// logarithm of the number of independent accusers.
-fn lifeguard_timeout(
-    config: &Config,
+fn lifeguard_timeout<A: Address>(
+    cx: &Context<'_, A>,
     floor: Duration,
-    cluster: usize,
     accusers: usize,
 ) -> Duration {
+    let cluster = cx.table.live().len() + 1;
     // log10(n) = log2(n) * 0.301; at least one, as in memberlist.
     let log10 = (log2(cluster) * 77 / 256).max(256);
-    let min = floor.max(config.detector.suspicion_timeout * log10 / 256);
-    let max = min * u32::from(config.detector.suspicion_max_mult);
+    let min = floor.max(cx.timing.suspicion_timeout() * log10 / 256);
+    let max = min * u32::from(cx.config.detector.suspicion_max_mult);
     // Confirmations that give the minimum: Lifeguard's K of three, which a record can name, or as
     // many as the cluster can give.
     let wanted = (Accusers::MAX - 1).min(cluster.saturating_sub(2));
@@ -102,12 +97,14 @@ mod tests {
     use alloc::vec::Vec;
 
     use super::*;
+    use crate::Config;
+    use crate::membership::testing::World;
 
     #[test]
     fn confirmations_shorten_timeout() {
-        let config = Config::lan().lifeguard();
+        let mut world = World::new(Config::lan().lifeguard(), 99);
         let seconds: Vec<_> = (1..=4)
-            .map(|accusers| lifeguard_timeout(&config, Duration::ZERO, 100, accusers).as_millis())
+            .map(|accusers| lifeguard_timeout(&world.cx(), Duration::ZERO, accusers).as_millis())
             .collect();
         // log10(100) is 505/256 here, 1.4% too low. The minimum is five times that.
         assert_eq!(seconds, [59_179, 34_521, 22_192, 9_863]);
@@ -116,7 +113,7 @@ mod tests {
     #[test]
     fn two_nodes_cannot_confirm_each_other() {
         assert_eq!(
-            lifeguard_timeout(&Config::lan(), Duration::ZERO, 2, 1),
+            lifeguard_timeout(&World::new(Config::lan(), 1).cx(), Duration::ZERO, 1),
             Duration::from_millis(750)
         );
     }
