@@ -89,7 +89,13 @@ impl<A: Address> Table<A> {
     }
 
     /// Merges an accusation without a claim.
-    pub(crate) fn accuse(&mut self, now: Instant, id: &NodeId, accusation: &Accusation) -> Merge {
+    pub(crate) fn accuse(
+        &mut self,
+        now: Instant,
+        id: &NodeId,
+        accusation: &Accusation,
+        age: Duration,
+    ) -> Merge {
         let Some(slot) = self.find(id) else { return Merge::Refused { full: false } };
         let entry = self.slot_mut(slot);
         let was_visible = !entry.is_hidden();
@@ -97,7 +103,7 @@ impl<A: Address> Table<A> {
         if !entry.member.accuse(accusation) {
             return Merge::Known;
         }
-        self.finish_merge(now, slot, before, false, Duration::ZERO);
+        self.finish_merge(now, slot, before, false, age);
         self.reindex(slot);
         let member = &self.slot(slot).member;
         let should_spread = should_spread(saturated, member);

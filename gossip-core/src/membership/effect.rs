@@ -1,14 +1,16 @@
 //! Effects: all that a component does to other components and to the network. The node runs them at the end of each
 //! input, in their order.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use crate::member::{Accusation, Annotation};
 use crate::replica::Set;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{InFlight, RequestKind};
 use crate::wire::keys::ClockReading;
-use crate::{DetectorEvent, NodeId};
+use crate::{DetectorEvent, Instant, NodeId};
 
 /// Something that a component wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +31,8 @@ pub(crate) enum Effect<A> {
     CatchUp { seed: NodeId, stamp: ClockReading },
     /// Merge an accusation of this node.
     Accuse { id: NodeId, accusation: Accusation },
+    /// Merge the verdict of another node, which this node has verified.
+    ApplyVerdict { id: NodeId, verdict: Box<ReportedVerdict> },
     /// Spread the record of a member once more, since others may have missed it.
     Spread { id: NodeId },
     /// Spread this node's own record, which has changed.
@@ -45,4 +49,15 @@ pub(crate) enum Effect<A> {
     Stop,
     /// Stop once the queued datagrams have left.
     Leave,
+}
+
+/// A death as another node reported it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ReportedVerdict {
+    pub(crate) accusation: Accusation,
+    pub(crate) received: Instant,
+    /// The time since the death, when the report was received.
+    pub(crate) age: Duration,
+    /// The round in which this node passes it on, if it is a rumour.
+    pub(crate) round: Option<u8>,
 }

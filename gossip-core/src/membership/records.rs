@@ -3,10 +3,11 @@
 use core::time::Duration;
 
 use super::Membership;
+use super::effect::ReportedVerdict;
 use super::protocol::{Notice, Protocols};
 use super::replication::on_want;
 use crate::member::message::{MemberMessage, Record};
-use crate::member::{Accusation, Change, Claim, Merge};
+use crate::member::{Accusation, Change, Claim, Level, Merge};
 use crate::replica::Set;
 use crate::transport::source::{Reply, Source};
 use crate::wire::NOT_A_RUMOR;
@@ -89,11 +90,11 @@ impl<A: Address> Membership<A> {
             self.make_room(protocols, id);
         }
         let state = &mut self.state;
-        let downgraded = accusation.and_then(|accusation| {
-            self.detector.downgrade_unfounded(&mut state.cx(), id, accusation)
-        });
-        let accusation = downgraded.as_ref().or(accusation);
-        match state.table.merge(state.now, *id, claim, accusation, age) {
+        let doubt = accusation.and_then(|it| self.detector.doubt(&state.cx(), id, it));
+        let downgraded =
+            doubt.and(accusation).map(|it| Accusation { level: Level::Suspect, ..it.clone() });
+        let round = (record.round != NOT_A_RUMOR).then(|| record.round.saturating_add(1));
+        match state.table.merge(state.now, *id, claim, downgraded.as_ref().or(accusation), age) {
             Merge::Known => state.stats.members.records_known += 1,
             Merge::Refused { full } => {
                 source.was_refused = true;
@@ -105,10 +106,12 @@ impl<A: Address> Membership<A> {
             }
             Merge::Changed(change) => {
                 state.stats.members.records_learned += 1;
-                let is_rumor = record.round != NOT_A_RUMOR;
-                let round = is_rumor.then(|| record.round.saturating_add(1));
                 self.on_change(protocols, *id, change, round, source.member);
             }
+        }
+        if let Some((doubt, accusation)) = doubt.zip(accusation.cloned()) {
+            let verdict = ReportedVerdict { accusation, received: self.state.now, age, round };
+            self.detector.on_doubted(&mut self.state.cx(), *id, doubt, verdict);
         }
         if was_expired && self.state.table.visible(id).is_none() {
             self.on_expired_record(record, reply);
@@ -167,9 +170,24 @@ impl<A: Address> Membership<A> {
         accusation: &Accusation,
     ) {
         self.sign_accusation(&id, accusation);
-        let merged = self.state.table.accuse(self.state.now, &id, accusation);
+        let merged = self.state.table.accuse(self.state.now, &id, accusation, Duration::ZERO);
         if let Merge::Changed(change) = merged {
             self.on_change(protocols, id, change, Some(0), None);
+        }
+    }
+
+    /// Merges the verdict of another node, which this node has verified.
+    pub(super) fn apply_verdict(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        id: NodeId,
+        verdict: &ReportedVerdict,
+    ) {
+        let now = self.state.now;
+        let age = verdict.age + now.saturating_duration_since(verdict.received);
+        if let Merge::Changed(change) = self.state.table.accuse(now, &id, &verdict.accusation, age)
+        {
+            self.on_change(protocols, id, change, verdict.round, None);
         }
     }
 

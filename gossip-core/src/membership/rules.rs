@@ -24,6 +24,8 @@ pub(crate) struct Rules {
     /// Whether only an accuser, a node whose own probe failed, may declare a suspect dead. If not,
     /// any node does once the suspicion timeout expires.
     pub(super) needs_evidence: bool,
+    /// Whether a node pings a member before it accepts an unexpected report of its death.
+    pub(super) verifies_verdicts: bool,
     /// Time between two checks of a suspicion after its timeout.
     pub(super) recheck_after: Duration,
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
@@ -58,6 +60,7 @@ impl Rules {
             notifies_suspects: config.buddy_system,
             nack_fifths: 4,
             needs_evidence: false,
+            verifies_verdicts: false,
             recheck_after: Duration::from_micros(1),
             announces_late: false,
             detects_isolation: false,
@@ -81,6 +84,7 @@ impl Rules {
             notifies_suspects: true,
             nack_fifths: 1,
             needs_evidence: true,
+            verifies_verdicts: true,
             recheck_after: config.probe_interval * 4,
             announces_late: true,
             detects_isolation: true,

@@ -68,6 +68,7 @@ impl<A: Address> Membership<A> {
                 protocols.notify(self, Notice::Joined { seed, stamp });
             }
             Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
+            Effect::ApplyVerdict { id, verdict } => self.apply_verdict(protocols, id, &verdict),
             Effect::Spread { id } => self.spread(id, 0, None),
             Effect::SpreadOwn => {
                 self.replication.reconciler.on_change();

@@ -111,7 +111,7 @@ impl World {
         let incarnation = self.table.get(&id(index)).unwrap().member.incarnation();
         let accusation = Accusation::new(incarnation, level, ShortId(accuser));
         let now = self.now;
-        self.table.accuse(now, &id(index), &accusation);
+        self.table.accuse(now, &id(index), &accusation, Duration::ZERO);
     }
 
     /// Takes the effects of the component under test, in order.

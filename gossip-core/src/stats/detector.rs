@@ -24,6 +24,8 @@ counters! {
         deaths_declared,
         /// Deaths reported by other members that were treated as suspicions for lack of evidence.
         deaths_doubted,
+        /// Deaths reported by other members that came unexpectedly, so this node first pinged the member.
+        deaths_checked,
         /// Members that this node suspected because a different member responded at their address.
         members_replaced,
         /// Indirect probes that this node refused to relay because too many were in progress.

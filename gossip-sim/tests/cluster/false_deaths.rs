@@ -22,3 +22,12 @@ fn partition(config: &Config, cut_off: usize, seconds: u64, seed: u64) {
 fn check_catches_swim_after_a_partition() {
     partition(&Config::lan().swim(), 10, 60, 1);
 }
+
+#[test]
+fn verdicts_do_not_cross_a_healed_partition() {
+    for cut_off in [2, 5, 10] {
+        for (seed, seconds) in (0..12).zip([8, 12, 30].into_iter().cycle()) {
+            partition(&Config::lan(), cut_off, seconds, seed);
+        }
+    }
+}

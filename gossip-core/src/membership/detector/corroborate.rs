@@ -1,40 +1,92 @@
 //! Corroboration of the deaths that others report.
+//!
+//! After a partition, each side holds well-supported verdicts about the other, and hands them to the neighbours of
+//! the accused. So a node applies a verdict at once only if it saw it coming: it has held the suspicion for a probe
+//! timeout, and the suspect has not answered. Any other verdict counts as a suspicion. If it has enough accusers, the
+//! node pings the member, and applies it after two probe timeouts without an answer. An ordinary crash is not delayed,
+//! because its suspicion arrives first.
+
+use alloc::boxed::Box;
 
 use super::FailureDetector;
-use super::suspicion::{ACCUSERS_NEEDED, Evaluation};
+use super::suspicion::{ACCUSERS_NEEDED, Evaluation, Verification};
 use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;
-use crate::membership::effect::Effect;
+use crate::membership::effect::{Effect, ReportedVerdict};
+use crate::membership::timing::probe::ProbeTiming;
 use crate::membership::timing::suspicion::min_suspicion_timeout;
 use crate::{Address, NodeId};
 
+/// Why the report of a death counts only as a suspicion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    /// It lacks evidence, or is an order to forget a live member.
+    Unfounded,
+    /// This node has to verify it first.
+    Unexpected,
+}
+
 impl FailureDetector {
-    /// Downgrades a death without evidence, or an order to forget a live member, to a suspicion. Returns the suspicion,
-    /// and notifies the suspect.
-    pub(crate) fn downgrade_unfounded<A: Address>(
+    /// Returns why an accusation must be merged as a suspicion, if it must. [`on_doubted`](Self::on_doubted) follows.
+    pub(crate) fn doubt<A: Address>(
         &self,
-        cx: &mut Context<'_, A>,
+        cx: &Context<'_, A>,
         id: &NodeId,
         accusation: &Accusation,
-    ) -> Option<Accusation> {
+    ) -> Option<Doubt> {
         let slot = cx.table.get(id)?;
-        let member = &slot.member;
         let is_verdict = accusation.level >= Level::Dead
-            && member.status().is_live()
-            && accusation.incarnation >= member.incarnation();
-        let is_death = accusation.level == Level::Dead;
-        let is_founded = is_death && is_supported(cx, accusation) && !has_just_answered(cx, slot);
-        if !is_verdict || is_founded || self.awaits_confirmation(cx, id, accusation) {
+            && slot.member.status().is_live()
+            && accusation.incarnation >= slot.member.incarnation();
+        if !is_verdict || self.awaits_confirmation(cx, id, accusation) {
             return None;
         }
-        cx.stats.detector.deaths_doubted += 1;
-        if slot.is_verified() {
-            let nonce = cx.table.cookie(id, 0);
-            cx.push(Effect::Ping { to: *id, nonce, attach: Some(*id), ring: None });
+        let is_death = accusation.level == Level::Dead;
+        if !is_death || !is_supported(cx, accusation) || has_just_answered(cx, slot) {
+            return Some(Doubt::Unfounded);
         }
-        Some(Accusation { level: Level::Suspect, ..accusation.clone() })
+        let is_expected = self.suspicions.get(id).is_some_and(|suspicion| {
+            suspicion.incarnation == accusation.incarnation
+                && suspicion.heard_at + cx.timing.probe_timeout() <= cx.now
+                && !suspicion.is_contested
+        });
+        (cx.rules.verifies_verdicts && !is_expected).then_some(Doubt::Unexpected)
+    }
+
+    /// Pings a member whose reported death was merged as a suspicion, so that it can refute.
+    pub(crate) fn on_doubted<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: NodeId,
+        doubt: Doubt,
+        verdict: ReportedVerdict,
+    ) {
+        let Some(suspicion) = self.suspicions.get_mut(&id) else { return };
+        suspicion.is_contested = true;
+        if doubt == Doubt::Unfounded {
+            cx.stats.detector.deaths_doubted += 1;
+            if cx.table.is_verified(&id) {
+                cx.ping_once(id, Some(id));
+            }
+        } else if suspicion.verification.is_none()
+            && let Some(nonce) =
+                self.ping_again(cx, ProbeTarget::unwatched(id), ProbeTiming::verification(cx))
+            && let Some(suspicion) = self.suspicions.get_mut(&id)
+        {
+            cx.stats.detector.deaths_checked += 1;
+            suspicion.verification = Some(Box::new(Verification { nonce, verdict }));
+        }
+    }
+
+    /// Applies the verdict that these unanswered pings were to verify, if there is one.
+    pub(super) fn end_verification<A>(&mut self, cx: &mut Context<'_, A>, id: NodeId, nonce: u32) {
+        if let Some(suspicion) = self.suspicions.get_mut(&id)
+            && let Some(ended) = suspicion.verification.take_if(|it| it.nonce == nonce)
+        {
+            cx.push(Effect::ApplyVerdict { id, verdict: Box::new(ended.verdict) });
+        }
     }
 
     /// Probes a live member whose death no node has signed, at most one per probe interval. Its accusers may be gone,

@@ -98,15 +98,15 @@ impl FailureDetector {
         Some(self.start_probe(cx, target, member?, timing, cx.rules.rounds))
     }
 
-    /// Begins one more ping to a suspect, which fails after `length`. Returns its nonce.
+    /// Begins more direct pings to a suspect. Returns their nonce.
     pub(super) fn ping_again<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
-        length: Duration,
+        timing: ProbeTiming,
     ) -> Option<u32> {
         let member = &cx.table.get(&target.id)?.member;
-        Some(self.start_probe(cx, target, member, ProbeTiming::one_ping(length), 0))
+        Some(self.start_probe(cx, target, member, timing, 0))
     }
 
     fn start_probe<A: Address>(
@@ -171,7 +171,7 @@ impl FailureDetector {
                 self.ping(cx, nonce, probe, is_suspect);
             }
             Steps { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
-            _ if probe.end <= cx.now => self.fail_probe(cx, &mut probe),
+            _ if probe.end <= cx.now => self.fail_probe(cx, nonce, &mut probe),
             _ => self.probes.set(nonce, probe.end, probe),
         }
     }
@@ -318,7 +318,7 @@ impl FailureDetector {
         }
     }
 
-    fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &mut Probe) {
+    fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
         let slot = cx.table.get(&probe.target.id);
         let live = slot.filter(|slot| slot.member.status().is_live());
         let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
@@ -346,6 +346,7 @@ impl FailureDetector {
         if is_same && probe.is_full_probe {
             self.on_failure(cx, probe);
         } else if is_same {
+            self.end_verification(cx, probe.target.id, nonce);
             self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
         }
     }

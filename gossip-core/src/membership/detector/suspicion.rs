@@ -23,6 +23,7 @@
 //! All other nodes are bystanders. They probe the suspect themselves if no accuser has decided when the longest timeout
 //! expires.
 
+use alloc::boxed::Box;
 use core::mem::replace;
 use core::time::Duration;
 
@@ -34,7 +35,7 @@ use super::target::ProbeTarget;
 use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
-use crate::membership::effect::Effect;
+use crate::membership::effect::{Effect, ReportedVerdict};
 use crate::membership::timing::probe::{
     ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
 };
@@ -69,6 +70,16 @@ pub(crate) struct Suspicion {
     pub(super) private_until: Option<Instant>,
     /// The connectivity epoch of the last failed probe or ping.
     pub(super) connectivity_epoch: u32,
+    /// Whether the suspect has answered, or a verdict about it was doubted. Every verdict is then verified.
+    pub(super) is_contested: bool,
+    pub(super) verification: Option<Box<Verification>>,
+}
+
+/// Another node's verdict, which waits for the pings with this nonce.
+#[derive(Clone, Debug)]
+pub(super) struct Verification {
+    pub(super) nonce: u32,
+    pub(super) verdict: ReportedVerdict,
 }
 
 impl Suspicion {
@@ -88,6 +99,8 @@ impl Suspicion {
             evidence: None,
             private_until: None,
             connectivity_epoch,
+            is_contested: false,
+            verification: None,
         }
     }
 
@@ -271,7 +284,8 @@ impl FailureDetector {
         // The private time is short, and each ping in it may save a rumour.
         let prompt = direct_timeout(cx, target.rtt).max(expected_ack_time(cx, target.rtt));
         let private = private.filter(|left| !left.is_zero()).map(|left| left.min(prompt));
-        self.ping_again(cx, target, private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare))
+        let length = private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare);
+        self.ping_again(cx, target, ProbeTiming::one_ping(length))
     }
 
     /// Handles the expiry of a suspicion timeout.
@@ -303,6 +317,8 @@ impl FailureDetector {
         let Some(mut suspicion) = known.filter(|known| known.private_until.is_none()) else {
             return;
         };
+        suspicion.is_contested = true;
+        suspicion.verification = None;
         if suspicion.evidence.take().is_some() {
             suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, id, 1);
         }

@@ -286,7 +286,7 @@ fn until_accused(
                 Effect::Accuse { id, accusation } => {
                     assert_eq!(id, silent);
                     let now = world.now;
-                    world.table.accuse(now, &id, &accusation);
+                    world.table.accuse(now, &id, &accusation, Duration::ZERO);
                     detector.on_change(&mut world.cx(), id, false);
                     if accusation.level == level {
                         return sent;

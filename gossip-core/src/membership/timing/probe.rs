@@ -24,6 +24,12 @@ impl ProbeTiming {
         Self { pings: 1, first_gap: length, gap: length, length }
     }
 
+    /// Returns the timing of the pings that verify another node's verdict.
+    pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
+        let gap = cx.timing.probe_timeout();
+        Self { pings: 2, first_gap: gap, gap, length: 2 * gap }
+    }
+
     /// Returns the timing of a full probe. Its steps come at even times, whether an answer can have come or not.
     pub(crate) fn of<A>(cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let scale = cx.timing.health_factor();

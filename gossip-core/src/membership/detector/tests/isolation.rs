@@ -175,7 +175,7 @@ fn survivors_of_mass_failure_declare_others_dead() {
                             (1..=peers).find(|&index| crate::membership::testing::id(index) == id);
                         world.accuse(index.unwrap(), Level::Suspect, 77);
                         let now = world.now;
-                        world.table.accuse(now, &id, &accusation);
+                        world.table.accuse(now, &id, &accusation, Duration::ZERO);
                         detector.on_change(&mut world.cx(), id, false);
                     }
                     _ => {}
