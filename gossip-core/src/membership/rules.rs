@@ -26,6 +26,8 @@ pub(crate) struct Rules {
     pub(super) needs_evidence: bool,
     /// Whether a node pings a member before it accepts an unexpected report of its death.
     pub(super) verifies_verdicts: bool,
+    /// Whether a node backs off after spurious timeouts.
+    pub(super) backs_off: bool,
     /// Time between two checks of a suspicion after its timeout.
     pub(super) recheck_after: Duration,
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
@@ -61,6 +63,7 @@ impl Rules {
             nack_fifths: 4,
             needs_evidence: false,
             verifies_verdicts: false,
+            backs_off: false,
             recheck_after: Duration::from_micros(1),
             announces_late: false,
             detects_isolation: false,
@@ -85,6 +88,7 @@ impl Rules {
             nack_fifths: 1,
             needs_evidence: true,
             verifies_verdicts: true,
+            backs_off: true,
             recheck_after: config.probe_interval * 4,
             announces_late: true,
             detects_isolation: true,

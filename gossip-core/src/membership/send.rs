@@ -30,7 +30,12 @@ impl<A: Address> Context<'_, A> {
 
     /// Starts a request. Returns `false` if requests are disabled or too many are in flight.
     pub(crate) fn request(&mut self, to: NodeId, kind: RequestKind) -> bool {
-        self.transport.requests.start(self.now, self.config, &mut self.stats.traffic, to, kind)
+        let timeout = match kind {
+            RequestKind::Ping { .. } => self.timing.dial_timeout(),
+            _ => self.config.requests.timeout,
+        };
+        let deadline = self.now + timeout;
+        self.transport.requests.start(deadline, self.config, &mut self.stats.traffic, to, kind)
     }
 
     /// Starts a request that a retry would start again, if there is room. An equal one may still be in flight, and must

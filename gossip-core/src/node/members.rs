@@ -213,6 +213,17 @@ impl<A: Address> Node<A> {
         self.membership.state.timing.health.score()
     }
 
+    /// Returns the backoff level, from 0 (normal) to 4.
+    ///
+    /// The level rises when timeouts for several members turn out to be wrong, as on a congested link or after a
+    /// partition. It falls by one every 15 probe intervals. The node multiplies its probe and suspicion timeouts, and
+    /// its rumour and anti-entropy intervals, by 2<sup>level</sup>, so it sends less and detects crashes later.
+    /// [`config`](Self::config) still returns the configured values.
+    #[must_use]
+    pub fn backoff_level(&self) -> u8 {
+        self.membership.state.timing.backoff.level()
+    }
+
     /// Returns whether this node is isolated, meaning that no member is responding to it.
     ///
     /// A node becomes isolated when probes of three consecutive members have failed (or of both peers in a cluster of

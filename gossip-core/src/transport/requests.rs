@@ -185,7 +185,7 @@ impl Requests {
     /// Starts a request. Returns `false` if requests are disabled or too many are in flight.
     pub(crate) fn start(
         &mut self,
-        now: Instant,
+        deadline: Instant,
         config: &Config,
         stats: &mut TrafficStats,
         to: NodeId,
@@ -198,11 +198,7 @@ impl Requests {
             stats.requests_dropped += 1;
             return false;
         }
-        let timeout = match kind {
-            RequestKind::Ping { .. } => config.detector.probe_interval,
-            _ => config.requests.timeout,
-        };
-        let (deadline, tag) = (now + timeout, SealTag::default());
+        let tag = SealTag::default();
         self.count += 1;
         let id = RequestId(self.count);
         self.in_flight.set(id, deadline, InFlight { to, kind, deadline, tag });

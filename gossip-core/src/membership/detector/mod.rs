@@ -37,6 +37,7 @@ mod relay;
 mod replaced;
 mod rings;
 mod schedule;
+pub(crate) mod spurious;
 mod suspicion;
 mod target;
 mod verdict;
@@ -51,6 +52,7 @@ pub(crate) use rings::RINGS;
 #[cfg(all(test, feature = "signed"))]
 pub(crate) use rings::distance as ring_distance;
 use schedule::Schedule;
+use spurious::FailedProbes;
 pub(crate) use suspicion::ACCUSERS_NEEDED;
 use suspicion::Suspicion;
 use target::ProbeTarget;
@@ -75,6 +77,7 @@ pub(crate) struct FailureDetector {
     rng: Rng,
     schedule: Schedule,
     probes: Deadlines<u32, Probe>,
+    failed: FailedProbes,
     forwarded: Deadlines<u32, ForwardedProbe>,
     suspicions: Deadlines<NodeId, Suspicion>,
     verdicts: Verdicts,
@@ -91,6 +94,7 @@ impl FailureDetector {
             schedule: Schedule::new(now, config, &mut rng),
             rng,
             probes: Deadlines::new(secret),
+            failed: FailedProbes::default(),
             forwarded: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Verdicts::new(secret),
@@ -249,6 +253,7 @@ impl FailureDetector {
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
+        state.timing.backoff.decay(state.now);
         let defers_verdicts = defers_verdicts(state);
         let cx = &mut state.cx();
         while !cx.is_blocked

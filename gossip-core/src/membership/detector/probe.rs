@@ -272,7 +272,13 @@ impl FailureDetector {
         if let Some(target) = self.forward_ack(cx, nonce) {
             return Some(target);
         }
-        let probe = self.probes.remove(&nonce)?;
+        let Some(probe) = self.probes.remove(&nonce) else {
+            // A stream is also late after a single lost segment.
+            if !via_stream {
+                self.failed.on_ack(cx, [nonce, nonce ^ RETRY_BIT]);
+            }
+            return None;
+        };
         cx.timing.health.improve(1);
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
@@ -324,6 +330,7 @@ impl FailureDetector {
         let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
+            self.failed.insert(nonce, cx.table.short(&probe.target.id));
             // Lifeguard's LHA-Probe: this node may also have missed relays that sent no nack.
             // Without relays there is no comparison, and the failure itself counts.
             let missing = probe.nacks_expected.saturating_sub(probe.nacks);

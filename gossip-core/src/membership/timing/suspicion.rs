@@ -25,7 +25,7 @@ pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Durati
     let slot = cx.table.get(id).filter(|_| cx.rules.announces_late);
     let refutations = slot.map_or(0, |slot| slot.refutations(cx.now));
     // Zero, about the length of a probe, three times that.
-    let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2);
+    let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2) / cx.timing.backoff.factor();
     step * ((1 << refutations) - 1)
 }
 

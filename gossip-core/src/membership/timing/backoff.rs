@@ -1,0 +1,140 @@
+//! Exponential backoff after spurious timeouts.
+//!
+//! A full queue delays acks beyond the end of their probes. Each failed probe then costs more pings, a suspicion and a
+//! refutation, which keep the queue full. A node that learns that timeouts were wrong therefore slows down. Real
+//! failures give no such signal, so they do not slow detection. Nor does an ack that merely follows a retry, which is
+//! common on long paths.
+//!
+//! All times are in probe intervals.
+
+use core::time::Duration;
+
+use crate::Instant;
+use crate::id::ShortId;
+
+const MAX_LEVEL: u8 = 4;
+
+/// Time within which signals about three different members raise the level. Fewer may be those members' own fault.
+const SIGNAL_WINDOW: u32 = 8;
+
+/// Time after a strong signal for which weak ones count.
+const ALERT_WINDOW: u32 = 60;
+
+/// Time without a raise after which the level falls by one.
+const DECAY: u32 = 15;
+
+/// Evidence that a timeout was spurious.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Signal {
+    /// An ack came after its probe had failed, or a dead member has refuted.
+    Strong,
+    /// A suspect has refuted. Random loss causes that too, and waiting longer does not help against it.
+    Weak,
+}
+
+/// The backoff level of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Backoff {
+    level: u8,
+    changed_at: Instant,
+    alert_until: Instant,
+    /// The last two members that signals were about, the latest first, and until when each counts.
+    recent: [Option<(ShortId, Instant)>; 2],
+    interval: Duration,
+}
+
+impl Backoff {
+    pub(super) fn new(interval: Duration) -> Self {
+        Self {
+            level: 0,
+            changed_at: Instant::ORIGIN,
+            alert_until: Instant::ORIGIN,
+            recent: [None; 2],
+            interval,
+        }
+    }
+
+    pub(crate) fn level(&self) -> u8 {
+        self.level
+    }
+
+    pub(super) fn factor(&self) -> u32 {
+        1 << self.level
+    }
+
+    pub(crate) fn on_signal(&mut self, now: Instant, about: ShortId, signal: Signal) {
+        if signal == Signal::Strong {
+            self.alert_until = now + self.interval * ALERT_WINDOW;
+        } else if self.alert_until <= now {
+            return;
+        }
+        let recent = self.recent.into_iter().flatten();
+        let mut others = recent.filter(|&(other, until)| other != about && now < until);
+        self.recent = [Some((about, now + self.interval * SIGNAL_WINDOW)), others.next()];
+        if others.next().is_some() {
+            self.recent = [None; 2];
+            self.raise(now);
+        }
+    }
+
+    /// Raises the level, unless the last change has had no time to take effect.
+    fn raise(&mut self, now: Instant) {
+        if self.level == 0 || self.changed_at + self.interval * self.factor() / 2 <= now {
+            self.level = MAX_LEVEL.min(self.level + 1);
+            self.changed_at = now;
+        }
+    }
+
+    /// Lowers the level if that is due. It needs no timer, because probes wake the node often enough.
+    pub(crate) fn decay(&mut self, now: Instant) {
+        while self.level > 0 && self.changed_at + self.interval * DECAY <= now {
+            self.level -= 1;
+            self.changed_at = self.changed_at + self.interval * DECAY;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Signal::{Strong, Weak};
+    use super::*;
+
+    fn at(second: u32) -> Instant {
+        Instant::ORIGIN + Duration::from_secs(second.into())
+    }
+
+    /// Returns the backoff after signals, each with its second and its member.
+    fn after(signals: impl IntoIterator<Item = (u32, u32, Signal)>) -> Backoff {
+        let mut backoff = Backoff::new(Duration::from_secs(1));
+        for (second, member, signal) in signals {
+            backoff.on_signal(at(second), ShortId(member), signal);
+        }
+        backoff
+    }
+
+    #[test]
+    fn raise_needs_three_members_within_eight_intervals() {
+        assert_eq!(after([(0, 1, Strong), (1, 2, Strong), (7, 3, Strong)]).level, 1);
+        assert_eq!(after([(0, 1, Strong), (1, 2, Strong), (8, 3, Strong)]).level, 0);
+        assert_eq!(after((0..20).map(|index| (0, index % 2, Strong))).level, 0);
+    }
+
+    #[test]
+    fn weak_signals_count_only_soon_after_a_strong_one() {
+        let weak = |second| (1..=3).map(move |member| (second, member, Weak));
+        assert_eq!(after(weak(0)).level, 0);
+        assert_eq!(after([(0, 9, Strong)].into_iter().chain(weak(59))).level, 1);
+        assert_eq!(after([(0, 9, Strong)].into_iter().chain(weak(60))).level, 0);
+    }
+
+    #[test]
+    fn level_rises_step_by_step_and_is_back_within_a_minute() {
+        let storm = |last: u32| after((0..9 * (last + 1)).map(|index| (index / 9, index, Strong)));
+        assert_eq!([0, 1, 2, 3, 6, 7, 99].map(|last| storm(last).level), [1, 2, 2, 3, 3, 4, 4]);
+        let mut backoff = storm(7);
+        for (second, level) in [(21, 4), (22, 3), (66, 1), (67, 0)] {
+            backoff.decay(at(second));
+            assert_eq!(backoff.level, level);
+        }
+    }
+}
