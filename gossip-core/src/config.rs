@@ -252,6 +252,16 @@ pub struct DetectorConfig {
     ///
     /// Presets: `true`.
     pub buddy_system: bool,
+    /// Whether [`DetectorKind::Rings`] uses the [outcome](crate::ConnectionOutcome) of a probe's connection.
+    ///
+    /// - A member whose host accepts the connection is stalled. It is marked as dead no sooner than 6 s after the first
+    ///   unanswered ping, or six probe intervals if that is shorter.
+    /// - An [isolated](crate::Node::is_isolated) node presumes a member dead whose host refuses the connection.
+    ///
+    /// Turn this off if a proxy accepts connections for dead hosts, or a firewall refuses them for live ones.
+    ///
+    /// Presets: `true`.
+    pub connection_evidence: bool,
 }
 
 /// A failure detection algorithm.
@@ -393,8 +403,8 @@ pub struct QueuesConfig {
 impl Config {
     /// Returns the default preset, which suits anything from a single rack to a cluster across continents.
     ///
-    /// Its timeouts adapt to measured RTTs of up to 650 ms. A process can pause for up to two seconds without being
-    /// marked as dead.
+    /// Its timeouts adapt to measured RTTs of up to 650 ms. A process can pause for up to five seconds without being
+    /// marked as dead, or for two without [connection evidence](DetectorConfig::connection_evidence).
     ///
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 0.5 to 2 ms:
     ///
@@ -435,6 +445,7 @@ impl Config {
                 suspicion_max_mult: 6,
                 max_local_health: 8,
                 buddy_system: true,
+                connection_evidence: true,
             },
             rumors: RumorsConfig {
                 interval: Duration::from_millis(100),

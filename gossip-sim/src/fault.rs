@@ -107,6 +107,9 @@ pub enum Fault {
         /// The new rate and queue. `None` removes the limit.
         link: Option<Link>,
     },
+    /// Refuses connections to and from these nodes until [`Heal`](Self::Heal), like a firewall that rejects TCP. It
+    /// does so across a partition too, and does not affect datagrams.
+    RejectRequests(Vec<usize>),
 }
 
 impl Fault {
@@ -127,7 +130,9 @@ impl Fault {
             | Self::ClockJump { node, .. }
             | Self::Access { node, .. }
             | Self::WallClock { node, .. } => (slice::from_ref(node), &[]),
-            Self::Partition(nodes) | Self::CutRequests(nodes) => (nodes, &[]),
+            Self::Partition(nodes) | Self::CutRequests(nodes) | Self::RejectRequests(nodes) => {
+                (nodes, &[])
+            }
             Self::SharedLink { place, .. } => (&place.near, &place.far),
             Self::OneWay { from, to } => (from, to),
             Self::Slow { from, to, .. } => (slice::from_ref(from), slice::from_ref(to)),

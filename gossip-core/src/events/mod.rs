@@ -24,7 +24,7 @@ pub use seal::SealEvent;
 pub use topic::TopicEvent;
 #[cfg(target_has_atomic = "ptr")]
 pub use topic::TopicMessage;
-pub use verdict::{FailedProbe, Verdict};
+pub use verdict::{ConnectionOutcome, FailedProbe, Verdict};
 
 use crate::NodeId;
 use crate::journal::kept::KEPT_OVERHEAD;

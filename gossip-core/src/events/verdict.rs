@@ -63,6 +63,9 @@ pub struct FailedProbe {
     pub nacks: u8,
     /// Whether the probe was also attempted over a stream.
     pub by_request: bool,
+    /// What became of that stream's connection, or `None` if this node uses no
+    /// [connection evidence](crate::DetectorConfig::connection_evidence).
+    pub connection: Option<ConnectionOutcome>,
     /// The smoothed RTT before the failure, if this node monitored the member and had measured it.
     pub rtt: Option<Duration>,
     /// Whether the member's zone was reachable.
@@ -82,6 +85,7 @@ impl FailedProbe {
             relays: 0,
             nacks: 0,
             by_request: false,
+            connection: None,
             rtt: None,
             zone_answered: None,
         }
@@ -98,11 +102,42 @@ impl Display for FailedProbe {
         let [pings, relays, nacks] =
             [count(pings, "ping"), count(relays, "relay"), count(nacks, "nack")];
         write!(f, "local probe failed: {pings}, {relays}, {nacks}")?;
-        f.write_str(if self.by_request { ", stream tried" } else { ", stream not tried" })?;
+        match self.connection {
+            Some(outcome) => write!(f, ", connection {outcome}")?,
+            None if self.by_request => f.write_str(", stream tried")?,
+            None => f.write_str(", stream not tried")?,
+        }
         f.write_str(match self.zone_answered {
             Some(true) => "; its zone is reachable",
             Some(false) => "; no response from its zone",
             None => "",
+        })
+    }
+}
+
+/// What became of a connection to a member. See [`Node::handle_connection`](crate::Node::handle_connection).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "lowercase"))]
+#[non_exhaustive]
+pub enum ConnectionOutcome {
+    /// The host accepted the connection. If no reply follows, the process exists but is stalled.
+    Accepted,
+    /// The host refused the connection, so the path works and the process is gone. A firewall can cause this too.
+    Refused,
+    /// The connection was accepted, and then closed without an ack, for example by a proxy or another process.
+    Closed,
+    /// Nothing answered, as after a power loss or in a partition, or the driver reports no outcomes.
+    Unanswered,
+}
+
+/// Formats the outcome as `accepted`, `refused`, `closed` or `unanswered`.
+impl Display for ConnectionOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Accepted => "accepted",
+            Self::Refused => "refused",
+            Self::Closed => "closed",
+            Self::Unanswered => "unanswered",
         })
     }
 }

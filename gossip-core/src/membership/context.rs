@@ -43,7 +43,7 @@ impl<A: Address> State<A> {
             now,
             is_blocked: false,
             is_stopped: false,
-            rules: Rules::of(&config.detector),
+            rules: Rules::of(&config),
             timing: Timing::new(&config),
             transport: Transport::new(now, &config, &table),
             table,

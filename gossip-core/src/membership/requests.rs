@@ -6,9 +6,16 @@ use super::repair::message::SyncEnd;
 use super::replication::exchange_by_datagram;
 use crate::replica::Set;
 use crate::transport::requests::{Delivered, InFlight, RequestKind};
-use crate::{Address, Event, MessageEvent};
+use crate::{Address, ConnectionOutcome, Event, MessageEvent, RequestId};
 
 impl<A: Address> Membership<A> {
+    pub(crate) fn on_connection(&mut self, id: RequestId, outcome: ConnectionOutcome) {
+        let Some(request) = self.state.transport.requests.ping_mut(id) else { return };
+        request.is_accepted = outcome == ConnectionOutcome::Accepted;
+        let request = request.clone();
+        self.detector.on_connection(&mut self.state.cx(), &request, outcome);
+    }
+
     /// Handles the end of a reply: whether it has acknowledged a payload, and the end of a page.
     pub(crate) fn on_replied(
         &mut self,
@@ -27,6 +34,7 @@ impl<A: Address> Membership<A> {
                 cx.emit(Event::Message(MessageEvent::Refused { id }));
                 _ = cx.emit(Event::Message(MessageEvent::Failed { id }));
             }
+            RequestKind::Ping { .. } => self.detector.on_request_ended(cx, &request),
             RequestKind::Records(set, rest) if !rest.is_empty() => {
                 _ = cx.request(request.to, RequestKind::Records(set, rest));
             }
@@ -50,6 +58,9 @@ impl<A: Address> Membership<A> {
         match request.kind {
             RequestKind::Payload { id, .. } => {
                 _ = self.emit(Event::Message(MessageEvent::Failed { id }));
+            }
+            RequestKind::Ping { .. } => {
+                self.detector.on_request_ended(&mut self.state.cx(), request)
             }
             RequestKind::Sync { set: Set::Members, first, .. } => {
                 _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first);

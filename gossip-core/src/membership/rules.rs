@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::{DetectorConfig, DetectorKind};
+use crate::{Config, DetectorKind};
 
 /// The rules of failure detection.
 #[derive(Clone, Debug)]
@@ -28,6 +28,8 @@ pub(crate) struct Rules {
     pub(super) verifies_verdicts: bool,
     /// Whether a node backs off after spurious timeouts.
     pub(super) backs_off: bool,
+    /// Whether the outcome of a probe's connection is evidence.
+    pub(super) uses_connections: bool,
     /// Time between two checks of a suspicion after its timeout.
     pub(super) recheck_after: Duration,
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
@@ -43,8 +45,8 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    pub(crate) fn of(config: &DetectorConfig) -> Self {
-        match config.kind {
+    pub(crate) fn of(config: &Config) -> Self {
+        match config.detector.kind {
             DetectorKind::Swim => Self::swim(config),
             DetectorKind::Rings => Self::rings(config),
         }
@@ -52,18 +54,19 @@ impl Rules {
 
     /// Returns the rules of SWIM and memberlist. memberlist forgets a probe at its end, ignores
     /// acks for suspicions, and leaves a refutation to the rumour.
-    fn swim(config: &DetectorConfig) -> Self {
+    fn swim(config: &Config) -> Self {
         Self {
             pings: 1,
             max_pings: 1,
             rounds: 1,
             adapts_to_rtt: false,
             accepts_late_acks: false,
-            notifies_suspects: config.buddy_system,
+            notifies_suspects: config.detector.buddy_system,
             nack_fifths: 4,
             needs_evidence: false,
             verifies_verdicts: false,
             backs_off: false,
+            uses_connections: false,
             recheck_after: Duration::from_micros(1),
             announces_late: false,
             detects_isolation: false,
@@ -77,7 +80,7 @@ impl Rules {
     /// from its monitors, so they always tell it. A relay's nack arrives before the probe ends:
     /// the probe may give relays only half a probe timeout, a third of which has passed in the
     /// second round.
-    fn rings(config: &DetectorConfig) -> Self {
+    fn rings(config: &Config) -> Self {
         Self {
             pings: 3,
             max_pings: 5,
@@ -89,7 +92,8 @@ impl Rules {
             needs_evidence: true,
             verifies_verdicts: true,
             backs_off: true,
-            recheck_after: config.probe_interval * 4,
+            uses_connections: config.detector.connection_evidence && config.requests.enabled,
+            recheck_after: config.detector.probe_interval * 4,
             announces_late: true,
             detects_isolation: true,
             waits_for_outbox: true,

@@ -12,7 +12,9 @@ use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source, Via};
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
 use crate::wire::{Channel, ENVELOPE, ReadError, SEALED, Unsealed};
-use crate::{Address, Instant, Node, Reject, RequestId, SealKeyId, SealMode, Stats};
+use crate::{
+    Address, ConnectionOutcome, Instant, Node, Reject, RequestId, SealKeyId, SealMode, Stats,
+};
 
 /// The maximum datagram length on any network.
 const MAX_DATAGRAM: usize = 65_535;
@@ -153,6 +155,18 @@ impl<A: Address> Node<A> {
         self.receive_reply(&opened, &mut source, request, len);
         self.run_effects();
         Ok(())
+    }
+
+    /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted) or
+    /// [refused](ConnectionOutcome::Refused).
+    ///
+    /// This input is optional. It lets the failure detector tell a stalled process from a crashed one; see
+    /// [`DetectorConfig::connection_evidence`](crate::DetectorConfig::connection_evidence). Call it as soon as `connect`
+    /// returns, before any TLS handshake, and only for a new connection. The request stays in flight, so follow a
+    /// refusal with [`handle_request_failed`](Self::handle_request_failed). The node infers the other outcomes.
+    #[inline(never)]
+    pub fn handle_connection(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
+        self.command(now, |base, _| base.on_connection(id, outcome));
     }
 
     /// Reports that the request `id` failed, for example because the connection was refused or reset.

@@ -127,7 +127,9 @@ impl RequestKind {
 pub(crate) struct InFlight {
     pub(crate) to: NodeId,
     pub(crate) kind: RequestKind,
-    deadline: Instant,
+    pub(crate) deadline: Instant,
+    /// Whether the driver has reported that its connection was accepted.
+    pub(crate) is_accepted: bool,
     /// Its authentication tag, to which that of the reply is bound.
     tag: SealTag,
 }
@@ -201,7 +203,7 @@ impl Requests {
         let tag = SealTag::default();
         self.count += 1;
         let id = RequestId(self.count);
-        self.in_flight.set(id, deadline, InFlight { to, kind, deadline, tag });
+        self.in_flight.set(id, deadline, InFlight { to, kind, deadline, is_accepted: false, tag });
         self.waiting.push_back(id);
         true
     }
@@ -266,6 +268,11 @@ impl Requests {
     /// Returns the channel of the reply to a request, if that is in flight.
     pub(crate) fn channel_of_reply(&self, id: RequestId) -> Option<Channel> {
         self.in_flight.get(&id).map(|request| Channel::Reply(request.tag))
+    }
+
+    /// Returns a request that is in flight, if it is a ping.
+    pub(crate) fn ping_mut(&mut self, id: RequestId) -> Option<&mut InFlight> {
+        self.in_flight.get_mut(&id).filter(|it| matches!(it.kind, RequestKind::Ping { .. }))
     }
 
     /// Removes a request that is in flight.

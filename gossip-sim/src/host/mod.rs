@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use gossip_core::lease::{Clocks, Leases, Seat, Tenure};
-use gossip_core::{Config, Instant, Local, Node};
+use gossip_core::{Config, ConnectionOutcome, Instant, Local, Node, RequestId};
 
 use crate::host::app::HostedApp;
 use crate::host::clock::Clock;
@@ -55,6 +55,7 @@ impl State {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Input {
     Datagram(Slot),
+    Connected(RequestId, ConnectionOutcome),
     Request(ConnectionId),
     Reply(ConnectionId),
     Failed(ConnectionId),

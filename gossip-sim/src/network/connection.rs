@@ -4,7 +4,7 @@
 //! window, and twice as many in each following one, one RTT apart. A lost segment is
 //! retransmitted after 200 ms, then 400, and so on. There is no fast retransmission, and acknowledgements
 //! are never lost. A host that is down or cut off does not answer until the deadline. A host
-//! without the process refuses after one RTT.
+//! without the process refuses after one RTT, and that of a paused process accepts.
 //!
 //! Segments share limited links with datagrams. A window that overflows a queue loses one segment,
 //! and continues when its earlier segments have left. Acknowledgements take no bandwidth.
@@ -108,7 +108,9 @@ pub(crate) enum Stage {
     SynAck,
     Request,
     Reply,
-    /// The server refuses, or closes without a reply.
+    /// The server's host has no process.
+    Refusal,
+    /// The server closes without a reply.
     Reset,
 }
 

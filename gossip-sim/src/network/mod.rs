@@ -162,6 +162,8 @@ pub struct Links {
     slow: BTreeMap<(usize, usize), u64>,
     pub(crate) distances: Option<Distances>,
     cuts: Vec<Cut>,
+    /// The nodes behind a firewall that refuses connections.
+    pub(crate) rejecting: Vec<usize>,
     pub(crate) accesses: Accesses,
     pub(crate) shared: SharedLinks,
 }
@@ -186,6 +188,7 @@ impl Links {
             slow: BTreeMap::new(),
             distances: None,
             cuts: Vec::new(),
+            rejecting: Vec::new(),
             accesses: Accesses::default(),
             shared: SharedLinks::default(),
         };
@@ -225,7 +228,7 @@ impl Links {
         self.nodes.clear();
         self.links.clear();
         self.slow.clear();
-        self.cuts.clear();
+        self.end_cuts();
         self.set_network(network);
     }
 
@@ -236,6 +239,12 @@ impl Links {
 
     pub(crate) fn end_cuts(&mut self) {
         self.cuts.clear();
+        self.rejecting.clear();
+    }
+
+    /// Returns whether a firewall refuses connections between these two.
+    pub(crate) fn rejects(&self, from: usize, to: usize) -> bool {
+        self.rejecting.contains(&from) || self.rejecting.contains(&to)
     }
 
     /// Returns whether a cut drops this packet.

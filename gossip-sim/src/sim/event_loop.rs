@@ -135,6 +135,7 @@ impl Sim {
     pub(super) fn discard(&mut self, input: Input) {
         match input {
             Input::Datagram(slot) => self.drop_packet(slot),
+            Input::Connected(..) => {}
             Input::Request(connection) | Input::Reply(connection) | Input::Failed(connection) => {
                 self.connections.release(connection);
             }
@@ -161,6 +162,7 @@ impl Sim {
                 self.packets.release(slot);
                 host.spend_datagram_time(self.now);
             }
+            Input::Connected(id, outcome) => node.handle_connection(now, id, outcome),
             Input::Request(connection) => self.handle_request(index, connection),
             Input::Reply(connection) => self.handle_reply(index, connection),
             Input::Failed(connection) => {

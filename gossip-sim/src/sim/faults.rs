@@ -64,6 +64,7 @@ impl Sim {
             Fault::Slow { from, to, by } => self.links.set_slow(from, to, by),
             Fault::Access { node, access } => self.set_access(node, access),
             Fault::SharedLink { ref place, link } => self.set_shared_link(place, link),
+            Fault::RejectRequests(ref nodes) => self.links.rejecting.extend(nodes),
             Fault::Heal => self.heal(),
             Fault::Partition(_)
             | Fault::OneWay { .. }
@@ -164,7 +165,8 @@ impl Sim {
 
     /// Suspends a node's process, like `SIGSTOP` or a debugger.
     ///
-    /// No timers fire, and incoming datagrams are queued up to [`SimConfig::backlog`](crate::SimConfig::backlog).
+    /// No timers fire, and incoming datagrams are queued up to [`SimConfig::backlog`](crate::SimConfig::backlog). The
+    /// host still accepts connections.
     ///
     /// # Panics
     ///

@@ -1,6 +1,6 @@
 //! Requests: connections between hosts in virtual time.
 
-use gossip_core::Request;
+use gossip_core::{ConnectionOutcome, Request};
 
 use super::{Entry, Sim};
 use crate::host::Input;
@@ -53,6 +53,12 @@ impl Sim {
         let client = connection.client;
         let from_client = connection.stage.is_from_client();
         let (from, to) = if from_client { (client, server) } else { (server, client) };
+        if connection.stage == Stage::Syn && self.links.rejects(client, server) {
+            connection.stage = Stage::Refusal;
+            connection.arriving = true;
+            self.connections.retain(id);
+            return self.timeline.push(self.now.as_micros() + 1, Entry::Segments(id));
+        }
         let is_on = |host: usize| self.hosts[host].state.is_on();
         if !self.hosts[client].is_running_generation(connection.client_generation) || !is_on(from) {
             return;
@@ -82,14 +88,28 @@ impl Sim {
             Stage::SynAck => {
                 let transfer = Transfer::frame(connection.request.len());
                 self.begin_stage(id, Stage::Request, transfer);
+                self.report_outcome(id, ConnectionOutcome::Accepted);
             }
             Stage::Request if host.is_running_generation(connection.server_generation) => {
                 self.connections.retain(id);
                 self.deliver(server, Input::Request(id));
             }
-            Stage::Syn | Stage::Request => self.begin_stage(id, Stage::Reset, Transfer::control()),
+            Stage::Syn => self.begin_stage(id, Stage::Refusal, Transfer::control()),
+            Stage::Request => self.begin_stage(id, Stage::Reset, Transfer::control()),
             Stage::Reply => self.finish_request(id, Input::Reply(id)),
+            Stage::Refusal => {
+                self.report_outcome(id, ConnectionOutcome::Refused);
+                self.finish_request(id, Input::Failed(id));
+            }
             Stage::Reset => self.finish_request(id, Input::Failed(id)),
+        }
+    }
+
+    /// Reports the end of the handshake to the client.
+    fn report_outcome(&mut self, id: ConnectionId, outcome: ConnectionOutcome) {
+        let connection = &self.connections[id];
+        if self.hosts[connection.client].is_running_generation(connection.client_generation) {
+            self.deliver(connection.client, Input::Connected(connection.id, outcome));
         }
     }
 

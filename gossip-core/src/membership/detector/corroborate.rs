@@ -122,7 +122,7 @@ impl FailureDetector {
                 let is_current =
                     suspicion.connectivity_epoch == self.isolation.connectivity_epoch();
                 suspicion.evidence.is_some()
-                    && suspicion.expires_at <= cx.now
+                    && suspicion.deadline() <= cx.now
                     && self.evaluate_suspicion(cx, suspicion, is_current) != Evaluation::CutOff
             })
     }

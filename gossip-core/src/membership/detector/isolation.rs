@@ -23,7 +23,7 @@ use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::ack_timeout;
 use crate::util::rtt::Rtt;
-use crate::{Address, DetectorEvent, Instant, NodeId};
+use crate::{Address, ConnectionOutcome, DetectorEvent, Instant, NodeId};
 
 /// Number of members in a row that must be silent before a self-check starts.
 const SILENT_THRESHOLD: usize = 3;
@@ -88,6 +88,11 @@ impl Isolation {
     /// this node was cut off.
     pub(super) fn connectivity_epoch(&self) -> u32 {
         self.connectivity_epoch
+    }
+
+    /// Returns the failed probe of a member, if it waits for a self-check.
+    pub(super) fn deferred(&mut self, id: &NodeId) -> Option<&mut Probe> {
+        self.self_check.as_mut()?.probes.iter_mut().find(|probe| probe.target.id == *id)
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
@@ -191,7 +196,10 @@ impl FailureDetector {
             self.confirm_isolation(cx, 0);
         }
         for probe in self_check.probes {
-            cx.timing.health.worsen(probe.health_penalty);
+            // A refusal shows that this node's network works.
+            if probe.connection != ConnectionOutcome::Refused {
+                cx.timing.health.worsen(probe.health_penalty);
+            }
             if self.isolation.is_searching() {
                 cx.stats.detector.accusations_withheld += 1;
                 self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);

@@ -26,6 +26,7 @@
 //! A process that restarts with a new id answers at its predecessor's address. An address belongs to one process, so a
 //! node that sees such an answer suspects the old member immediately (`replaced`).
 
+mod connection;
 mod corroborate;
 pub(crate) mod encode;
 pub(crate) mod handle;

@@ -18,7 +18,10 @@ use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_time
 use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
-use crate::{Address, DetectorEvent, FailedProbe, Incarnation, Instant, Member, NodeId, Status};
+use crate::{
+    Address, ConnectionOutcome, DetectorEvent, FailedProbe, Incarnation, Instant, Member, NodeId,
+    Status,
+};
 
 /// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one is an RTT
 /// sample, however late it comes.
@@ -30,7 +33,7 @@ pub(crate) struct Probe {
     pub(super) target: ProbeTarget,
     /// The target's incarnation when the probe began. A failure counts only against this one.
     pub(super) incarnation: Incarnation,
-    begun: Instant,
+    pub(super) begun: Instant,
     /// The connectivity epoch in which the probe began.
     pub(super) connectivity_epoch: u32,
     timing: ProbeTiming,
@@ -52,6 +55,7 @@ pub(crate) struct Probe {
     zone_answered: Option<bool>,
     /// The last relay that reported an answer of the target.
     last_acking_relay: Option<ShortId>,
+    pub(super) connection: ConnectionOutcome,
 }
 
 /// The steps of a probe that are still to be taken.
@@ -76,6 +80,7 @@ impl Probe {
             relays: self.relays,
             nacks: self.nacks,
             by_request: cx.config.requests.enabled,
+            connection: cx.rules.uses_connections.then_some(self.connection),
             rtt: self.target.rtt.smoothed(),
             zone_answered: self.zone_answered,
         }
@@ -135,6 +140,7 @@ impl FailureDetector {
             health_penalty: 0,
             zone_answered: None,
             last_acking_relay: None,
+            connection: ConnectionOutcome::Unanswered,
         };
         if cx.is_blocked {
             // The probe begins once the node can send again.

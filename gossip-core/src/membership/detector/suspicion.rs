@@ -24,7 +24,6 @@
 //! expires.
 
 use alloc::boxed::Box;
-use core::mem::replace;
 use core::time::Duration;
 
 use super::FailureDetector;
@@ -39,9 +38,11 @@ use crate::membership::effect::{Effect, ReportedVerdict};
 use crate::membership::timing::probe::{
     ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
 };
-use crate::membership::timing::suspicion::{announce_delay, flap_delay, suspicion_timeout_for};
+use crate::membership::timing::suspicion::{
+    announce_delay, flap_delay, stall_timeout, suspicion_timeout_for,
+};
 use crate::util::rtt::Rtt;
-use crate::{Address, FailedProbe, Incarnation, Instant, NodeId};
+use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeId};
 
 /// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
 /// hear a lone accuser, and could not refute; nor do the members that reach the suspect.
@@ -62,6 +63,8 @@ pub(crate) struct Suspicion {
     counted_from: Instant,
     pub(super) incarnation: Incarnation,
     pub(super) expires_at: Instant,
+    /// The earliest end of the timeout while the suspect accepts connections.
+    stall_until: Instant,
     /// The last probe of the suspect that this suspicion began.
     probe: Option<u32>,
     /// This node's own last probe of the suspect, if it failed: the node is then an accuser.
@@ -95,6 +98,7 @@ impl Suspicion {
             counted_from: now,
             incarnation,
             expires_at: now,
+            stall_until: now,
             probe: None,
             evidence: None,
             private_until: None,
@@ -104,10 +108,35 @@ impl Suspicion {
         }
     }
 
+    /// Returns when the timeout ends, which is later for a stalled process.
+    pub(super) fn deadline(&self) -> Instant {
+        match self.evidence.and_then(|evidence| evidence.connection) {
+            Some(ConnectionOutcome::Accepted) => self.expires_at.max(self.stall_until),
+            _ => self.expires_at,
+        }
+    }
+
+    /// Adds a failed probe to the evidence. Returns whether it is the first.
+    fn add_evidence<A>(&mut self, cx: &Context<'_, A>, probe: &Probe) -> bool {
+        let mut evidence = probe.evidence(cx);
+        if let Some(earlier) = self.evidence {
+            // Only the first probe may have had the time for a reply from a far zone.
+            evidence.zone_answered = evidence.zone_answered.or(earlier.zone_answered);
+            // The listen queue of a stalled process fills up.
+            if probe.connection == ConnectionOutcome::Unanswered {
+                evidence.connection = earlier.connection.or(evidence.connection);
+            }
+        } else {
+            self.stall_until = probe.begun + stall_timeout(cx);
+        }
+        self.evidence.replace(evidence).is_none()
+    }
+
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.heard_at = self.heard_at + pause;
         self.counted_from = self.counted_from + pause;
         self.expires_at = self.expires_at + pause;
+        self.stall_until = self.stall_until + pause;
         self.private_until = self.private_until.map(|until| until + pause);
     }
 }
@@ -138,27 +167,59 @@ impl FailureDetector {
         // A bystander gives the accusers the longest timeout.
         let may_declare = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
         let accusers = if may_declare { accusation.accusers.as_slice().len() } else { 1 };
-        let expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, accusers);
-        let is_shortened = expires_at < replace(&mut suspicion.expires_at, expires_at);
+        let earlier_deadline = suspicion.deadline();
+        suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, accusers);
         if suspicion.private_until.take().is_some() {
             // This node has suspected the member for a while, and confirms.
             announce_suspicion(cx, id, incarnation);
         }
-        let is_accuser = cx.rules.needs_evidence && suspicion.evidence.is_some();
-        let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
-        // A single ping does not hold up the last probe.
-        let is_free = running.is_none_or(|probe| is_shortened && !probe.is_full_probe);
-        let left = expires_at.saturating_duration_since(cx.now);
         if is_new && target.ring.is_some() {
             // The other monitors of a suspect give a second opinion.
             suspicion.probe = self.probe(cx, target);
-        } else if is_accuser && is_free && left.is_zero() {
-            // The suspicion has been confirmed after its timeout: the last probe is due.
-            suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
-        } else if is_accuser && is_free && left < ProbeTiming::of(cx, target.rtt).length * 2 {
-            suspicion.probe = self.next_ping(cx, &suspicion);
+        } else if cx.rules.needs_evidence && suspicion.evidence.is_some() {
+            self.meet_deadline(cx, &mut suspicion, earlier_deadline);
         }
         self.reschedule(cx, suspicion);
+    }
+
+    /// Notes the outcome of an accuser's connection to its suspect.
+    pub(super) fn update_evidence<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: &NodeId,
+        outcome: ConnectionOutcome,
+    ) {
+        let Some(mut suspicion) = self.suspicions.remove(id) else { return };
+        let earlier_deadline = suspicion.deadline();
+        if let Some(evidence) = &mut suspicion.evidence {
+            evidence.connection = Some(outcome);
+        }
+        if cx.now < earlier_deadline && suspicion.deadline() < earlier_deadline {
+            self.meet_deadline(cx, &mut suspicion, earlier_deadline);
+        }
+        self.reschedule(cx, suspicion);
+    }
+
+    /// Makes an accuser's last probe end with a deadline that may have moved, or as soon after it as possible.
+    fn meet_deadline<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        suspicion: &mut Suspicion,
+        earlier_deadline: Instant,
+    ) {
+        let is_shortened = suspicion.deadline() < earlier_deadline;
+        let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
+        // A single ping does not hold up the last probe.
+        if running.is_some_and(|probe| probe.is_full_probe || !is_shortened) {
+            return;
+        }
+        let left = suspicion.deadline().saturating_duration_since(cx.now);
+        let rtt = self.schedule.target(suspicion.target.id).rtt;
+        if left.is_zero() {
+            suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
+        } else if left < ProbeTiming::of(cx, rtt).length * 2 {
+            suspicion.probe = self.next_ping(cx, suspicion);
+        }
     }
 
     /// Handles the failure of a full probe.
@@ -190,12 +251,8 @@ impl FailureDetector {
             suspicion.private_until = (announced > cx.now).then_some(announced);
             suspicion
         });
-        let is_over = suspicion.expires_at <= cx.now;
-        let mut evidence = probe.evidence(cx);
-        // Only the first probe may have had the time for a reply from a far zone.
-        evidence.zone_answered =
-            evidence.zone_answered.or_else(|| suspicion.evidence?.zone_answered);
-        let is_first = suspicion.evidence.replace(evidence).is_none();
+        let is_first = suspicion.add_evidence(cx, probe);
+        let is_over = suspicion.deadline() <= cx.now;
         let is_private = suspicion.private_until.is_some();
         let evaluation = self.evaluate_suspicion(cx, &suspicion, is_current);
         self.reschedule(cx, suspicion);
@@ -271,7 +328,7 @@ impl FailureDetector {
         suspicion: &Suspicion,
     ) -> Option<u32> {
         let target = ProbeTarget { ring: None, ..suspicion.target };
-        let left = suspicion.expires_at.saturating_duration_since(cx.now);
+        let left = suspicion.deadline().saturating_duration_since(cx.now);
         let spare = left.saturating_sub(ProbeTiming::of(cx, target.rtt).length);
         if left.is_zero() {
             // The last probe could not decide. Another follows when the suspicion is rechecked.
@@ -339,8 +396,8 @@ impl FailureDetector {
 
     /// Keeps a suspicion until its timeout expires. An expired one is checked again later.
     pub(super) fn reschedule<A: Address>(&mut self, cx: &Context<'_, A>, suspicion: Suspicion) {
-        let expired = suspicion.expires_at <= cx.now;
-        let next = if expired { cx.now + cx.rules.recheck_after } else { suspicion.expires_at };
+        let deadline = suspicion.deadline();
+        let next = if deadline <= cx.now { cx.now + cx.rules.recheck_after } else { deadline };
         self.suspicions.set(suspicion.target.id, next, suspicion);
     }
 

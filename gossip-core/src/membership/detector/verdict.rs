@@ -65,6 +65,7 @@ mod tests {
             relays: 1,
             nacks: 0,
             by_request: true,
+            connection: None,
             rtt: None,
             zone_answered: Some(false),
         };

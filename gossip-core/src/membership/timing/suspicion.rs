@@ -41,6 +41,12 @@ pub(crate) fn suspicion_timeout_for<A: Address>(
     suspicion_timeout(cx, if leaves { Accusers::MAX } else { accusers })
 }
 
+/// Returns how long a process may be stalled, from the first ping that it leaves unanswered. A configuration with
+/// faster probes than the presets asks for faster detection.
+pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
+    6 * cx.config.detector.probe_interval.min(Duration::from_secs(1))
+}
+
 fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
     lifeguard_timeout(cx, timeout_floor(cx, probe_time(cx)), accusers)
 }
