@@ -129,9 +129,8 @@ impl ReplicatedKeys {
         &self,
         base: &Membership<A>,
     ) -> impl Iterator<Item = (NodeId, i64)> {
-        let is_live = |id: &NodeId| {
-            base.state.table.get(id).is_some_and(|slot| slot.member.status().is_live())
-        };
+        let is_live =
+            |id: &NodeId| base.state.table.get(id).is_some_and(|slot| slot.status().is_live());
         self.clocks.differing().filter(move |(id, _)| is_live(id))
     }
 

@@ -89,7 +89,7 @@ fn page<'a, A>(
 /// Returns whether the versions are those of a live owner, which corrects others itself.
 fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
     let owner = if of.is_shared { None } else { table.of_generation(of.writer, of.generation_tag) };
-    owner.is_some_and(|owner| owner.status().is_live())
+    owner.is_some_and(|owner| owner.record_status().is_live())
 }
 
 /// Writes this node's clock. Returns whether it is known, and fits.

@@ -203,8 +203,7 @@ impl ReplicatedKeys {
             let is_from_owner = source.member == Some(id);
             let is_proven =
                 source.is_verified || is_signed && base.state.table.is_live_at(&id, source.address);
-            let is_live =
-                base.state.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
+            let is_live = base.state.table.get(&id).is_some_and(|slot| slot.status().is_live());
             // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
             if is_live && is_from_owner && is_proven || is_harmless {
@@ -268,7 +267,7 @@ impl ReplicatedKeys {
         generation_tag: u32,
     ) -> Option<NodeId> {
         let owner = base.state.table.of_generation(short, generation_tag);
-        let owner = owner.filter(|member| member.status() != Status::Left);
+        let owner = owner.filter(|member| member.record_status() != Status::Left);
         owner.map(|member| member.id)
     }
 
@@ -325,7 +324,7 @@ impl ReplicatedKeys {
         }
         let table = &base.state.table;
         let shown = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
-        let owner = shown.filter(|member| member.status() != Status::Left);
+        let owner = shown.filter(|member| member.record_status() != Status::Left);
         let generation_tag = owner.map(|member| table.target_tag(&id, member.incarnation()));
         if self.store.remove_keys_of(id, generation_tag) {
             self.on_keys_changed(base);

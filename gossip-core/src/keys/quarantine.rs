@@ -72,7 +72,8 @@ impl ReplicatedKeys {
         }
         // The live member with the latest file decides first. Its announcement can overtake its keys, so only its own
         // digest shows that they have arrived.
-        let live = self.restored_members(base).filter(|(member, _)| member.status().is_live());
+        let live =
+            self.restored_members(base).filter(|(member, _)| member.record_status().is_live());
         let latest = live.max_by_key(|(_, restored)| restored.written_at);
         if let Some((member, restored)) = latest
             && self.store.is_beyond_grace(restored.written_at, written_at)

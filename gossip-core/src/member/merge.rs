@@ -57,7 +57,7 @@ impl<A: Address> Table<A> {
         let address = &self.slot(slot).member.claim.address;
         let old_hash = (*address != claim.address).then(|| self.address_hash(address));
         let entry = self.slot_mut(slot);
-        let (before, was_visible) = (entry.member.status(), !entry.is_hidden());
+        let (before, was_visible) = (entry.status(), !entry.is_hidden());
         let (saturated, known) = (entry.member.saturated_accusation(), entry.member.incarnation());
         let Merged { claim_changed, visible, accusation_changed } =
             entry.member.merge(claim, accusation);
@@ -80,7 +80,7 @@ impl<A: Address> Table<A> {
             self.reindex(slot);
             let member = &self.slot(slot).member;
             let should_spread = claim_changed || should_spread(saturated, member);
-            let (before, after) = (was_visible.then_some(before), member.status());
+            let (before, after) = (was_visible.then_some(before), member.record_status());
             let forgotten = was_visible && member.is_forgotten();
             Merge::Changed(Change { before, after, visible, should_spread, forgotten })
         } else {
@@ -99,7 +99,7 @@ impl<A: Address> Table<A> {
         let Some(slot) = self.find(id) else { return Merge::Refused { full: false } };
         let entry = self.slot_mut(slot);
         let was_visible = !entry.is_hidden();
-        let (before, saturated) = (entry.member.status(), entry.member.saturated_accusation());
+        let (before, saturated) = (entry.status(), entry.member.saturated_accusation());
         if !entry.member.accuse(accusation) {
             return Merge::Known;
         }
@@ -107,7 +107,7 @@ impl<A: Address> Table<A> {
         self.reindex(slot);
         let member = &self.slot(slot).member;
         let should_spread = should_spread(saturated, member);
-        let (before, after) = (was_visible.then_some(before), member.status());
+        let (before, after) = (was_visible.then_some(before), member.record_status());
         let forgotten = was_visible && member.is_forgotten();
         Merge::Changed(Change { before, after, visible: None, should_spread, forgotten })
     }
@@ -189,11 +189,11 @@ impl<A: Address> Table<A> {
             meta: Meta::new(),
         };
         stored.assign(claim);
-        let mut member = Member { id, claim: stored, accusation: None };
+        let mut member = Member::new(id, stored);
         if let Some(accusation) = accusation {
             member.accuse(accusation);
         }
-        let after = member.status();
+        let after = member.record_status();
         if !after.is_live() && age >= self.retention {
             return Merge::Refused { full: false };
         }
@@ -224,7 +224,7 @@ impl<A: Address> Table<A> {
         age: Duration,
     ) {
         let entry = self.slot(slot);
-        let after = entry.member.status();
+        let after = entry.status();
         let known_age = entry.age(now);
         let is_new = before.is_live() || claim_changed && entry.expired;
         // A member that has answered since has not departed before.
@@ -281,7 +281,7 @@ impl<A: Address> Table<A> {
 /// an accusation ended it or an application forgot it. Other nodes may not know an accusation that
 /// has no effect here. The hash is never zero, because zero means that the member has no share.
 fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
-    let status = member.status();
+    let status = member.record_status();
     let dead =
         status == Status::Dead || (status == Status::Left && member.claim.phase != Phase::Left);
     let end = if member.is_forgotten() { 2 } else { u8::from(dead) };

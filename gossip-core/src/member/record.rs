@@ -212,6 +212,10 @@ pub struct Member<A> {
 }
 
 impl<A> Member<A> {
+    pub(crate) fn new(id: NodeId, claim: Claim<A, Meta>) -> Self {
+        Self { id, claim, accusation: None }
+    }
+
     /// Returns the member's id.
     #[must_use]
     pub fn id(&self) -> NodeId {
@@ -270,7 +274,7 @@ impl<A> Member<A> {
     }
 
     pub(crate) fn is_live_in(&self, group: Group) -> bool {
-        self.status().is_live() && self.claim.is_in(group)
+        self.record_status().is_live() && self.claim.is_in(group)
     }
 
     /// Returns the epoch of the member's current generation (its current run).
@@ -288,6 +292,11 @@ impl<A> Member<A> {
     /// Returns the member's status.
     #[must_use]
     pub fn status(&self) -> Status {
+        self.record_status()
+    }
+
+    /// Returns the status in the replicated record, which is the one that the protocol uses.
+    pub(crate) fn record_status(&self) -> Status {
         let claim = &self.claim;
         let accusation = self.accusation.as_deref();
         let dead_in_this_generation = accusation.is_some_and(|a| {
@@ -416,7 +425,7 @@ mod tests {
     /// Generates records in normal form: all that can exist.
     fn member() -> impl Strategy<Value = Member<u8>> {
         (claim(), prop::option::of(accusation())).prop_map(|(claim, accusation)| {
-            let mut member = Member { id: NodeId::from_u128(0), claim, accusation: None };
+            let mut member = Member::new(NodeId::from_u128(0), claim);
             if let Some(accusation) = &accusation {
                 member.accuse(accusation);
             }
@@ -483,7 +492,7 @@ mod tests {
             address: 1,
             meta: Meta::new(),
         };
-        Member { id: NodeId::from_u128(7), claim, accusation: None }
+        Member::new(NodeId::from_u128(7), claim)
     }
 
     #[test]

@@ -57,9 +57,14 @@ impl<A> Slot<A> {
         }
     }
 
+    /// Returns the status in the member's record.
+    pub(crate) fn status(&self) -> Status {
+        self.member.record_status()
+    }
+
     /// Returns the time since the member departed, or zero while it is live.
     pub(crate) fn age(&self, now: Instant) -> Duration {
-        if self.member.status().is_live() {
+        if self.status().is_live() {
             Duration::ZERO
         } else {
             Duration::from_micros(
@@ -98,7 +103,7 @@ impl<A> Slot<A> {
     where
         A: PartialEq,
     {
-        self.member.status().is_live() && self.member.claim.address == *address
+        self.status().is_live() && self.member.claim.address == *address
     }
 
     /// Returns whether this node does not show the member to the application any more.

@@ -244,9 +244,9 @@ impl<A: Address> Table<A> {
     /// claim and no accusation changes nothing.
     pub(crate) fn knows<M: AsRef<[u8]>>(&self, id: &NodeId, claim: &Claim<A, M>) -> bool {
         let other = self.find(id).filter(|slot| *slot != LOCAL).map(|slot| self.slot(slot));
-        other.filter(|slot| !slot.expired).is_some_and(|slot| {
-            slot.member.status().is_live() && slot.member.claim.order(claim).is_ge()
-        })
+        other
+            .filter(|slot| !slot.expired)
+            .is_some_and(|slot| slot.status().is_live() && slot.member.claim.order(claim).is_ge())
     }
 
     /// Returns the live members except this node, in an arbitrary but reproducible order.
@@ -298,7 +298,7 @@ impl<A: Address> Table<A> {
         let slots = self.records.slots();
         let start = self.secret.table_hash(self.cluster.short(for_id)) as usize % slots;
         let order = (0..slots.min(MAX_SCANNED)).map(|step| (start + step) % slots);
-        let keep_priority = |slot: &Slot<A>| match (slot.member.status(), slot.is_verified()) {
+        let keep_priority = |slot: &Slot<A>| match (slot.status(), slot.is_verified()) {
             _ if slot.expired => Some((0, slot.departed_at)),
             (Status::Dead | Status::Left, false) => Some((1, slot.departed_at)),
             (Status::Dead | Status::Left, true) => Some((2, slot.departed_at)),
@@ -312,7 +312,7 @@ impl<A: Address> Table<A> {
         });
         let (_, slot) = known.min()?;
         let Slot { member, expired, .. } = self.slot(slot);
-        let (id, live, expired) = (member.id, member.status().is_live(), *expired);
+        let (id, live, expired) = (member.id, member.record_status().is_live(), *expired);
         let was_shown = !self.slot(slot).is_hidden();
         self.expiry.remove(&id);
         self.remove(slot, live);
@@ -402,7 +402,7 @@ impl<A: Address> Table<A> {
     }
 
     pub(super) fn list(&mut self, slot: u32) {
-        let live = self.slot(slot).member.status().is_live();
+        let live = self.slot(slot).status().is_live();
         let list = if live { &mut self.live } else { &mut self.departed };
         let position = list.len() as u32;
         grow(list);

@@ -21,8 +21,7 @@ fn claim(epoch: u64, number: u32, phase: Phase, address: u32) -> Claim<u32, Meta
 }
 
 fn table(config: &Config) -> Table<u32> {
-    let own =
-        Member { id: NodeId::from_u128(1_000), claim: claim(1, 0, Phase::Up, 0), accusation: None };
+    let own = Member::new(NodeId::from_u128(1_000), claim(1, 0, Phase::Up, 0));
     Table::new(own, config, HashKey::of_cluster("test"), HashKey::new(1, 2))
 }
 
@@ -263,7 +262,7 @@ fn spread_flags(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let flags = accusations.iter().map(|&(number, level, accuser)| {
         let accusation =
             Accusation::new(generation_tag(number).incarnation, level, ShortId(accuser));
-        let outcome = accused.accuse(NOW, &NodeId::from_u128(7), &accusation);
+        let outcome = accused.accuse(NOW, &NodeId::from_u128(7), &accusation, Duration::ZERO);
         assert_eq!(learn(&mut merged, &(7, generation_tag(0), Some(accusation))), outcome);
         match outcome {
             Merge::Changed(change) => Some(change.should_spread),

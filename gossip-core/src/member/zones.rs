@@ -37,7 +37,7 @@ impl<A: Address> Table<A> {
         (first..first + members.len().min(MAX_SCANNED)).find_map(|place| {
             let slot = members.numbers(place % members.len()).next()?;
             let Slot { member, .. } = self.slot(slot);
-            (slot != LOCAL && member.status().is_healthy() && Some(member.id) != besides)
+            (slot != LOCAL && member.record_status().is_healthy() && Some(member.id) != besides)
                 .then_some(member.id)
         })
     }
@@ -53,7 +53,7 @@ impl<A: Address> Table<A> {
         };
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
-            let place = match member.status().is_live() {
+            let place = match member.record_status().is_live() {
                 true if member.claim.supports_zones() => Placement::In(self.zone_from_tag(member)),
                 true => Placement::Unlisted,
                 false => Placement::Absent,

@@ -121,12 +121,12 @@ impl<A: Address> Membership<A> {
     ) {
         let Some(slot) = self.state.table.get(&id) else { return };
         let known = (slot.member.incarnation(), slot.member.claim.phase);
-        let is_gone = match slot.member.status() {
+        let is_gone = match slot.status() {
             Status::Dead => true,
             Status::Left => phase != Phase::Left,
             _ => false,
         };
-        if slot.member.status() == Status::Dead && known == (incarnation, phase) {
+        if slot.status() == Status::Dead && known == (incarnation, phase) {
             self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Death { of: id }));
         } else if is_gone || known > (incarnation, phase) {
             self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Record { of: id }));

@@ -49,7 +49,7 @@ impl<A: Address> Membership<A> {
         let Record { id, ref claim, .. } = record;
         let known = self.state.table.get(&id).map(|slot| &slot.member);
         let is_newer = known.is_none_or(|known| known.claim.order(claim).is_lt());
-        let is_gone = known.is_none_or(|known| !is_newer && !known.status().is_live());
+        let is_gone = known.is_none_or(|known| !is_newer && !known.record_status().is_live());
         let incarnation =
             known.map_or(claim.incarnation, |known| known.incarnation().max(claim.incarnation));
         if is_newer {

@@ -51,8 +51,7 @@ pub(crate) fn tagged<V: Into<String>>(
 impl World {
     /// We are node 0, and know nodes 1 to `peers`.
     pub(crate) fn new(config: Config, peers: u32) -> Self {
-        let mut world =
-            Self::of(Member { id: id(0), claim: claim(0, 0), accusation: None }, config);
+        let mut world = Self::of(Member::new(id(0), claim(0, 0)), config);
         for index in 1..=peers {
             world.learn(index, 0);
         }
@@ -62,8 +61,7 @@ impl World {
     /// We are node `own` of as many as there are `zones`, each in its own one.
     pub(crate) fn in_zones(own: u32, zones: &[impl AsRef<str>]) -> Self {
         let claim = |index: u32| tagged(index, 0, [("zone", zones[index as usize].as_ref())]);
-        let mut world =
-            Self::of(Member { id: id(own), claim: claim(own), accusation: None }, Config::lan());
+        let mut world = Self::of(Member::new(id(own), claim(own)), Config::lan());
         for index in (0..zones.len() as u32).filter(|index| *index != own) {
             world.table.merge(Instant::ORIGIN, id(index), &claim(index), None, Duration::ZERO);
             world.table.verify(Instant::ORIGIN, &id(index), &index);

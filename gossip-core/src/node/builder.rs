@@ -241,8 +241,7 @@ fn table<A: Address>(
         address,
         meta: local.meta.as_slice().into(),
     };
-    let mut table =
-        Table::new(Member { id: local.id, claim, accusation: None }, config, cluster, secret);
+    let mut table = Table::new(Member::new(local.id, claim), config, cluster, secret);
     table.proofs = proofs.map(Into::into);
     table.sign(now);
     Ok(table)

@@ -91,9 +91,11 @@ impl ReplicatedKeys {
     pub(crate) fn report_handover<A: Address>(&mut self, base: &mut Membership<A>) {
         let is_missed = match self.convergence.handover {
             Some(Handover::Running) => true,
-            Some(Handover::Impossible) => {
-                base.state.table.members().any(|it| it.status() == Status::Dead && it.has_keys())
-            }
+            Some(Handover::Impossible) => base
+                .state
+                .table
+                .members()
+                .any(|it| it.record_status() == Status::Dead && it.has_keys()),
             Some(Handover::Confirmed) | None => false,
         };
         if is_missed {

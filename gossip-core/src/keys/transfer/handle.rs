@@ -164,7 +164,7 @@ impl ReplicatedKeys {
     fn is_leaving<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
         member
             .and_then(|id| base.state.table.get(&id))
-            .is_some_and(|slot| slot.member.status() == Status::Leaving)
+            .is_some_and(|slot| slot.status() == Status::Leaving)
     }
 }
 

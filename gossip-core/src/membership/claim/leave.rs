@@ -173,13 +173,13 @@ fn has_enough_acks<A: Address>(state: &State<A>, acked_by: &[NodeId]) -> bool {
         let acked_by = acked_by.iter().filter_map(|id| state.table.get(id));
         return acked_by.filter(|slot| stays(slot)).count() >= staying;
     }
-    let healthy = |slot: &&Slot<A>| slot.member.status().is_healthy();
+    let healthy = |slot: &&Slot<A>| slot.status().is_healthy();
     let needed = state.table.live().filter(healthy).take(ACKS_NEEDED).count();
     acked_by.len() >= needed.max(state.table.live().len().min(1))
 }
 
 fn stays<A: Address>(slot: &Slot<A>) -> bool {
-    slot.member.status() == Status::Up
+    slot.status() == Status::Up
 }
 
 fn salt<A: Address>(state: &State<A>) -> u8 {

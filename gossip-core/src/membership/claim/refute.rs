@@ -179,7 +179,7 @@ impl<A: Address> OwnClaim<A> {
 fn is_supported<A: Address>(state: &State<A>, accusation: &Accusation) -> bool {
     let known = |short: &&ShortId| {
         let slot = state.table.by_short(**short);
-        slot.is_some_and(|slot| slot.member.status().is_live())
+        slot.is_some_and(|slot| slot.status().is_live())
     };
     let needed = ACCUSERS_NEEDED.min(state.table.live().len());
     accusation.accusers.as_slice().iter().filter(known).count() >= needed

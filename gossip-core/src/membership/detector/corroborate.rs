@@ -38,7 +38,7 @@ impl FailureDetector {
     ) -> Option<Doubt> {
         let slot = cx.table.get(id)?;
         let is_verdict = accusation.level >= Level::Dead
-            && slot.member.status().is_live()
+            && slot.status().is_live()
             && accusation.incarnation >= slot.member.incarnation();
         if !is_verdict || self.awaits_confirmation(cx, id, accusation) {
             return None;
@@ -93,7 +93,7 @@ impl FailureDetector {
     /// and so may its monitors.
     pub(crate) fn on_unsigned_death<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         let is_peer = cx.table.local().member.id != id;
-        let is_live = cx.table.get(&id).is_some_and(|slot| slot.member.status().is_live());
+        let is_live = cx.table.get(&id).is_some_and(|slot| slot.status().is_live());
         if is_peer
             && is_live
             && self.next_unsigned_probe <= cx.now
@@ -134,7 +134,7 @@ fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> boo
     if let Some(proofs) = &cx.table.proofs {
         let lasts = min_suspicion_timeout(cx);
         let counts = |short: &&ShortId| {
-            let slot = cx.table.by_short(**short).filter(|slot| slot.member.status().is_live());
+            let slot = cx.table.by_short(**short).filter(|slot| slot.status().is_live());
             slot.is_some_and(|slot| proofs.has_known_for(&slot.member.id, cx.now, lasts))
         };
         let accusers = accusation.accusers.as_slice().iter().filter(counts).count();
@@ -144,7 +144,7 @@ fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> boo
     let accusers = accusation.accusers.as_slice();
     let known = |short| {
         let slot = cx.table.by_short(short);
-        slot.is_some_and(|slot| slot.member.status().is_live())
+        slot.is_some_and(|slot| slot.status().is_live())
     };
     accusers.len() >= needed.min(cx.table.live().len()) && accusers.iter().any(|&by| known(by))
 }

@@ -80,7 +80,7 @@ impl<A: Address> Membership<A> {
         if let Some(id) = source.member {
             let appointment = self.appointment_millis(ping.ring);
             let slot = self.state.table.get(&id);
-            let live = slot.is_some_and(|slot| slot.member.status().is_live());
+            let live = slot.is_some_and(|slot| slot.status().is_live());
             let here = slot.filter(|slot| slot.member.claim.address == *source.address);
             let verified = here.is_some_and(|slot| slot.is_verified());
             // A sender that differs will soon need more bytes than an unverified one may get.

@@ -153,7 +153,7 @@ impl FailureDetector {
         came_up: bool,
     ) {
         let Some(slot) = cx.table.get(&id) else { return };
-        match (slot.member.status(), slot.member.accusation.as_deref()) {
+        match (slot.status(), slot.member.accusation.as_deref()) {
             (Status::Suspect, Some(accusation)) => self.suspect(cx, id, accusation),
             (Status::Dead, _) => self.record_verdict(cx, id),
             _ => {

@@ -95,7 +95,7 @@ impl FailureDetector {
         target: ProbeTarget,
     ) -> Option<u32> {
         let member = cx.table.get(&target.id).map(|slot| &slot.member);
-        let is_suspect = member.is_some_and(|member| member.status() == Status::Suspect);
+        let is_suspect = member.is_some_and(|member| member.record_status() == Status::Suspect);
         let timing = ProbeTiming::of(cx, target.rtt);
         // A suspect is not expected to answer the first ping.
         let timing = if is_suspect { timing } else { timing.extend_for_rtt(cx, target.rtt) };
@@ -122,7 +122,7 @@ impl FailureDetector {
         timing: ProbeTiming,
         rounds: u8,
     ) -> u32 {
-        let is_suspect = member.status() == Status::Suspect;
+        let is_suspect = member.record_status() == Status::Suspect;
         let nonce = self.rng.next_u32();
         let probe = Probe {
             target,
@@ -173,7 +173,7 @@ impl FailureDetector {
             // A probe takes all its steps, however late they are.
             Steps { pings: 1.., .. } => {
                 let slot = cx.table.get(&probe.target.id);
-                let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+                let is_suspect = slot.is_some_and(|slot| slot.status() == Status::Suspect);
                 self.ping(cx, nonce, probe, is_suspect);
             }
             Steps { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
@@ -220,7 +220,7 @@ impl FailureDetector {
         target: NodeId,
         count: usize,
     ) -> SmallVec<[NodeId; 8]> {
-        let is_up = |slot: &Slot<A>| slot.member.id != target && slot.member.status() == Status::Up;
+        let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
             let mut known: SmallVec<[NodeId; 32]> = cx
                 .table
@@ -312,7 +312,7 @@ impl FailureDetector {
         let relay = cx.table.short(&relay);
         let is_second = probe.last_acking_relay.replace(relay).is_some_and(|other| other != relay);
         let slot = cx.table.get(&probe.target.id);
-        let is_suspect = slot.is_some_and(|slot| slot.member.status() == Status::Suspect);
+        let is_suspect = slot.is_some_and(|slot| slot.status() == Status::Suspect);
         let are_many = cx.rules.detects_isolation && probe.relays > 2;
         if is_second || !is_suspect || !are_many {
             self.on_ack(cx, nonce ^ RETRY_BIT, false, None);
@@ -332,7 +332,7 @@ impl FailureDetector {
 
     fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
         let slot = cx.table.get(&probe.target.id);
-        let live = slot.filter(|slot| slot.member.status().is_live());
+        let live = slot.filter(|slot| slot.status().is_live());
         let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;

@@ -17,7 +17,7 @@ impl FailureDetector {
     /// address belongs to one process. The accused may still refute, and a verdict needs a failed last probe.
     pub(super) fn accuse_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
         let is_replaced =
-            |slot: &&Slot<A>| slot.member.id != new.member.id && slot.member.status().is_live();
+            |slot: &&Slot<A>| slot.member.id != new.member.id && slot.status().is_live();
         let there = cx.table.at_address(&new.member.claim.address);
         let replaced = there.filter(is_replaced).take(MAX_REPLACED);
         let replaced: Vec<_> =

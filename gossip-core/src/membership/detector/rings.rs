@@ -294,7 +294,7 @@ struct Nearest {
 fn nearest<A: Address>(cx: &Context<'_, A>, distance: impl Fn(ShortId) -> u64) -> Nearest {
     let own = cx.table.local().short;
     let mut nearest = Nearest::default();
-    let healthy = cx.table.live().filter(|slot| slot.member.status().is_healthy());
+    let healthy = cx.table.live().filter(|slot| slot.status().is_healthy());
     for slot in healthy.filter(|slot| slot.short != own) {
         let entry = (slot.member.id, distance(slot.short));
         let is_nearer = |known: Option<(NodeId, u64)>| {

@@ -67,7 +67,7 @@ impl Schedule {
             Self::Shuffled(shuffled) if came_up => shuffled.add(cx, id),
             Self::Shuffled(_) => {}
             Self::Rings(rings) => match cx.table.get(&id) {
-                Some(slot) if slot.member.status().is_healthy() => {
+                Some(slot) if slot.status().is_healthy() => {
                     rings.consider_watching(cx, rng, slot);
                 }
                 _ => rings.replace(cx, rng, id),
@@ -83,7 +83,7 @@ impl Schedule {
         slot: &Slot<A>,
     ) {
         if let Self::Rings(rings) = self
-            && slot.member.status().is_healthy()
+            && slot.status().is_healthy()
         {
             rings.consider_watching(cx, rng, slot);
         }
@@ -164,7 +164,7 @@ impl Shuffled {
             while !self.rest.is_empty() {
                 let slot = self.rest.swap_remove(rng.below(self.rest.len()));
                 let member = cx.table.records.get(slot).map(|slot| &slot.member);
-                if let Some(member) = member.filter(|member| member.status().is_live()) {
+                if let Some(member) = member.filter(|member| member.record_status().is_live()) {
                     return Some(ProbeTarget::unwatched(member.id));
                 }
             }

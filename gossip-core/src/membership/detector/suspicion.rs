@@ -280,7 +280,8 @@ impl FailureDetector {
     ) -> Evaluation {
         let (id, incarnation) = (suspicion.target.id, suspicion.incarnation);
         let members = cx.table.live().map(|slot| &slot.member);
-        let healthy = members.filter(|member| member.status().is_healthy() && member.id != id);
+        let healthy =
+            members.filter(|member| member.record_status().is_healthy() && member.id != id);
         let (healthy, peers) = (healthy.take(QUORUM_SIZE).count(), cx.table.live().len());
         let alone_from =
             suspicion.expires_at + cx.config.detector.probe_interval * SINGLE_ACCUSER_INTERVALS;
@@ -427,7 +428,7 @@ pub(super) enum Evaluation {
 /// most [`QUORUM_SIZE`]. After a mass crash these are the survivors.
 fn reachable<A: Address>(cx: &Context<'_, A>, suspect: NodeId) -> usize {
     let others = cx.table.live().filter(|slot| slot.member.id != suspect);
-    let healthy = others.filter(|slot| slot.member.status().is_healthy());
+    let healthy = others.filter(|slot| slot.status().is_healthy());
     healthy.filter(|slot| is_reachable(cx, slot)).take(QUORUM_SIZE).count()
 }
 

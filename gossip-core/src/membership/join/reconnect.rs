@@ -39,5 +39,5 @@ impl ReconnectQueue {
 }
 
 fn is_dead<A>(slot: &Slot<A>) -> bool {
-    slot.member.status() == Status::Dead && !slot.is_hidden()
+    slot.status() == Status::Dead && !slot.is_hidden()
 }

@@ -95,7 +95,7 @@ fn bob() -> Record<SocketAddr, &'static [u8]> {
 fn table_of(id: NodeId, claim: &Claim<SocketAddr, &[u8]>) -> Table<SocketAddr> {
     let &Claim { incarnation, phase, versions, address, meta } = claim;
     let claim = Claim { incarnation, phase, versions, address, meta: meta.into() };
-    let own = Member { id, claim, accusation: None };
+    let own = Member::new(id, claim);
     Table::new(own, &Config::lan(), key(), HashKey::new(0, 0))
 }
 
@@ -108,7 +108,7 @@ fn accused(incarnation: Incarnation, level: Level, accusers: &[u32]) -> Option<A
         address: 0,
         meta: Meta::new(),
     };
-    let mut member: Member<u8> = Member { id: ALICE, claim, accusation: None };
+    let mut member: Member<u8> = Member::new(ALICE, claim);
     for &accuser in accusers {
         member.accuse(&Accusation::new(incarnation, level, ShortId(accuser)));
     }

@@ -136,13 +136,13 @@ fn live_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Opti
             .outbox
             .unverified
             .is_validated(table.mapping_hash(slot, source.address));
-    (slot.member.status().is_live() && is_here).then_some(slot.member.id)
+    (slot.status().is_live() && is_here).then_some(slot.member.id)
 }
 
 /// Pings a live member in whose name a copy has come from elsewhere. If it is behind a NAT, its answer shows that.
 fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, reply: &mut Reply) {
     let slot = source.member.and_then(|id| base.state.table.get(&id));
-    let live = slot.filter(|slot| slot.member.status().is_live() && source.via == Via::Datagram);
+    let live = slot.filter(|slot| slot.status().is_live() && source.via == Via::Datagram);
     if let Some(id) = live.map(|slot| slot.member.id)
         && !core::mem::replace(&mut reply.has_pinged, true)
     {

@@ -83,7 +83,8 @@ impl Broadcast {
     /// Sends the requests that are due. Every other one goes to the origin, which surely has its messages.
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
-            let origin = find_origin(cx.table, name).filter(|origin| origin.status().is_live());
+            let origin =
+                find_origin(cx.table, name).filter(|origin| origin.record_status().is_live());
             let (origin, salt) =
                 (origin.map(|it| it.id), name.generation_tag ^ cx.table.local_tag());
             let Some(to) =
