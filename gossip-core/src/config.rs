@@ -262,6 +262,15 @@ pub struct DetectorConfig {
     ///
     /// Presets: `true`.
     pub connection_evidence: bool,
+    /// How long a node stays [isolated](crate::Node::is_isolated) before it presumes all its peers dead. Range: 0 to 30
+    /// days.
+    ///
+    /// Set this if a lone survivor must take over from hosts that lost power. The price is that a node that was only
+    /// cut off also lists no peer and [owns](crate::Node::owner_of) every shard, until it reconnects. The node first
+    /// pings every member twice, at eight per probe interval, even if that takes longer than this timeout.
+    ///
+    /// Presets: `None`, so silent peers stay listed.
+    pub isolation_timeout: Option<Duration>,
 }
 
 /// A failure detection algorithm.
@@ -446,6 +455,7 @@ impl Config {
                 max_local_health: 8,
                 buddy_system: true,
                 connection_evidence: true,
+                isolation_timeout: None,
             },
             rumors: RumorsConfig {
                 interval: Duration::from_millis(100),
@@ -598,6 +608,12 @@ impl Config {
         )?;
         check(detector.suspicion_max_mult, 1..=100, "detector.suspicion_max_mult", "1 to 100")?;
         check(detector.max_local_health, 0..=32, "detector.max_local_health", "0 to 32")?;
+        check(
+            detector.isolation_timeout.unwrap_or_default(),
+            Duration::ZERO..=720 * HOUR,
+            "detector.isolation_timeout",
+            "0 to 30 days",
+        )?;
         check(rumors.interval, MILLI..=MINUTE, "rumors.interval", "1 ms to 1 min")?;
         check(rumors.fanout, 1..=16, "rumors.fanout", "1 to 16")?;
         check(

@@ -230,7 +230,13 @@ mod tests {
             (3, ", suspected by 00000001, 00000002 and 00000003"),
         ] {
             let accusers = (1..=count).map(|id| NodeId::from_u128(id << 96)).collect();
-            let why = Verdict { accusers, suspected: Instant::ORIGIN, declared: None, probe: None };
+            let why = Verdict {
+                accusers,
+                suspected: Instant::ORIGIN,
+                declared: None,
+                probe: None,
+                presumed: false,
+            };
             let failed = MemberEvent::Failed { member: node.local().clone(), why };
             assert!(failed.to_string().ends_with(end), "{failed}");
         }

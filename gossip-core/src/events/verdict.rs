@@ -23,11 +23,14 @@ pub struct Verdict {
     pub declared: Option<Instant>,
     /// This node's last probe of the member, if that probe failed.
     pub probe: Option<FailedProbe>,
+    /// Whether only this node presumes the member dead, having lost it while [isolated](crate::Node::is_isolated).
+    pub presumed: bool,
 }
 
 impl Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.declared {
+            _ if self.presumed => f.write_str("presumed dead while this node was isolated")?,
             None => f.write_str("suspect, not yet marked as dead")?,
             Some(at) if at == self.suspected => {
                 f.write_str("marked as dead with no prior suspicion seen")?;
@@ -77,6 +80,11 @@ pub struct FailedProbe {
 }
 
 impl FailedProbe {
+    /// Returns the evidence of an isolated node's search, which uses no relays.
+    pub(crate) const fn searched(now: Instant, connection: Option<ConnectionOutcome>) -> Self {
+        Self { pings: 1, by_request: connection.is_some(), connection, ..Self::misdirected(now) }
+    }
+
     /// Returns the evidence for a different member responding at the member's address.
     pub(crate) const fn misdirected(now: Instant) -> Self {
         Self {

@@ -151,7 +151,7 @@ impl<A: Address> Table<A> {
             if self.slot(slot).expired {
                 self.remove(slot, false);
             } else {
-                let was_shown = !self.slot(slot).is_hidden();
+                let was_shown = self.slot(slot).is_shown();
                 self.unlist(slot, false);
                 self.slot_mut(slot).expired = true;
                 self.reindex(slot);

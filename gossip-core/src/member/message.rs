@@ -149,7 +149,7 @@ fn write_with_steps<A: Address>(
     round: u8,
     age: u32,
 ) -> bool {
-    let Member { id, claim, accusation } = member;
+    let Member { id, claim, accusation, .. } = member;
     let mut steps: Vec<Epoch> = claim.incarnation.epoch.steps().collect();
     loop {
         let saved = writer.save();

@@ -158,7 +158,7 @@ pub enum Status {
     Leaving,
     /// A node could not reach the member, which still has time to refute the suspicion.
     Suspect,
-    /// A node marked the member as dead.
+    /// A node marked the member as dead, or this node [presumes it dead](crate::Node::is_isolated).
     Dead,
     /// The member left gracefully.
     Left,
@@ -209,11 +209,20 @@ pub struct Member<A> {
     pub(crate) claim: Claim<A, Meta>,
     /// Boxed because it is rare.
     pub(crate) accusation: Option<Box<Accusation>>,
+    /// This is no part of the record, and never spreads.
+    pub(crate) presumption: Option<Presumption>,
+}
+
+/// What a node shows its application of a member that it lost while it was isolated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Presumption {
+    Dead,
+    Forgotten,
 }
 
 impl<A> Member<A> {
     pub(crate) fn new(id: NodeId, claim: Claim<A, Meta>) -> Self {
-        Self { id, claim, accusation: None }
+        Self { id, claim, accusation: None, presumption: None }
     }
 
     /// Returns the member's id.
@@ -292,7 +301,8 @@ impl<A> Member<A> {
     /// Returns the member's status.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.record_status()
+        let status = self.record_status();
+        if status.is_live() && self.presumption.is_some() { Status::Dead } else { status }
     }
 
     /// Returns the status in the replicated record, which is the one that the protocol uses.

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::{Member, Phase, Status};
+use super::{Member, Phase, Presumption, Status};
 use crate::id::ShortId;
 use crate::replica::Entry;
 use crate::{Incarnation, Instant};
@@ -13,8 +13,8 @@ pub(crate) struct Slot<A> {
     pub(crate) member: Member<A>,
     /// The member's share of the fingerprint, or zero if it has none.
     pub(super) share: u64,
-    /// When the member departed, by the oldest record: microseconds, negative before the origin of
-    /// this node's clock.
+    /// When the member departed, by the oldest record, or else when it became suspect or presumed dead. In
+    /// microseconds, negative before the origin of this node's clock.
     pub(super) departed_at: i64,
     pub(crate) short: ShortId,
     /// Index in the table's `live` or `departed` list.
@@ -64,13 +64,12 @@ impl<A> Slot<A> {
 
     /// Returns the time since the member departed, or zero while it is live.
     pub(crate) fn age(&self, now: Instant) -> Duration {
-        if self.status().is_live() {
-            Duration::ZERO
-        } else {
-            Duration::from_micros(
-                now.as_signed_micros().saturating_sub(self.departed_at).max(0) as u64
-            )
-        }
+        if self.status().is_live() { Duration::ZERO } else { self.absence(now) }
+    }
+
+    /// Returns for how long the member has been departed, presumed dead or suspect.
+    pub(crate) fn absence(&self, now: Instant) -> Duration {
+        Duration::from_micros(now.as_signed_micros().saturating_sub(self.departed_at).max(0) as u64)
     }
 
     /// Notes an answer of the member from the address that it claims.
@@ -106,7 +105,17 @@ impl<A> Slot<A> {
         self.status().is_live() && self.member.claim.address == *address
     }
 
-    /// Returns whether this node does not show the member to the application any more.
+    /// Returns whether the member's record is live, but this node presumes it dead.
+    pub(crate) fn is_presumed(&self) -> bool {
+        self.member.presumption.is_some() && self.status().is_live()
+    }
+
+    /// Returns whether the application sees the member.
+    pub(crate) fn is_shown(&self) -> bool {
+        !self.is_hidden() && self.member.presumption != Some(Presumption::Forgotten)
+    }
+
+    /// Returns whether the cluster has forgotten the member.
     pub(crate) fn is_hidden(&self) -> bool {
         self.expired || self.member.is_forgotten()
     }

@@ -32,6 +32,8 @@ pub(crate) struct Table<A> {
     cached_slot: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
+    /// How many of these are presumed dead.
+    pub(super) presumed: usize,
     /// The members that are dead or have left, until the end of their retention, unordered.
     departed: Vec<u32>,
     /// All members except this node by their addresses.
@@ -60,6 +62,7 @@ impl<A: Address> Table<A> {
             records: Records::new(config.members.max as usize),
             cached_slot: LOCAL,
             live: Vec::new(),
+            presumed: 0,
             departed: Vec::new(),
             tombstones: VecDeque::new(),
             addresses: Addresses::new(),
@@ -179,12 +182,12 @@ impl<A: Address> Table<A> {
         self.get(id).filter(|slot| !slot.expired)
     }
 
-    /// Returns a member that the application sees.
+    /// Returns a member, unless the cluster has forgotten it.
     pub(crate) fn member(&self, id: &NodeId) -> Option<&Member<A>> {
         self.get(id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member)
     }
 
-    /// Iterates over the members that the application sees, this node included.
+    /// Iterates over the members that the cluster has not forgotten, this node included.
     pub(crate) fn members(&self) -> impl Iterator<Item = &Member<A>> {
         self.records.iter().filter(|slot| !slot.is_hidden()).map(|slot| &slot.member)
     }
@@ -313,7 +316,7 @@ impl<A: Address> Table<A> {
         let (_, slot) = known.min()?;
         let Slot { member, expired, .. } = self.slot(slot);
         let (id, live, expired) = (member.id, member.record_status().is_live(), *expired);
-        let was_shown = !self.slot(slot).is_hidden();
+        let was_shown = self.slot(slot).is_shown();
         self.expiry.remove(&id);
         self.remove(slot, live);
         if !expired {
@@ -403,6 +406,7 @@ impl<A: Address> Table<A> {
 
     pub(super) fn list(&mut self, slot: u32) {
         let live = self.slot(slot).status().is_live();
+        self.presumed += usize::from(self.slot(slot).is_presumed());
         let list = if live { &mut self.live } else { &mut self.departed };
         let position = list.len() as u32;
         grow(list);
@@ -415,6 +419,7 @@ impl<A: Address> Table<A> {
         if self.slot(slot).expired {
             return;
         }
+        self.presumed -= usize::from(live && self.slot(slot).member.presumption.is_some());
         let position = self.slot(slot).position;
         let list = if live { &mut self.live } else { &mut self.departed };
         list.swap_remove(position as usize);

@@ -99,12 +99,18 @@ impl<A: Address> Membership<A> {
         protocols: &mut Protocols<'_, A>,
         id: NodeId,
     ) -> Result<(), CommandError> {
-        let member = self.state.table.member(&id).ok_or(CommandError::UnknownMember)?;
-        if member.status().is_live() || id == self.local_id() {
+        let slot = self.state.table.get(&id).filter(|slot| slot.is_shown());
+        let slot = slot.ok_or(CommandError::UnknownMember)?;
+        let is_lost = !slot.member.status().is_live() || self.detector.is_isolated();
+        if !is_lost || id == self.local_id() {
             return Err(CommandError::Live);
         }
-        let accusation = Accusation::anonymous(member.incarnation(), Level::Forgotten);
-        self.accuse(protocols, id, &accusation);
+        if slot.status().is_live() {
+            self.forget_locally(protocols, id);
+        } else {
+            let accusation = Accusation::anonymous(slot.member.incarnation(), Level::Forgotten);
+            self.accuse(protocols, id, &accusation);
+        }
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use crate::replica::Set;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{InFlight, RequestKind};
 use crate::wire::keys::ClockReading;
-use crate::{DetectorEvent, Instant, NodeId};
+use crate::{ConnectionOutcome, DetectorEvent, Instant, NodeId};
 
 /// Something that a component wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(crate) enum Effect<A> {
     Accuse { id: NodeId, accusation: Accusation },
     /// Merge the verdict of another node, which this node has verified.
     ApplyVerdict { id: NodeId, verdict: Box<ReportedVerdict> },
+    /// Show a member as dead, without changing its record.
+    PresumeDead { id: NodeId, connection: ConnectionOutcome },
     /// Spread the record of a member once more, since others may have missed it.
     Spread { id: NodeId },
     /// Spread this node's own record, which has changed.

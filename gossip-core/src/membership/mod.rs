@@ -59,6 +59,7 @@ pub(crate) mod direct;
 pub(crate) mod dormant;
 pub(crate) mod effect;
 pub(crate) mod join;
+mod local_view;
 pub(crate) mod message;
 pub(crate) mod paths;
 pub(crate) mod protocol;

@@ -96,6 +96,8 @@ pub(crate) trait Protocol<A> {
 pub(crate) enum Notice<'a> {
     /// The record of another member has changed.
     MemberChanged { id: NodeId, change: &'a Change },
+    /// The application sees a member as dead, although its record stays live.
+    PresumedDead { id: NodeId },
     /// A member was dropped from the table, or its retention has ended.
     MemberRemoved { id: NodeId },
     /// A member has a new value of an annotation.

@@ -217,40 +217,11 @@ impl<A: Address> Membership<A> {
         if let Some(round) = round.filter(|_| should_spread) {
             self.spread(id, round, from);
         }
-        self.report(id, change, was_live);
+        let is_shown = self.show_change(id, change);
         protocols.notify(self, Notice::MemberChanged { id, change: &change });
-        if change.forgotten {
+        if change.forgotten && is_shown {
             self.emit(Event::Member(MemberEvent::Forgotten { id }));
         }
-    }
-
-    /// Reports a change to the application: first what the member claims, then its new status.
-    fn report(&mut self, id: NodeId, change: Change, was_live: bool) {
-        let Change { before, after, visible, .. } = change;
-        let Some(slot) = self.state.table.get(&id) else { return };
-        let member = slot.member.clone();
-        if after.is_live() && !was_live {
-            self.emit(Event::Member(MemberEvent::Up { member: member.clone() }));
-        } else if after.is_live()
-            && let Some(changes) = visible
-        {
-            self.emit(Event::Member(MemberEvent::Updated { member: member.clone(), changes }));
-        }
-        let event = match after {
-            Status::Dead if was_live => match self.detector.why(&self.state.table, &id) {
-                Some(why) => MemberEvent::Failed { member, why },
-                None => return,
-            },
-            Status::Left if was_live || before == Some(Status::Dead) => {
-                MemberEvent::Left { member }
-            }
-            Status::Suspect if before != Some(Status::Suspect) => MemberEvent::Suspected { member },
-            Status::Up | Status::Leaving if before == Some(Status::Suspect) => {
-                MemberEvent::Refuted { member }
-            }
-            _ => return,
-        };
-        self.emit(Event::Member(event));
     }
 
     /// Counts a newcomer that the table refused. Reports a full table once.

@@ -31,7 +31,7 @@ impl<A: Address> Context<'_, A> {
     /// Starts a request. Returns `false` if requests are disabled or too many are in flight.
     pub(crate) fn request(&mut self, to: NodeId, kind: RequestKind) -> bool {
         let timeout = match kind {
-            RequestKind::Ping { .. } => self.timing.dial_timeout(),
+            RequestKind::Ping { .. } => self.timing.retry_interval(),
             _ => self.config.requests.timeout,
         };
         let deadline = self.now + timeout;

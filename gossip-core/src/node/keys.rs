@@ -183,7 +183,7 @@ impl<'a, A: Address> Keys<'a, A> {
 
     fn value(self, store: &Store, held: &'a StoredKey) -> Value<'a> {
         let owner = store.owner(held);
-        let member = owner.and_then(|owner| self.0.member(&owner));
+        let member = owner.and_then(|owner| self.0.membership.state.table.member(&owner));
         Value {
             owner,
             key: held.key(),

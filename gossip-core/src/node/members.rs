@@ -76,7 +76,8 @@ impl<A: Address> Node<A> {
     /// Departed members remain listed for the [retention period](crate::MembersConfig::retention). Use
     /// [`live_members`](Self::live_members) to exclude them. The order is deterministic but unspecified.
     pub fn members(&self) -> impl Iterator<Item = &Member<A>> {
-        self.membership.state.table.members()
+        let slots = self.membership.state.table.records.iter();
+        slots.filter(|slot| slot.is_shown()).map(|slot| &slot.member)
     }
 
     /// Returns an iterator over the live members, which are those that are up, suspect or leaving.
@@ -90,13 +91,14 @@ impl<A: Address> Node<A> {
     /// Returns the member with this id, if it is known.
     #[must_use]
     pub fn member(&self, id: &NodeId) -> Option<&Member<A>> {
-        self.membership.state.table.member(id)
+        self.membership.state.table.get(id).filter(|slot| slot.is_shown()).map(|slot| &slot.member)
     }
 
     /// Returns the number of live members, excluding this node.
     #[must_use]
     pub fn live_peer_count(&self) -> usize {
-        self.membership.state.table.live().len()
+        let table = &self.membership.state.table;
+        table.live().len() - table.presumed_count()
     }
 
     /// Returns the evidence that a member is suspect or dead: who suspected it, when, and how this node's own probe
@@ -113,8 +115,8 @@ impl<A: Address> Node<A> {
     /// The earliest report in the cluster counts, so the departure may predate this node's join.
     #[must_use]
     pub fn absence(&self, id: &NodeId) -> Option<Duration> {
-        let slot = self.membership.state.table.visible(id).filter(|slot| !slot.is_hidden())?;
-        (!slot.member.status().is_live()).then(|| slot.age(self.membership.state.now))
+        let slot = self.membership.state.table.get(id).filter(|slot| slot.is_shown())?;
+        (!slot.member.status().is_live()).then(|| slot.absence(self.membership.state.now))
     }
 
     /// Returns a keyed hash of the member list, ignoring suspicions.
@@ -140,10 +142,14 @@ impl<A: Address> Node<A> {
     /// The removal spreads like any other update. Nodes remember it for the rest of the retention period, so the member
     /// reappears only if it rejoins.
     ///
+    /// An [isolated](Self::is_isolated) node also accepts a live peer, and first reports it as failed. That removal,
+    /// like that of any member that is only presumed dead, is local. It lasts until the member responds, and the
+    /// member's keys remain as those of a dead owner.
+    ///
     /// # Errors
     ///
     /// - [`CommandError::UnknownMember`] if the member is not known.
-    /// - [`CommandError::Live`] if the member is still live.
+    /// - [`CommandError::Live`] if the member is this node, or is still live and this node is not isolated.
     pub fn forget(&mut self, now: Instant, id: NodeId) -> Result<(), CommandError> {
         self.command(now, |base, protocols| base.forget(protocols, id))
     }
@@ -229,8 +235,13 @@ impl<A: Address> Node<A> {
     /// A node becomes isolated when probes of three consecutive members have failed (or of both peers in a cluster of
     /// three), and additional pings to up to 24 other members get no response. It cannot tell whether all other members
     /// have crashed or its own network is down, and assumes the latter. It therefore suspects no further members and
-    /// marks none as dead until a member responds. If your application knows better, for example from an operator or a
-    /// shared database, it can act on that knowledge.
+    /// marks none as dead until a member responds.
+    ///
+    /// An isolated node *presumes* a peer dead if the peer's host refuses connections, if you [`forget`](Self::forget)
+    /// it, or after [`isolation_timeout`](crate::DetectorConfig::isolation_timeout). It then reports
+    /// [`Failed`](crate::MemberEvent::Failed), lists the peer as dead and takes over its shards. This view is local and
+    /// never spreads: the node keeps searching, reaps no member, and passes no [barrier](Self::keys_barrier). The peer
+    /// is [`Up`](crate::MemberEvent::Up) again as soon as it responds, possibly with the same incarnation.
     ///
     /// A node with only one live peer never becomes isolated, and marks that peer as dead instead. A partition of a
     /// two-node cluster therefore leaves both nodes [owning](Self::owner_of) everything. A node that uses

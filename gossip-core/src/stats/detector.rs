@@ -24,6 +24,8 @@ counters! {
         suspicions_raised,
         /// Members marked as dead by this node.
         deaths_declared,
+        /// Members that this node presumed dead while it was isolated.
+        deaths_presumed,
         /// Deaths reported by other members that were treated as suspicions for lack of evidence.
         deaths_doubted,
         /// Deaths reported by other members that came unexpectedly, so this node first pinged the member.

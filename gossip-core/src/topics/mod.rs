@@ -112,6 +112,7 @@ impl<A: Address> Protocol<A> for Topics {
                     _ => {}
                 }
             }
+            Notice::PresumedDead { id } => self.queries.on_gone(&mut base.cx(), id),
             Notice::Replied { request, is_acked, .. } => {
                 self.queries.on_replied(base.state.now, &request.kind, is_acked);
             }

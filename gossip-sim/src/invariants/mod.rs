@@ -21,6 +21,8 @@ enum Reported {
     Live,
     Suspect,
     Dead,
+    /// The observer was isolated, and the subject may return in the same incarnation.
+    PresumedDead,
     Left,
     /// The observer has forgotten the subject.
     Forgotten,
@@ -65,7 +67,8 @@ impl Checks {
     pub(crate) fn set_from_table(&mut self, observer: usize, subject: usize, member: &Member<u32>) {
         let reported = match member.status() {
             Status::Suspect => Reported::Suspect,
-            Status::Dead => Reported::Dead,
+            // The list does not show whether a death is presumed.
+            Status::Dead => Reported::PresumedDead,
             Status::Left => Reported::Left,
             _ => Reported::Live,
         };
@@ -155,6 +158,9 @@ fn parse_event(event: &Event<u32>) -> Option<(Option<Reported>, &Member<u32>)> {
         | Event::Member(MemberEvent::Refuted { member }) => Some((Some(Reported::Live), member)),
         Event::Member(MemberEvent::Updated { member, .. }) => Some((None, member)),
         Event::Member(MemberEvent::Suspected { member }) => Some((Some(Reported::Suspect), member)),
+        Event::Member(MemberEvent::Failed { member, why }) if why.presumed => {
+            Some((Some(Reported::PresumedDead), member))
+        }
         Event::Member(MemberEvent::Failed { member, .. }) => Some((Some(Reported::Dead), member)),
         Event::Member(MemberEvent::Left { member }) => Some((Some(Reported::Left), member)),
         _ => None,
@@ -176,7 +182,7 @@ fn status_matches(reported: Reported, status: Status) -> bool {
     match reported {
         Reported::Live => matches!(status, Status::Up | Status::Leaving),
         Reported::Suspect => status == Status::Suspect,
-        Reported::Dead => status == Status::Dead,
+        Reported::Dead | Reported::PresumedDead => status == Status::Dead,
         Reported::Left => status == Status::Left,
         Reported::Nothing | Reported::Forgotten => true,
     }
@@ -193,6 +199,7 @@ fn is_valid_transition(before: View, after: View, event: &Event<u32>, alive: boo
         Event::Member(MemberEvent::Up { member }) => match before.reported {
             Reported::Nothing => true,
             Reported::Dead => later,
+            Reported::PresumedDead => not_earlier,
             // A member that was suspected while leaving may refute and continue to leave.
             Reported::Left => {
                 generation(after) > generation(before)

@@ -2,7 +2,8 @@
 //!
 //! An accepted connection means that the process exists but is stalled, so the member stays a suspect for longer. That
 //! time is bounded, because a proxy may accept on behalf of a dead host. A refused connection means that the process is
-//! gone. It never shortens a suspicion, because a firewall may refuse on behalf of a live one.
+//! gone. A firewall may refuse on behalf of a live one, so a refusal never shortens a suspicion, and counts only in the
+//! local view of an isolated node (`search`).
 
 use super::FailureDetector;
 use crate::membership::context::Context;
@@ -21,8 +22,12 @@ impl FailureDetector {
         if !cx.rules.uses_connections || outcome == ConnectionOutcome::Unanswered {
             return;
         }
-        if let Some(probe) = self.probes.get_mut(&nonce).or(self.isolation.deferred(&request.to)) {
+        if let Some(probe) = self.probes.get_mut(&nonce).or(self.self_checks.deferred(&request.to))
+        {
             probe.connection = outcome;
+        }
+        if outcome == ConnectionOutcome::Refused {
+            self.search.on_refused(request.to);
         }
         self.update_evidence(cx, &request.to, outcome);
     }

@@ -119,8 +119,7 @@ impl FailureDetector {
         let known = known.filter(|known| known.incarnation == accusation.incarnation);
         (is_signed || cx.table.proofs.is_none())
             && known.is_some_and(|suspicion| {
-                let is_current =
-                    suspicion.connectivity_epoch == self.isolation.connectivity_epoch();
+                let is_current = suspicion.connectivity_epoch == self.search.connectivity_epoch();
                 suspicion.evidence.is_some()
                     && suspicion.deadline() <= cx.now
                     && self.evaluate_suspicion(cx, suspicion, is_current) != Evaluation::CutOff

@@ -28,7 +28,11 @@ impl<A: Address> Membership<A> {
             DetectorMessage::IndirectAck(ack) => {
                 if let Some(relay) = source.member {
                     let nonce = relay_nonce(&self.state.table, &relay, ack.nonce);
-                    self.detector.on_indirect_ack(&mut self.state.cx(), relay, nonce);
+                    if let Some(id) =
+                        self.detector.on_indirect_ack(&mut self.state.cx(), relay, nonce)
+                    {
+                        self.end_presumption(id);
+                    }
                 }
             }
             DetectorMessage::Nack(nack) => {
@@ -160,6 +164,7 @@ impl<A: Address> Membership<A> {
         };
         self.detector.on_heard(&mut self.state.cx(), id);
         self.detector.on_reached(&mut self.state.cx());
+        self.end_presumption(id);
         let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
         // A probe's nonce may have gone to the previous address. A cookie depends on the address.

@@ -18,7 +18,7 @@
 //!   member waits for the first ack before it sends more. Only the first ping has a unique nonce, so its ack is a valid
 //!   RTT sample however late it arrives.
 //! - **Corroboration** (`suspicion`, `quorum`). A timeout alone never marks a member as dead.
-//! - **Self-checks** (`isolation`). A node that reaches no member suspects its own link first.
+//! - **Self-checks** (`self_check`, `search`). A node that reaches no member suspects its own link first.
 //!
 //! If the driver calls much later than requested, the process was suspended, and all deadlines move by that delay. No
 //! probe starts while the socket is full.
@@ -30,7 +30,6 @@ mod connection;
 mod corroborate;
 pub(crate) mod encode;
 pub(crate) mod handle;
-mod isolation;
 pub(crate) mod message;
 mod probe;
 mod quorum;
@@ -38,6 +37,8 @@ mod relay;
 mod replaced;
 mod rings;
 mod schedule;
+mod search;
+mod self_check;
 pub(crate) mod spurious;
 mod suspicion;
 mod target;
@@ -45,7 +46,6 @@ mod verdict;
 
 use core::time::Duration;
 
-use isolation::Isolation;
 use probe::Probe;
 use quorum::Quorum;
 use relay::ForwardedProbe;
@@ -53,6 +53,8 @@ pub(crate) use rings::RINGS;
 #[cfg(all(test, feature = "signed"))]
 pub(crate) use rings::distance as ring_distance;
 use schedule::Schedule;
+use search::Search;
+use self_check::SelfChecks;
 use spurious::FailedProbes;
 pub(crate) use suspicion::ACCUSERS_NEEDED;
 use suspicion::Suspicion;
@@ -85,7 +87,8 @@ pub(crate) struct FailureDetector {
     /// When the next death that no node has signed is worth a probe.
     next_unsigned_probe: Instant,
     quorum: Quorum,
-    isolation: Isolation,
+    self_checks: SelfChecks,
+    search: Search,
 }
 
 impl FailureDetector {
@@ -101,7 +104,8 @@ impl FailureDetector {
             verdicts: Verdicts::new(secret),
             next_unsigned_probe: now,
             quorum: Quorum::default(),
-            isolation: Isolation::default(),
+            self_checks: SelfChecks::default(),
+            search: Search::default(),
         }
     }
 
@@ -112,7 +116,7 @@ impl FailureDetector {
 
     /// Returns whether no member answers this node.
     pub(crate) fn is_isolated(&self) -> bool {
-        self.isolation.is_isolated()
+        self.search.is_isolated()
     }
 
     /// Returns a random target for one probe in eight, and for each during a search: the watched
@@ -122,8 +126,7 @@ impl FailureDetector {
         cx: &Context<'_, A>,
         due: ProbeTarget,
     ) -> Option<ProbeTarget> {
-        let is_random =
-            self.isolation.is_searching() || self.schedule.should_skip(&mut self.rng, due);
+        let is_random = self.search.is_searching() || self.schedule.should_skip(&mut self.rng, due);
         let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
         target.map(ProbeTarget::unwatched)
     }
@@ -140,7 +143,8 @@ impl FailureDetector {
         self.probes.postpone(pause, |probe| probe.postpone(pause));
         self.forwarded.postpone(pause, |_| ());
         self.suspicions.postpone(pause, |suspicion| suspicion.postpone(pause));
-        self.isolation.postpone(pause);
+        self.self_checks.postpone(pause);
+        self.search.postpone(pause);
         self.schedule.postpone(pause);
     }
 
@@ -158,7 +162,9 @@ impl FailureDetector {
             (Status::Dead, _) => self.record_verdict(cx, id),
             _ => {
                 self.suspicions.remove(&id);
-                self.verdicts.remove(&id);
+                if came_up || !slot.is_presumed() {
+                    self.verdicts.remove(&id);
+                }
             }
         }
         if cx.table.live().len() == 0 {
@@ -193,14 +199,14 @@ impl FailureDetector {
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
             self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;
-        is_unpinged || self.isolation.is_searching() || state.timing.health.is_degraded(state.now)
+        is_unpinged || self.search.is_searching() || state.timing.health.is_degraded(state.now)
     }
 
     /// Returns whether this node hears from no member.
     pub(crate) fn is_cut_off<A: Address>(&self, state: &State<A>) -> bool {
         let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
         let max_silence = state.config.detector.probe_interval * SILENT_INTERVALS;
-        self.isolation.is_searching()
+        self.search.is_searching()
             || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > max_silence)
     }
 
@@ -216,17 +222,17 @@ impl FailureDetector {
 
     /// Returns why a member is suspected or dead.
     pub(crate) fn why<A: Address>(&self, table: &Table<A>, id: &NodeId) -> Option<Verdict> {
-        let member = &table.get(id)?.member;
-        let accusation = member.accusation.as_deref()?;
+        let slot =
+            table.get(id).filter(|slot| slot.member.accusation.is_some() || slot.is_presumed())?;
         let (suspected, declared, probe) = match (self.verdicts.get(id), self.suspicions.get(id)) {
             (Some(verdict), _) => (verdict.suspected, Some(verdict.declared), verdict.probe),
             (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
             (None, None) => return None,
         };
-        let accusers = accusation.accusers.as_slice().iter();
+        let accusers = slot.member.accusation.iter().flat_map(|it| it.accusers.as_slice());
         let known = accusers.filter_map(|&short| table.by_short(short));
         let accusers = known.map(|slot| slot.member.id).collect();
-        Some(Verdict { accusers, suspected, declared, probe })
+        Some(Verdict { accusers, suspected, declared, probe, presumed: slot.is_presumed() })
     }
 
     /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all
@@ -246,9 +252,12 @@ impl FailureDetector {
     }
 
     pub(crate) fn next_timeout<A: Address>(&self, state: &State<A>) -> Option<Instant> {
-        let self_check = self.isolation.next_timeout();
-        let probing =
-            time::earliest([self.probes.next(), Some(self.schedule.next_timeout()), self_check]);
+        let probing = time::earliest([
+            self.probes.next(),
+            Some(self.schedule.next_timeout()),
+            self.self_checks.next_timeout(),
+            self.search.next_timeout(),
+        ]);
         let suspicions = self.suspicions.next().filter(|_| !defers_verdicts(state));
         time::earliest([probing.filter(|_| !state.is_blocked), self.forwarded.next(), suspicions])
     }
@@ -269,13 +278,13 @@ impl FailureDetector {
             self.on_suspicion_timeout(cx, id, suspicion);
         }
         if !cx.is_blocked {
-            self.on_isolation_timeout(cx);
+            self.on_self_check_timeout(cx);
+            self.on_search_timeout(cx);
         }
         let interval = cx.config.detector.probe_interval * cx.timing.health_factor();
         while !cx.is_blocked
             && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
         {
-            self.ping_search_round(cx);
             let target = self.random_target(cx, target).unwrap_or(target);
             self.probe(cx, target);
         }

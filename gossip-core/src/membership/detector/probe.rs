@@ -128,7 +128,7 @@ impl FailureDetector {
             target,
             incarnation: member.incarnation(),
             begun: cx.now,
-            connectivity_epoch: self.isolation.connectivity_epoch(),
+            connectivity_epoch: self.search.connectivity_epoch(),
             timing,
             end: cx.now + timing.length,
             is_full_probe: rounds > 0,
@@ -301,22 +301,23 @@ impl FailureDetector {
     }
 
     /// Handles the report of a relay that the target of a probe answered. Two relays must report that
-    /// of a suspect, where at least three are asked: one of them may lie.
+    /// of a suspect, where at least three are asked: one of them may lie. Returns the target if the probe ends.
     pub(crate) fn on_indirect_ack<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         relay: NodeId,
         nonce: u32,
-    ) {
-        let Some(probe) = self.probes.get_mut(&nonce) else { return };
+    ) -> Option<NodeId> {
+        let probe = self.probes.get_mut(&nonce)?;
         let relay = cx.table.short(&relay);
         let is_second = probe.last_acking_relay.replace(relay).is_some_and(|other| other != relay);
         let slot = cx.table.get(&probe.target.id);
         let is_suspect = slot.is_some_and(|slot| slot.status() == Status::Suspect);
         let are_many = cx.rules.detects_isolation && probe.relays > 2;
-        if is_second || !is_suspect || !are_many {
-            self.on_ack(cx, nonce ^ RETRY_BIT, false, None);
+        if is_suspect && are_many && !is_second {
+            return None;
         }
+        self.on_ack(cx, nonce ^ RETRY_BIT, false, None)
     }
 
     /// Handles the report of a relay that the target has not answered. The nonce is the one that the relay got.

@@ -35,7 +35,7 @@ impl FailureDetector {
         id: NodeId,
         incarnation: Incarnation,
     ) {
-        let connectivity_epoch = self.isolation.connectivity_epoch();
+        let connectivity_epoch = self.search.connectivity_epoch();
         let known = self.suspicions.remove(&id);
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {

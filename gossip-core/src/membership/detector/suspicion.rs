@@ -157,7 +157,7 @@ impl FailureDetector {
         let is_new = known.is_none();
         let target = self.schedule.target(id);
         let mut suspicion = known.unwrap_or_else(|| {
-            let connectivity_epoch = self.isolation.connectivity_epoch();
+            let connectivity_epoch = self.search.connectivity_epoch();
             let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
             suspicion.counted_from = cx.now.saturating_sub(announce_delay(cx));
             suspicion
@@ -226,7 +226,7 @@ impl FailureDetector {
     pub(super) fn on_failure<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         if !cx.rules.detects_isolation || !self.defer_failure(cx, probe) {
             self.on_confirmed_failure(cx, probe);
-        } else if self.isolation.is_searching() {
+        } else if self.search.is_searching() {
             self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
         }
     }
@@ -240,7 +240,7 @@ impl FailureDetector {
         let Probe { target, incarnation, connectivity_epoch, .. } = *probe;
         let id = target.id;
         // A probe that began before the last isolation ended does not decide.
-        let is_current = connectivity_epoch == self.isolation.connectivity_epoch();
+        let is_current = connectivity_epoch == self.search.connectivity_epoch();
         let known = self.suspicions.remove(&id);
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {
@@ -386,8 +386,8 @@ impl FailureDetector {
     /// Returns whether a private suspicion rests on probes that may have failed because this node
     /// was cut off.
     fn is_unreliable(&self, suspicion: &Suspicion) -> bool {
-        let is_current = suspicion.connectivity_epoch == self.isolation.connectivity_epoch();
-        let cut_off = self.isolation.is_searching() || !is_current;
+        let is_current = suspicion.connectivity_epoch == self.search.connectivity_epoch();
+        let cut_off = self.search.is_searching() || !is_current;
         cut_off && suspicion.private_until.is_some()
     }
 

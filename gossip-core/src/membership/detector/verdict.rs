@@ -71,7 +71,8 @@ mod tests {
         };
         let accusers = vec![NodeId::from_u128(7), NodeId::from_u128(8)];
         let declared = Some(suspected + Duration::from_millis(1_500));
-        let mut verdict = Verdict { accusers, suspected, declared, probe: Some(probe) };
+        let mut verdict =
+            Verdict { accusers, suspected, declared, probe: Some(probe), presumed: false };
         assert_eq!(
             verdict.to_string(),
             "marked as dead after 1.5 s as a suspect; suspected by 00000007, 00000008; \

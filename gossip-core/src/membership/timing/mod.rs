@@ -53,8 +53,8 @@ impl Timing {
         self.probe_timeout * self.backoff.factor()
     }
 
-    /// Returns how long a probe's request may take.
-    pub(crate) fn dial_timeout(&self) -> Duration {
+    /// Returns the time between two rounds of a search, which is also how long a probe's request may take.
+    pub(crate) fn retry_interval(&self) -> Duration {
         self.probe_interval * self.backoff.factor()
     }
 

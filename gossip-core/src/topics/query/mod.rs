@@ -188,12 +188,17 @@ impl Queries {
             |id: &NodeId| cx.table.visible(id).is_some_and(|slot| slot.member.status().is_live());
         match targets {
             Targets::All => {
-                let others = cx.table.live().map(|slot| slot.member.id);
+                let others =
+                    cx.table.live().filter(|slot| !slot.is_presumed()).map(|slot| slot.member.id);
                 others.chain([own]).collect()
             }
             Targets::Random(count) => {
-                let mut members: Vec<NodeId> =
-                    cx.table.peers(Group::Topics).map(|slot| slot.member.id).collect();
+                let mut members: Vec<NodeId> = cx
+                    .table
+                    .peers(Group::Topics)
+                    .filter(|slot| !slot.is_presumed())
+                    .map(|slot| slot.member.id)
+                    .collect();
                 let count = members.len().min(*count);
                 for index in 0..count {
                     let other = index + self.rng.below(members.len() - index);
