@@ -45,11 +45,13 @@ impl Measured {
 
 pub(super) fn measure(plan: &Plan, seed: u64) -> Measured {
     let mut run = Run::form(plan, seed);
-    let steady = run.traffic();
+    run.run_for(WINDOW);
     run.play_incident();
     let end = run.elapsed;
     run.run_for(DEADLINE);
-    let traffic_ratio = run.traffic() / steady;
+    let before = run.sim.total_traffic();
+    run.run_for(WINDOW);
+    let traffic_ratio = (run.sim.total_traffic() - before).bytes() as f64 / run.steady_bytes as f64;
     Measured { recovered: run.right_since.saturating_sub(end), traffic_ratio, loads: run.loads }
 }
 
@@ -63,6 +65,8 @@ struct Run<'a> {
     plan: &'a Plan,
     sim: Sim,
     links: Vec<Bottleneck>,
+    /// What all members send in one window on unlimited links.
+    steady_bytes: u64,
     elapsed: Duration,
     right_since: Duration,
     loads: Vec<f64>,
@@ -76,7 +80,9 @@ impl<'a> Run<'a> {
         sim.run_for(WINDOW);
         let places = plan.places();
         places.iter().for_each(|place| sim.set_shared_link(place, None));
+        let before = sim.total_traffic();
         sim.run_for(WINDOW);
+        let steady_bytes = (sim.total_traffic() - before).bytes();
         let size = |place| {
             let [forward, reverse] = carried(&sim, &place);
             let steady = forward.max(reverse) as f64 / WINDOW.as_secs_f64();
@@ -87,6 +93,7 @@ impl<'a> Run<'a> {
             plan,
             sim,
             links,
+            steady_bytes,
             elapsed: Duration::ZERO,
             right_since: Duration::ZERO,
             loads: Vec::new(),
@@ -132,13 +139,6 @@ impl<'a> Run<'a> {
                 members.iter().for_each(|&member| self.sim.apply(&fault(member)));
             }
         }
-    }
-
-    /// Runs for one window, and returns the bytes that all members sent.
-    fn traffic(&mut self) -> f64 {
-        let before = self.sim.total_traffic();
-        self.run_for(WINDOW);
-        (self.sim.total_traffic() - before).bytes() as f64
     }
 
     /// Runs for a while, and samples the lists and the links after each interval.
