@@ -13,6 +13,7 @@ use crate::{Node, Swarm};
 pub fn instances() {
     black_box([
         <Node>::new as *const (),
+        <Node>::handle_connection as _,
         <Node>::handle_datagram as _,
         <Node>::handle_reply as _,
         <Node>::handle_request as _,

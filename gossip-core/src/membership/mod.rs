@@ -164,6 +164,12 @@ impl<A: Address> Membership<A> {
         self.detector.on_heard(&mut self.state.cx(), from);
     }
 
+    /// Notes that a datagram of a member was handled.
+    #[inline]
+    pub(crate) fn on_datagram(&mut self, from: &NodeId) {
+        self.detector.on_datagram(&mut self.state.cx(), from);
+    }
+
     /// Asks a member for a welcome, as if it were a seed. [`Notice::Joined`] follows its answer.
     pub(crate) fn rejoin(&mut self, through: NodeId) {
         self.seeds.send_join(&mut self.state.cx(), through);

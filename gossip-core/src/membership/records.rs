@@ -3,7 +3,6 @@
 use core::time::Duration;
 
 use super::Membership;
-use super::detector::spurious;
 use super::effect::ReportedVerdict;
 use super::protocol::{Notice, Protocols};
 use super::replication::on_want;
@@ -205,7 +204,7 @@ impl<A: Address> Membership<A> {
         let Change { before, after, should_spread, .. } = change;
         let was_live = before.is_some_and(Status::is_live);
         let cx = &mut self.state.cx();
-        spurious::on_member_changed(cx, &id, change);
+        self.detector.check_refutation(cx, &id, change);
         self.detector.on_change(cx, id, after.is_live() && !was_live);
         self.replication.reconciler.on_change();
         if before == Some(Status::Dead) && after.is_live() {

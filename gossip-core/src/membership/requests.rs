@@ -60,7 +60,7 @@ impl<A: Address> Membership<A> {
                 _ = self.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Ping { .. } => {
-                self.detector.on_request_ended(&mut self.state.cx(), request)
+                self.detector.on_request_ended(&mut self.state.cx(), request);
             }
             RequestKind::Sync { set: Set::Members, first, .. } => {
                 _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first);

@@ -64,6 +64,9 @@ impl<A: Address> Node<A> {
             reply.bytes = None;
         }
         self.receive(&opened, &mut source, &mut reply);
+        if let Some(id) = &source.member {
+            self.membership.on_datagram(id);
+        }
         self.run_effects();
         Ok(())
     }

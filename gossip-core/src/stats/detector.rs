@@ -10,8 +10,8 @@ counters! {
         probes,
         /// Probes that got no response.
         probes_failed,
-        /// Failed probes whose ack arrived afterwards, which is a sign of congestion.
-        probes_acked_late,
+        /// Failed probes whose target was heard from afterwards, which is a sign of congestion.
+        spurious_timeouts,
         /// Probes that succeeded over a stream after their datagrams were lost.
         probes_rescued_by_request,
         /// Received pings addressed to another node, or to an earlier generation of this node.

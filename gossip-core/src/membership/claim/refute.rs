@@ -67,7 +67,7 @@ impl FlapDamping {
 
     /// Returns whether this node was accused a while ago, and no ping has reached its address since.
     fn is_unreachable<A>(&self, state: &State<A>) -> bool {
-        let timeout = state.config.detector.probe_interval * UNPINGED_INTERVALS;
+        let timeout = state.timing.retry_interval() * UNPINGED_INTERVALS;
         self.unpinged_since.is_some_and(|since| since + timeout < state.now)
     }
 }

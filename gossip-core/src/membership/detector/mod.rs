@@ -39,11 +39,12 @@ mod rings;
 mod schedule;
 mod search;
 mod self_check;
-pub(crate) mod spurious;
+mod spurious;
 mod suspicion;
 mod target;
 mod verdict;
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use probe::Probe;
@@ -55,7 +56,7 @@ pub(crate) use rings::distance as ring_distance;
 use schedule::Schedule;
 use search::Search;
 use self_check::SelfChecks;
-use spurious::FailedProbes;
+use spurious::TimedOut;
 pub(crate) use suspicion::ACCUSERS_NEEDED;
 use suspicion::Suspicion;
 use target::ProbeTarget;
@@ -80,7 +81,8 @@ pub(crate) struct FailureDetector {
     rng: Rng,
     schedule: Schedule,
     probes: Deadlines<u32, Probe>,
-    failed: FailedProbes,
+    /// The latest first.
+    timed_out: Vec<TimedOut>,
     forwarded: Deadlines<u32, ForwardedProbe>,
     suspicions: Deadlines<NodeId, Suspicion>,
     verdicts: Verdicts,
@@ -98,7 +100,7 @@ impl FailureDetector {
             schedule: Schedule::new(now, config, &mut rng),
             rng,
             probes: Deadlines::new(secret),
-            failed: FailedProbes::default(),
+            timed_out: Vec::new(),
             forwarded: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Verdicts::new(secret),
@@ -263,9 +265,9 @@ impl FailureDetector {
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
-        state.timing.backoff.decay(state.now);
         let defers_verdicts = defers_verdicts(state);
         let cx = &mut state.cx();
+        self.decay_backoff(cx);
         while !cx.is_blocked
             && let Some((nonce, probe)) = self.probes.pop(cx.now)
         {
@@ -286,7 +288,9 @@ impl FailureDetector {
             && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
         {
             let target = self.random_target(cx, target).unwrap_or(target);
-            self.probe(cx, target);
+            if self.may_probe(cx) {
+                self.probe(cx, target);
+            }
         }
     }
 

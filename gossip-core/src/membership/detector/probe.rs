@@ -11,7 +11,7 @@ use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
-use crate::member::{Slot, Table};
+use crate::member::{Group, Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_timeout};
@@ -73,6 +73,14 @@ impl Probe {
         self.end = self.end + pause;
     }
 
+    /// Returns whether the target is still live, in the incarnation that was probed.
+    pub(super) fn is_about_current_record<A: Address>(&self, cx: &Context<'_, A>) -> bool {
+        let slot = cx.table.get(&self.target.id);
+        slot.is_some_and(|slot| {
+            slot.status().is_live() && slot.member.incarnation() == self.incarnation
+        })
+    }
+
     pub(super) fn evidence<A>(&self, cx: &Context<'_, A>) -> FailedProbe {
         FailedProbe {
             ended: cx.now,
@@ -88,6 +96,15 @@ impl Probe {
 }
 
 impl FailureDetector {
+    /// Returns whether the probe window has room for a probe that could also wait.
+    pub(super) fn may_probe<A>(&self, cx: &Context<'_, A>) -> bool {
+        // A refusal has crossed the network as well as an ack would have.
+        let is_unanswered =
+            |probe: &&Probe| probe.is_full_probe && probe.connection != ConnectionOutcome::Refused;
+        let running = || self.probes.values().filter(is_unanswered).count();
+        cx.timing.probe_window().is_none_or(|window| running() < window)
+    }
+
     /// Begins a full probe. Returns its nonce.
     pub(super) fn probe<A: Address>(
         &mut self,
@@ -170,6 +187,9 @@ impl FailureDetector {
         mut probe: Probe,
     ) {
         match probe.remaining {
+            // It could decide nothing, and would only occupy the window.
+            _ if cx.timing.is_congested() && !cx.table.is_live_in(&probe.target.id, Group::All) => {
+            }
             // A probe takes all its steps, however late they are.
             Steps { pings: 1.., .. } => {
                 let slot = cx.table.get(&probe.target.id);
@@ -184,7 +204,7 @@ impl FailureDetector {
 
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
         let target = probe.target.id;
-        let count = usize::from(cx.config.detector.indirect_probes);
+        let count = cx.timing.fanout(cx.config.detector.indirect_probes);
         let mut relays = self.relays_for(cx, target, count);
         let left = probe.end.saturating_duration_since(cx.now);
         // The last round is left to all members: the path to the whole zone may be broken.
@@ -279,16 +299,14 @@ impl FailureDetector {
             return Some(target);
         }
         let Some(probe) = self.probes.remove(&nonce) else {
-            // A stream is also late after a single lost segment.
-            if !via_stream {
-                self.failed.on_ack(cx, [nonce, nonce ^ RETRY_BIT]);
-            }
+            self.on_late_ack(cx, nonce);
             return None;
         };
         cx.timing.health.improve(1);
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
+        self.check_delay(cx, &probe, is_first);
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
         if let Some(rtt) = rtt {
             cx.paths.on_answer(rtt);
@@ -333,11 +351,8 @@ impl FailureDetector {
 
     fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
         let slot = cx.table.get(&probe.target.id);
-        let live = slot.filter(|slot| slot.status().is_live());
-        let is_same = live.is_some_and(|slot| slot.member.incarnation() == probe.incarnation);
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
-            self.failed.insert(nonce, cx.table.short(&probe.target.id));
             // Lifeguard's LHA-Probe: this node may also have missed relays that sent no nack.
             // Without relays there is no comparison, and the failure itself counts.
             let missing = probe.nacks_expected.saturating_sub(probe.nacks);
@@ -357,11 +372,15 @@ impl FailureDetector {
                 cx.timing.health.worsen(missing);
             }
         }
-        if is_same && probe.is_full_probe {
+        if !probe.is_about_current_record(cx) {
+            return;
+        }
+        let id = probe.target.id;
+        if !probe.is_full_probe {
+            self.end_verification(cx, id, nonce);
+            self.keep_probing(cx, &id, probe.connectivity_epoch);
+        } else if self.on_timed_out(cx, id, nonce) {
             self.on_failure(cx, probe);
-        } else if is_same {
-            self.end_verification(cx, probe.target.id, nonce);
-            self.keep_probing(cx, &probe.target.id, probe.connectivity_epoch);
         }
     }
 }

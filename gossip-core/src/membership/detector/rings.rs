@@ -109,7 +109,7 @@ impl Rings {
         let WatchedMember { id, rtt, .. } = self.watched[usize::from(ring)];
         let id = id?;
         let silent = cx.now.saturating_duration_since(self.last_pinged[usize::from(ring)]);
-        if silent > round * SILENT_ROUNDS {
+        if silent > round * SILENT_ROUNDS * cx.timing.backoff.factor() {
             self.last_pinged[usize::from(ring)] = cx.now;
             let watcher = watcher(cx, ring, cx.table.local().short);
             if let Some((watcher, _)) = watcher.verified.or(watcher.any) {
@@ -262,7 +262,8 @@ impl WatchedMember {
 /// Returns the time of the first probe of a new target. It is random within an interval: when many
 /// members come at once, most do not stay the nearest.
 fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
-    cx.now + rng.within(cx.config.detector.probe_interval)
+    let round = cx.config.detector.probe_interval * u32::from(RINGS);
+    cx.now + rng.within(cx.timing.retry_interval().min(round))
 }
 
 /// Notifies the other monitors of a suspect.

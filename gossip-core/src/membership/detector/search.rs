@@ -197,7 +197,9 @@ impl FailureDetector {
                 search.ping_next(cx, PINGS_PER_ROUND);
                 // A member may be reachable only through relays or over a stream.
                 let index = self.rng.below(cx.table.presumed_count());
-                if let Some(slot) = cx.table.live().filter(|slot| slot.is_presumed()).nth(index) {
+                if let Some(slot) = cx.table.live().filter(|slot| slot.is_presumed()).nth(index)
+                    && self.may_probe(cx)
+                {
                     self.probe(cx, ProbeTarget::unwatched(slot.member.id));
                 }
             }

@@ -47,6 +47,13 @@ impl SelfChecks {
         self.running.as_mut()?.probes.iter_mut().find(|probe| probe.target.id == *id)
     }
 
+    /// Drops the failed probes of a member that has answered after all.
+    pub(super) fn drop_deferred(&mut self, id: &NodeId) {
+        if let Some(self_check) = &mut self.running {
+            self_check.probes.retain(|probe| probe.target.id != *id);
+        }
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         self.running.as_ref().map(|self_check| self_check.until)
     }

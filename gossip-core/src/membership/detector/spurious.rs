@@ -1,50 +1,124 @@
 //! Detection of spurious timeouts, after which a node backs off.
+//!
+//! A long queue delays the ack of a probe, but a short one drops it. So any datagram counts that a member sends after
+//! its probe has failed.
 
-use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
-use crate::id::ShortId;
+use super::FailureDetector;
+use super::probe::{Probe, RETRY_BIT};
 use crate::member::Change;
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
 use crate::{Address, NodeId, Status};
 
-/// Number of failed probes whose acks a node still recognises.
-const MAX_FAILED: usize = 32;
+/// Number of failed probes that a node remembers.
+const MAX_TIMED_OUT: usize = 32;
 
-/// The nonces and targets of the last failed probes, the latest first.
-#[derive(Clone, Debug, Default)]
-pub(super) struct FailedProbes(VecDeque<(u32, ShortId)>);
+/// A failed probe of a live member that has been silent since.
+#[derive(Clone, Debug)]
+pub(super) struct TimedOut {
+    id: NodeId,
+    nonce: u32,
+}
 
-impl FailedProbes {
-    pub(super) fn insert(&mut self, nonce: u32, target: ShortId) {
-        self.0.truncate(MAX_FAILED - 1);
-        self.0.push_front((nonce, target));
+impl FailureDetector {
+    /// Remembers a failed probe, and returns whether it is evidence. Under congestion, it takes two failures in a row to
+    /// start a suspicion, because every member would have to learn of the refutation.
+    pub(super) fn on_timed_out<A>(&mut self, cx: &Context<'_, A>, id: NodeId, nonce: u32) -> bool {
+        let is_second = self.forget_timeout(&id);
+        self.timed_out.truncate(MAX_TIMED_OUT - 1);
+        self.timed_out.insert(0, TimedOut { id, nonce });
+        is_second || !cx.timing.is_congested() || self.suspicions.get(&id).is_some()
     }
 
-    /// Handles an ack that belongs to no running probe, and may answer one with either of these nonces.
-    pub(super) fn on_ack<A>(&mut self, cx: &mut Context<'_, A>, nonces: [u32; 2]) {
-        let index = self.0.iter().position(|(nonce, _)| nonces.contains(nonce));
-        if let Some((_, target)) = index.and_then(|index| self.0.remove(index)) {
-            cx.stats.detector.probes_acked_late += 1;
-            signal(cx, target, Signal::Strong);
+    #[inline]
+    fn forget_timeout(&mut self, id: &NodeId) -> bool {
+        let index = self.timed_out.iter().position(|probe| probe.id == *id);
+        index.map(|index| self.timed_out.remove(index)).is_some()
+    }
+
+    /// Handles an ack that belongs to no running probe. If it answers a failed one, that is no evidence any more.
+    pub(super) fn on_late_ack<A: Address>(&mut self, cx: &Context<'_, A>, nonce: u32) {
+        let is_answered = |probe: &&TimedOut| probe.nonce | RETRY_BIT == nonce | RETRY_BIT;
+        if let Some(&TimedOut { id, .. }) = self.timed_out.iter().find(is_answered) {
+            self.self_checks.drop_deferred(&id);
+            self.clear_evidence(cx, &id);
         }
     }
-}
 
-/// Handles a change that may be a refutation. A restart is none, because the previous process did fail.
-pub(crate) fn on_member_changed<A: Address>(cx: &mut Context<'_, A>, id: &NodeId, change: Change) {
-    if change.after != Status::Up || change.visible.is_some_and(|changes| changes.restarted) {
-        return;
+    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in lost or slow
+    /// first pings.
+    pub(super) fn check_delay<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        probe: &Probe,
+        is_first: bool,
+    ) {
+        if cx.timing.is_congested()
+            && (!is_first || probe.begun + 2 * cx.config.detector.probe_timeout < cx.now)
+        {
+            self.signal(cx, &probe.target.id, Signal::Weak);
+        }
     }
-    match change.before {
-        Some(Status::Dead) => signal(cx, cx.table.short(id), Signal::Strong),
-        Some(Status::Suspect) => signal(cx, cx.table.short(id), Signal::Weak),
-        _ => {}
-    }
-}
 
-fn signal<A>(cx: &mut Context<'_, A>, about: ShortId, signal: Signal) {
-    if cx.rules.backs_off {
-        cx.timing.backoff.on_signal(cx.now, about, signal);
+    /// Notes a datagram of a member, after its records were merged.
+    #[inline]
+    pub(crate) fn on_datagram<A: Address>(&mut self, cx: &mut Context<'_, A>, from: &NodeId) {
+        if self.forget_timeout(from) {
+            cx.stats.detector.spurious_timeouts += 1;
+            self.signal(cx, from, Signal::Strong);
+        }
+    }
+
+    /// Handles a change that may be a refutation. A restart is none, because the previous process did fail.
+    pub(crate) fn check_refutation<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        id: &NodeId,
+        change: Change,
+    ) {
+        if !change.after.is_live() || change.visible.is_some_and(|changes| changes.restarted) {
+            self.forget_timeout(id);
+            return;
+        }
+        match (change.before, change.after) {
+            (Some(Status::Dead), Status::Up) => self.signal(cx, id, Signal::Strong),
+            (Some(Status::Suspect), Status::Up) => self.signal(cx, id, Signal::Weak),
+            _ => {}
+        }
+    }
+
+    fn signal<A: Address>(&mut self, cx: &mut Context<'_, A>, about: &NodeId, signal: Signal) {
+        if cx.rules.backs_off {
+            let before = cx.timing.backoff.factor();
+            cx.timing.backoff.on_signal(cx.now, cx.table.short(about), signal);
+            self.rescale_suspicions(cx, before);
+        }
+    }
+
+    /// Lowers the backoff level if that is due.
+    #[inline]
+    pub(super) fn decay_backoff<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let before = cx.timing.backoff.factor();
+        if before > 1 {
+            cx.timing.backoff.decay(cx.now);
+            self.rescale_suspicions(cx, before);
+        }
+    }
+
+    /// Stretches or shrinks the remaining time of all suspicions, if the backoff factor is not what it was `before`.
+    fn rescale_suspicions<A: Address>(&mut self, cx: &Context<'_, A>, before: u32) {
+        let factor = cx.timing.backoff.factor();
+        if factor == before {
+            return;
+        }
+        let ids: Vec<_> = self.suspicions.iter_mut().map(|(id, _)| *id).collect();
+        for id in ids {
+            if let Some(mut suspicion) = self.suspicions.remove(&id) {
+                suspicion.rescale(cx.now, before, factor);
+                self.reschedule(cx, suspicion);
+            }
+        }
     }
 }

@@ -39,7 +39,7 @@ use crate::membership::timing::probe::{
     ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
 };
 use crate::membership::timing::suspicion::{
-    announce_delay, flap_delay, stall_timeout, suspicion_timeout_for,
+    announce_delay, flap_delay, next_check, stall_timeout, suspicion_timeout_for,
 };
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeId};
@@ -130,6 +130,13 @@ impl Suspicion {
             self.stall_until = probe.begun + stall_timeout(cx);
         }
         self.evidence.replace(evidence).is_none()
+    }
+
+    /// Converts the remaining times from one backoff factor to another.
+    pub(super) fn rescale(&mut self, now: Instant, from: u32, to: u32) {
+        let rescale = |at: Instant| at.min(now) + at.saturating_duration_since(now) * to / from;
+        self.expires_at = rescale(self.expires_at);
+        self.private_until = self.private_until.map(rescale);
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
@@ -239,6 +246,10 @@ impl FailureDetector {
     ) {
         let Probe { target, incarnation, connectivity_epoch, .. } = *probe;
         let id = target.id;
+        // The record may have changed while a self-check deferred the probe.
+        if !probe.is_about_current_record(cx) {
+            return;
+        }
         // A probe that began before the last isolation ended does not decide.
         let is_current = connectivity_epoch == self.search.connectivity_epoch();
         let known = self.suspicions.remove(&id);
@@ -358,7 +369,7 @@ impl FailureDetector {
             self.reschedule(cx, suspicion);
             return declare_dead(cx, id, incarnation);
         }
-        if !self.is_probing(&suspicion) {
+        if !self.is_probing(&suspicion) && self.may_probe(cx) {
             let target = ProbeTarget { ring: None, ..suspicion.target };
             suspicion.probe = self.probe(cx, target);
         }
@@ -397,8 +408,7 @@ impl FailureDetector {
 
     /// Keeps a suspicion until its timeout expires. An expired one is checked again later.
     pub(super) fn reschedule<A: Address>(&mut self, cx: &Context<'_, A>, suspicion: Suspicion) {
-        let deadline = suspicion.deadline();
-        let next = if deadline <= cx.now { cx.now + cx.rules.recheck_after } else { deadline };
+        let next = next_check(cx, suspicion.deadline(), suspicion.evidence.is_some());
         self.suspicions.set(suspicion.target.id, next, suspicion);
     }
 
@@ -447,7 +457,8 @@ pub(super) fn announce_suspicion<A: Address>(
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
     // Where a hop is slow, the rumour takes longer to the other monitors than their probes do.
-    if expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2 {
+    let is_slow = expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2;
+    if is_slow || cx.timing.is_congested() {
         notify_watchers(cx, id);
     }
 }

@@ -255,7 +255,12 @@ impl<A: Address> Seeds<A> {
         let cx = &mut state.cx();
         self.try_joins(cx);
         if self.next <= cx.now {
-            self.next = cx.now + retry_interval(cx);
+            let mut interval = retry_interval(cx);
+            if cx.table.live().len() == 0 {
+                // Nodes that start together would overflow the same queue at each retry.
+                interval = interval / 2 + self.rng.within(interval);
+            }
+            self.next = cx.now + interval;
             self.reconnect(cx);
         }
     }

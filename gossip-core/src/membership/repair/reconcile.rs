@@ -213,7 +213,7 @@ impl Reconciler {
         if differing & !hot != 0 && !lacks_room {
             self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
         }
-        if again == 0 || cx.now < self.next_repair {
+        if again == 0 || cx.now < self.next_repair || self.is_paused(cx) {
             return;
         }
         let fingerprint = view.fingerprint();
@@ -223,7 +223,8 @@ impl Reconciler {
         // A set that lacks room stays different. What it misses of its own records still has to come.
         let failed_repairs = if lacks_room { u8::MAX } else { self.repairs };
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
-        self.next_repair = cx.now + cx.timing.repair_interval() * (1 << doublings) * 3 / 4;
+        let compared = view.order().len() * again.count_ones() as usize / 16;
+        self.next_repair = cx.now + cx.timing.repair_pause(compared, doublings);
         self.repairs = self.repairs.saturating_add(1);
         if self.repairs > MAX_DATAGRAM_REPAIRS {
             cx.push(Effect::Exchange { set: self.set, with, prefer_request: true });
@@ -234,6 +235,13 @@ impl Reconciler {
             cx.send(with, RepairDraft { set: self.set, content });
             cx.stats.repair.syncs += 1;
         }
+    }
+
+    /// Returns whether congestion rules out an exchange for now. Members come first, since keys need their owners.
+    fn is_paused<A>(&self, cx: &Context<'_, A>) -> bool {
+        let is_syncing = |set| cx.transport.requests.is_syncing(set);
+        cx.timing.is_congested()
+            && (cx.now < self.next_repair || is_syncing(Set::Members) || is_syncing(self.set))
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
@@ -256,6 +264,7 @@ impl Reconciler {
         self.next_catch_up = self.next_catch_up.map(|_| next);
         self.next_recheck = self.next_recheck.map(|_| next);
         if self.next_catch_up.or(self.next_recheck).is_some()
+            && !self.is_paused(cx)
             && let Some(&with) =
                 cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &|_| true).first()
         {

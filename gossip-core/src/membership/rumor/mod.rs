@@ -15,7 +15,7 @@
 //! rate being known. With a fixed number of rounds, 25 times as many of 10,000 nodes miss an update at 30% loss.
 //!
 //! A node spreads at most 48 member rumours and 190 key rumours at a time. It leaves the rest to anti-entropy, which is
-//! cheaper at that volume.
+//! cheaper at that volume. Under congestion it pushes only its own changes, and advertises nothing.
 
 pub(crate) mod encode;
 pub(crate) mod message;
@@ -157,6 +157,9 @@ impl Rumors {
         age: u8,
         from: Option<NodeId>,
     ) {
+        if cx.timing.is_congested() && age > 0 {
+            return;
+        }
         let Some(short) = view.short(slot) else { return };
         let (stage, pushed_at, unrequested_rounds) = (Stage::Old, None, 0);
         let mut update = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
@@ -227,7 +230,7 @@ impl Rumors {
     /// Pushes the fresh rumours: at each remaining age to a few members.
     fn push<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
-        self.retire(push_age_limit);
+        self.retire(cx, push_age_limit);
         let fresh = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Fresh);
         let Some(youngest) = fresh().map(|rumor| rumor.age).min() else { return };
         // A member that sent all of them does not need them back.
@@ -240,7 +243,7 @@ impl Rumors {
                 rumor.pushed_at = Some(cx.now);
             }
         }
-        let count = usize::from(cx.config.rumors.fanout);
+        let count = cx.timing.fanout(cx.config.rumors.fanout);
         for hops in 0..push_age_limit.saturating_sub(youngest) {
             for to in self.sample_receivers(cx, count, source) {
                 cx.send(to, RumorDraft::Push { set: self.set, hops, first: 0 });
@@ -281,8 +284,11 @@ impl Rumors {
         }
     }
 
-    /// Makes the pushed rumours old.
-    fn retire(&mut self, push_age_limit: u8) {
+    /// Makes the pushed rumours old. Under congestion they end instead.
+    fn retire<A>(&mut self, cx: &Context<'_, A>, push_age_limit: u8) {
+        if cx.timing.is_congested() {
+            self.hot.retain(|rumor| rumor.stage == Stage::Fresh);
+        }
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
             rumor.stage = Stage::Old;
             rumor.age = rumor.age.max(push_age_limit);
@@ -292,7 +298,7 @@ impl Rumors {
     /// Advertises the old rumours to a few members, and drops those that have been advertised enough.
     fn advertise<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
-        self.retire(push_age_limit);
+        self.retire(cx, push_age_limit);
         self.hot.retain(|rumor| {
             let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
             rumor.stage == Stage::Fresh || is_wanted && rumor.age < push_age_limit + MAX_ROUNDS

@@ -2,8 +2,7 @@
 //!
 //! A full queue delays acks beyond the end of their probes. Each failed probe then costs more pings, a suspicion and a
 //! refutation, which keep the queue full. A node that learns that timeouts were wrong therefore slows down. Real
-//! failures give no such signal, so they do not slow detection. Nor does an ack that merely follows a retry, which is
-//! common on long paths.
+//! failures give no such signal, so they do not slow detection.
 //!
 //! All times are in probe intervals.
 
@@ -12,9 +11,10 @@ use core::time::Duration;
 use crate::Instant;
 use crate::id::ShortId;
 
-const MAX_LEVEL: u8 = 4;
+pub(crate) const MAX_LEVEL: u8 = 4;
 
-/// Time within which signals about three different members raise the level. Fewer may be those members' own fault.
+/// Time within which signals about three different members start a backoff: fewer may be those members' own fault.
+/// Two suffice to raise it further, because the node then probes less.
 const SIGNAL_WINDOW: u32 = 8;
 
 /// Time after a strong signal for which weak ones count.
@@ -26,9 +26,9 @@ const DECAY: u32 = 15;
 /// Evidence that a timeout was spurious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// An ack came after its probe had failed, or a dead member has refuted.
+    /// A member was heard from after its probe had failed, or a dead member has refuted.
     Strong,
-    /// A suspect has refuted. Random loss causes that too, and waiting longer does not help against it.
+    /// A suspect has refuted, or a ping was lost or slow during a backoff. Random loss and long paths cause that too.
     Weak,
 }
 
@@ -58,8 +58,13 @@ impl Backoff {
         self.level
     }
 
-    pub(super) fn factor(&self) -> u32 {
+    pub(crate) fn factor(&self) -> u32 {
         1 << self.level
+    }
+
+    /// Returns whether any timeout has lately proved wrong.
+    pub(crate) fn is_alert(&self, now: Instant) -> bool {
+        self.level > 0 || now < self.alert_until
     }
 
     pub(crate) fn on_signal(&mut self, now: Instant, about: ShortId, signal: Signal) {
@@ -71,7 +76,7 @@ impl Backoff {
         let recent = self.recent.into_iter().flatten();
         let mut others = recent.filter(|&(other, until)| other != about && now < until);
         self.recent = [Some((about, now + self.interval * SIGNAL_WINDOW)), others.next()];
-        if others.next().is_some() {
+        if others.next().is_some() || (self.level > 0 && self.recent[1].is_some()) {
             self.recent = [None; 2];
             self.raise(now);
         }
@@ -79,7 +84,7 @@ impl Backoff {
 
     /// Raises the level, unless the last change has had no time to take effect.
     fn raise(&mut self, now: Instant) {
-        if self.level == 0 || self.changed_at + self.interval * self.factor() / 2 <= now {
+        if self.level == 0 || self.changed_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
             self.changed_at = now;
         }
@@ -130,7 +135,7 @@ mod tests {
     #[test]
     fn level_rises_step_by_step_and_is_back_within_a_minute() {
         let storm = |last: u32| after((0..9 * (last + 1)).map(|index| (index / 9, index, Strong)));
-        assert_eq!([0, 1, 2, 3, 6, 7, 99].map(|last| storm(last).level), [1, 2, 2, 3, 3, 4, 4]);
+        assert_eq!([0, 1, 2, 3, 99].map(|last| storm(last).level), [1, 2, 3, 4, 4]);
         let mut backoff = storm(7);
         for (second, level) in [(21, 4), (22, 3), (66, 1), (67, 0)] {
             backoff.decay(at(second));

@@ -24,10 +24,12 @@ impl ProbeTiming {
         Self { pings: 1, first_gap: length, gap: length, length }
     }
 
-    /// Returns the timing of the pings that verify another node's verdict.
+    /// Returns the timing of the pings that verify another node's verdict. A backoff does not stretch it: the pings
+    /// protect members on a clear path, and each hop of the verdict waits for them.
     pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
-        let gap = cx.timing.probe_timeout();
-        Self { pings: 2, first_gap: gap, gap, length: 2 * gap }
+        let gap = cx.config.detector.probe_timeout;
+        let pings = if cx.timing.is_congested() { 1 } else { 2 };
+        Self { pings, first_gap: gap, gap, length: 2 * gap }
     }
 
     /// Returns the timing of a full probe. Its steps come at even times, whether an answer can have come or not.

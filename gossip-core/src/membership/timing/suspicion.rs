@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::probe::direct_timeout;
 use crate::member::{Accusers, Phase};
 use crate::membership::context::Context;
-use crate::{Address, NodeId};
+use crate::{Address, Instant, NodeId};
 
 /// Returns how long an accuser keeps a suspicion private while it pings on. A suspect that is only
 /// slow answers by then, and the other monitors still have time to confirm.
@@ -45,6 +45,19 @@ pub(crate) fn suspicion_timeout_for<A: Address>(
 /// faster probes than the presets asks for faster detection.
 pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
     6 * cx.config.detector.probe_interval.min(Duration::from_secs(1))
+}
+
+/// Returns when a node looks at a suspicion again whose timeout ends at `deadline`.
+pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: bool) -> Instant {
+    let recheck = cx.now + cx.rules.recheck_after * cx.timing.backoff.factor().min(2);
+    if deadline <= cx.now {
+        recheck
+    } else if cx.timing.is_congested() && !is_accuser {
+        // Without rumours, the suspect may learn of the suspicion only from this node.
+        deadline.min(recheck)
+    } else {
+        deadline
+    }
 }
 
 fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
