@@ -119,7 +119,7 @@ impl Exchange {
     }
 
     fn request_page<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
-        let timeout = cx.now + cx.config.detector.probe_timeout;
+        let timeout = cx.now + cx.timing.probe_timeout();
         self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
         cx.send(
             source.0,

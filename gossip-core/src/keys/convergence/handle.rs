@@ -218,6 +218,13 @@ impl ReplicatedKeys {
         if self.convergence.due.is_none_or(|due| due > base.state.now) {
             return;
         }
+        let is_awaited = self.convergence.last_barrier > self.convergence.passed_barrier
+            || self.convergence.is_handing_over();
+        if base.state.timing.is_congested() && !base.has_all_members() && !is_awaited {
+            // Members come first, since keys need their owners.
+            self.convergence.due = Some(base.state.now + base.state.timing.repair_interval());
+            return;
+        }
         let (is_quiet, is_syncing) =
             (self.are_keys_quiet(base), base.state.transport.requests.is_syncing(Set::Keys));
         if self.convergence.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing)

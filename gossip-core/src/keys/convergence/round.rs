@@ -85,7 +85,7 @@ impl Round {
     pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
         let is_idle = self.sweep.is_none() && self.unanswered == 0;
         let doublings = if is_idle { self.failures.min(7) } else { self.timeouts.min(3) };
-        cx.config.repair.interval * (1 << doublings)
+        cx.config.repair.interval * (1 << (doublings + cx.timing.backoff.level()).min(7))
     }
 
     /// Returns whether the round has tried in vain for far longer than it takes to detect a crash.

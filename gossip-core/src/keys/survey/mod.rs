@@ -25,6 +25,7 @@ use crate::member::zone::label::{Region, Zone};
 use crate::member::zone::rtts::{OWN_ZONE, read};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
+use crate::membership::timing::backoff::MAX_LEVEL;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
@@ -63,6 +64,8 @@ struct Topology {
     is_alone: bool,
     /// Keys are voided with their generation.
     generation_tag: u32,
+    /// RTTs fall when congestion ends. They are corrected before the backoff ends, while an update is cheap.
+    backoff_level: u8,
 }
 
 #[derive(Clone, Debug)]
@@ -101,6 +104,11 @@ impl Survey {
     ) -> Option<Vec<u8>> {
         let interval = cx.config.detector.probe_interval;
         let topology = Topology::of(cx);
+        if topology.backoff_level == MAX_LEVEL {
+            // It would measure the queue.
+            self.stop();
+            return None;
+        }
         let since = self.last.map(|(began, _)| cx.now.saturating_duration_since(began));
         let is_same = self.last.is_some_and(|(_, last)| last == topology);
         let is_over = |intervals| since.is_none_or(|since| since >= interval * intervals);
@@ -144,7 +152,7 @@ impl Survey {
     /// Returns the value of the key, if it has to change. A destination that does not answer keeps its RTT.
     fn finish(&mut self, published: &[u8]) -> Option<Vec<u8>> {
         let differs = |to: &Destination| match (to.median(), read(published, to.region)) {
-            (Some(now), Some(before)) => now.abs_diff(before) > MIN_CHANGE.max(before / 4),
+            (Some(_), Some(before)) => to.rules_out(before),
             (now, _) => now.is_some(),
         };
         let value = self.destinations.iter().any(differs).then(|| {
@@ -181,7 +189,13 @@ impl Topology {
     fn of<A: Address>(cx: &Context<'_, A>) -> Self {
         let (zones, own) = (&cx.table.zones, cx.table.own_zone());
         let is_alone = zones.size(own) == 1;
-        Self { zones: zones.all().len(), own, is_alone, generation_tag: cx.table.local_tag() }
+        Self {
+            zones: zones.all().len(),
+            own,
+            is_alone,
+            generation_tag: cx.table.local_tag(),
+            backoff_level: cx.timing.backoff.level(),
+        }
     }
 }
 
@@ -212,6 +226,14 @@ impl Destination {
         self.samples.copy_within(place..self.count, place + 1);
         self.samples[place] = micros;
         self.count += 1;
+    }
+
+    /// Returns whether all samples are well above an RTT, or all well below. A queue delays only some.
+    fn rules_out(&self, rtt: u32) -> bool {
+        let tolerance = MIN_CHANGE.max(rtt / 4);
+        let samples = &self.samples[..self.count];
+        samples.iter().all(|&sample| sample > rtt.saturating_add(tolerance))
+            || samples.iter().all(|&sample| sample < rtt.saturating_sub(tolerance))
     }
 
     fn median(&self) -> Option<u32> {
