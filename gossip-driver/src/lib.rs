@@ -81,8 +81,8 @@ pub mod members {
     #[cfg(feature = "signed")]
     pub use gossip_core::{Admission, Certificate, Identity, PublicKey};
     pub use gossip_core::{
-        Changes, Epoch, FailedProbe, Incarnation, Instant, MAX_META, NodeId, ParseNodeIdError,
-        Status, Tags, Verdict,
+        Changes, ConnectionOutcome, Epoch, FailedProbe, Incarnation, Instant, MAX_META, NodeId,
+        ParseNodeIdError, Status, Tags, Verdict,
     };
 
     pub use crate::node::owners::Owners;

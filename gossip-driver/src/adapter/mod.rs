@@ -12,8 +12,9 @@
 //!
 //! # The driver loop
 //!
-//! 1. Send datagrams with [`Datagrams::send`]. For each request from [`Engine::poll_request`], open a connection,
-//!    exchange one [`frame`] in each direction, and call [`Engine::handle_reply`] or [`Engine::handle_request_failed`].
+//! 1. Send datagrams with [`Datagrams::send`]. For each request from [`Engine::poll_request`], open a connection
+//!    and pass the result to [`Engine::handle_connection`]. Exchange one [`frame`] in each direction, and call
+//!    [`Engine::handle_reply`] or [`Engine::handle_request_failed`].
 //! 2. Stop if [`Driven::is_ending`] returns `true` and no datagrams are left to send.
 //! 3. Wait for whichever comes first: a datagram, [`Link::woken`], [`Driven::poll_timeout`] or [`Datagrams::deadline`].
 //! 4. Call [`Datagrams::receive`], and then [`Driven::handle_timeout`] if the deadline has passed. The order matters,

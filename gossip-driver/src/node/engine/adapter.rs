@@ -1,12 +1,13 @@
 //! The methods with which an adapter drives the engine.
 
 use std::fmt::Display;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use gossip_core::{Address, Config, Reject, Request, Transmit};
+use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
 
 use super::{Engine, State};
 use crate::files::keys_writer::KeysWriter;
@@ -67,6 +68,31 @@ impl Engine {
     #[must_use]
     pub fn time_left(&self, deadline: gossip_core::Instant) -> Duration {
         deadline.saturating_duration_since(self.link.clock.now())
+    }
+
+    /// Handles the result of opening a new connection for an outgoing request.
+    ///
+    /// Call this as soon as TCP's `connect` returns, before any handshake. Then keep the connection open until the
+    /// request's deadline, or follow an error with [`handle_request_failed`](Self::handle_request_failed). An adapter
+    /// that never calls this provides no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
+    pub fn handle_connection<S>(&self, request: &Request<SocketAddr>, result: &io::Result<S>) {
+        let outcome = match result {
+            Ok(_) => ConnectionOutcome::Accepted,
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                ConnectionOutcome::Refused
+            }
+            // Other errors come from this host or a router, and say nothing about the peer's process.
+            Err(_) => return,
+        };
+        // An acceptance causes no output, and the failure that follows a refusal wakes the driver.
+        let is_due_sooner = self.shared.update(|state, now| {
+            let deadline = state.node.poll_timeout();
+            state.node.handle_connection(now, request.id, outcome);
+            state.node.poll_timeout() < deadline
+        });
+        if is_due_sooner {
+            self.link.wake_driver();
+        }
     }
 
     /// Handles the reply to an outgoing request, and wakes the driver.
