@@ -94,8 +94,8 @@ pub(crate) enum Command {
     /// An agent is ready once it has joined its cluster and received the key-value store. Until then, `gossip members`
     /// and `gossip kv get` may return incomplete data. The agent does not have to be running when you start waiting.
     ///
-    /// An agent stays ready while members and keys change. It stops being ready when it leaves, or when it has seeds
-    /// and loses its last live peer. Health checks do not affect readiness.
+    /// An agent stays ready while members and keys change, and when it is isolated or loses its last peer. It stops
+    /// being ready when it leaves. Health checks do not affect readiness.
     ///
     /// An agent with no seeds other than itself is ready immediately. Peers saved in the data directory count as seeds,
     /// and an unreachable seed delays readiness by the join timeout (10s in the lan profile). If the seeds name several

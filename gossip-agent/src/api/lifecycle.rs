@@ -13,7 +13,7 @@ use crate::agent::state::Agent;
 /// Check readiness
 ///
 /// An agent is ready once it has joined its cluster and received the key-value store, or immediately if it has no seeds
-/// other than itself. It stops being ready when it leaves, or when it has seeds and loses its last live peer. Health
+/// other than itself. It then stays ready until it leaves, even if it is isolated or loses its last peer. Health
 /// checks do not affect readiness.
 ///
 /// Returns 503 with the reason in `error` if the agent is not ready. Like every API route, this one requires the token.

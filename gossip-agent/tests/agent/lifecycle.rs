@@ -32,6 +32,10 @@ fn agent_is_ready_once_it_has_joined_and_has_the_keys() {
     seed.signal(Signal::CONT);
     assert_eq!(new.run(&["wait", "--json"]), (0, "{\"ready\":true}\n".into()));
     assert_eq!(new.get("/v1/kv").as_array().unwrap().len(), 200);
+
+    assert_eq!(seed.run(&["leave"]).0, 0);
+    new.until("left", 1);
+    assert_eq!(new.run(&["wait", "--timeout", "0"]), (0, "the agent is ready\n".into()));
 }
 
 #[test]

@@ -13,6 +13,8 @@ pub(crate) enum JoinProgress {
     Standalone,
     /// It has no live peer, and looks for one.
     Searching,
+    /// It has no live peer, and a join of the application is in progress.
+    Joining,
     /// It has a live peer, and still resolves the name of a seed.
     Resolving,
     Joined,
@@ -32,6 +34,8 @@ struct Waiter {
 pub(crate) struct Readiness {
     /// Stays set through changes of members and keys, so that a readiness probe does not flap.
     is_ready: bool,
+    /// Whether the node has been part of a cluster, so that it stays ready without a peer.
+    has_had_peer: bool,
     waiters: BTreeMap<u64, Waiter>,
     outcomes: BTreeMap<u64, Result<(), NotReady>>,
     next: u64,
@@ -40,6 +44,11 @@ pub(crate) struct Readiness {
 impl Readiness {
     pub(crate) fn is_ready(&self) -> bool {
         self.is_ready
+    }
+
+    /// Makes a standalone node wait for the cluster that it is about to join.
+    pub(crate) fn require_peer(&mut self) {
+        self.has_had_peer = false;
     }
 
     /// Adds a waiter, and returns its ticket.
@@ -61,9 +70,11 @@ impl Readiness {
         node: &mut Node,
         progress: JoinProgress,
     ) -> bool {
+        self.has_had_peer |= node.live_peer_count() > 0;
         self.is_ready = match progress {
             JoinProgress::Standalone => true,
-            JoinProgress::Searching | JoinProgress::Stopped => false,
+            JoinProgress::Stopped => false,
+            JoinProgress::Searching | JoinProgress::Joining => self.is_ready && self.has_had_peer,
             JoinProgress::Resolving => self.is_ready,
             JoinProgress::Joined => {
                 self.is_ready || (node.is_settled() && node.keys().is_caught_up())
@@ -76,7 +87,7 @@ impl Readiness {
             } else if waiter.barrier.is_none() && node.is_settled() {
                 waiter.barrier = Some(*new_barrier.get_or_insert_with(|| node.keys_barrier(now)));
             }
-            let outcome = waiter.outcome(node, progress);
+            let outcome = waiter.outcome(node, progress, self.is_ready);
             let is_over =
                 matches!(outcome, Ok(()) | Err(NotReady::Stopped)) || waiter.deadline <= now;
             if is_over {
@@ -102,11 +113,12 @@ impl Readiness {
 
 impl Waiter {
     /// Returns the outcome if the wait ended now.
-    fn outcome(&self, node: &Node, progress: JoinProgress) -> Result<(), NotReady> {
+    fn outcome(&self, node: &Node, progress: JoinProgress, is_ready: bool) -> Result<(), NotReady> {
         match (progress, self.barrier) {
             (JoinProgress::Standalone, _) => Ok(()),
             (JoinProgress::Stopped, _) => Err(NotReady::Stopped),
-            (JoinProgress::Searching, _) => Err(NotReady::NoMember),
+            (JoinProgress::Searching, _) if is_ready => Ok(()),
+            (JoinProgress::Searching | JoinProgress::Joining, _) => Err(NotReady::NoMember),
             (_, None) => Err(NotReady::MembersNotConverged),
             (_, Some(barrier)) if node.keys().has_passed(barrier) => Ok(()),
             (_, Some(_)) => Err(NotReady::KeysNotConverged),

@@ -18,8 +18,12 @@ impl Gossip {
     /// On success the node has the keys that three peers (or all peers in a smaller cluster) had at the time of the
     /// call, and those peers have this node's earlier writes. Ongoing writes do not delay it.
     ///
-    /// A node needs a live peer to be ready if it has seeds, has members in its snapshot, or has called
+    /// A node needs a live peer to become ready if it has seeds, has members in its snapshot, or has called
     /// [`join`](Self::join). A node with no peers and no seeds other than itself is ready immediately.
+    ///
+    /// A node that has been ready in a cluster is also ready immediately once all its peers have departed or are
+    /// presumed dead, unless a `join` is in progress. No peer has confirmed its writes in that case. An
+    /// [isolated](gossip_core::Node::is_isolated) node that still lists live peers waits for them.
     ///
     /// **If all nodes share a seed list, the first node to start times out** with [`NotReady::NoMember`], because it
     /// cannot tell that situation from a partition. It keeps running and retrying its seeds, so ignore this error if
@@ -53,8 +57,9 @@ impl Gossip {
     /// Returns `true` if the node has joined the cluster and caught up with its members and keys.
     ///
     /// Use this for a readiness probe. You do not need to call [`ready`](Self::ready) first. Unlike
-    /// [`is_settled`](Self::is_settled), it stays `true` while members and keys change. It becomes `false` when the
-    /// node leaves or stops, or when it needs a live peer and has lost its last one.
+    /// [`is_settled`](Self::is_settled), it stays `true` while members and keys change, and when the node is isolated
+    /// or loses its last peer. It becomes `false` when the node leaves or stops, and while a standalone node that was
+    /// given a seed waits for that cluster.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.engine().shared.view(|state| state.readiness.is_ready())
@@ -86,13 +91,23 @@ impl State {
         self.readiness.advance(now, &mut self.node, progress)
     }
 
+    /// Notes that the application is about to join a cluster.
+    pub(crate) fn before_join(&mut self) {
+        if self.join_progress() == JoinProgress::Standalone {
+            self.readiness.require_peer();
+        }
+    }
+
     fn join_progress(&self) -> JoinProgress {
         if self.driver != DriverState::Running || self.node.is_stopped() {
             return JoinProgress::Stopped;
         }
         match self.node.live_peer_count() {
-            0 if self.has_other_seeds() => JoinProgress::Searching,
-            0 => JoinProgress::Standalone,
+            0 if !self.has_other_seeds() && !self.node.is_isolated() => JoinProgress::Standalone,
+            0 if self.joins.is_resolving() || self.joins.own_seeds.is_asking() => {
+                JoinProgress::Joining
+            }
+            0 => JoinProgress::Searching,
             _ if self.is_joining_or_stopped() => JoinProgress::Resolving,
             _ => JoinProgress::Joined,
         }

@@ -36,6 +36,11 @@ impl OwnSeeds {
         self.asked.push(join);
     }
 
+    /// Returns whether such a join is in progress.
+    pub(crate) fn is_asking(&self) -> bool {
+        !self.asked.is_empty()
+    }
+
     /// Notes that all addresses of one of them have been asked.
     pub(super) fn on_resolved(&mut self) {
         self.others -= 1;

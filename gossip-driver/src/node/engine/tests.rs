@@ -99,6 +99,11 @@ fn with_short_queue() -> Config {
     })
 }
 
+/// Returns a configuration with which an isolated node presumes its peers dead.
+fn with_isolation_timeout() -> Config {
+    Config::lan().with(|config| config.detector.isolation_timeout = Some(Duration::from_secs(30)))
+}
+
 fn gossip(nodes: &Nodes, index: usize) -> &Gossip {
     &nodes[index].1.handle
 }

@@ -110,14 +110,53 @@ fn error_names_what_is_missing() {
 }
 
 #[test]
-fn readiness_outlasts_changes_but_not_the_last_peer() {
+fn readiness_outlasts_changes_and_the_last_peer() {
     let mut nodes = cluster(2, &Config::lan());
     run(&nodes, LONG);
     gossip(&nodes, 1).set_tag("a", "1").unwrap();
     assert!(gossip(&nodes, 1).is_ready() && !gossip(&nodes, 1).is_settled());
     drop(nodes.remove(0));
     run(&nodes, 5 * LONG);
-    assert_eq!((gossip(&nodes, 0).live_peer_count(), gossip(&nodes, 0).is_ready()), (0, false));
+    assert_eq!((gossip(&nodes, 0).live_peer_count(), gossip(&nodes, 0).is_ready()), (0, true));
+    assert_eq!(outcome(&mut gossip(&nodes, 0).ready(Duration::ZERO)), Some(Ok(())));
+
+    drop(gossip(&nodes, 0).join([SEED]));
+    let mut wait = gossip(&nodes, 0).ready(LONG);
+    assert!(gossip(&nodes, 0).is_ready());
+    assert_eq!(outcome(&mut wait), None, "the join may bring new keys");
+    run(&nodes, LONG / 2);
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+}
+
+#[test]
+fn standalone_survivor_waits_for_the_cluster_that_it_joins() {
+    let mut nodes = cluster(2, &Config::lan());
+    nodes.truncate(1);
+    run(&nodes, LONG);
+    assert!(gossip(&nodes, 0).is_ready());
+    drop(gossip(&nodes, 0).join(["127.0.0.2:7946"]));
+    let mut wait = gossip(&nodes, 0).ready(LONG);
+    run(&nodes, LONG);
+    assert_eq!(outcome(&mut wait), Some(Err(NotReady::NoMember)));
+    assert!(!gossip(&nodes, 0).is_ready());
+}
+
+#[test]
+fn isolated_node_stays_ready_and_waits_only_for_listed_peers() {
+    let nodes = cluster(3, &with_isolation_timeout());
+    let survivor = gossip(&nodes, 2);
+    run(&nodes, LONG);
+    run(&nodes[2..], LONG / 3);
+    assert!(survivor.read(Node::is_isolated) && survivor.is_ready());
+    let barrier = survivor.engine().shared.command(|state, now| state.node.keys_barrier(now));
+    let mut wait = survivor.ready(LONG);
+    run(&nodes[2..], LONG / 10);
+    assert_eq!(outcome(&mut wait), None);
+
+    run(&nodes[2..], LONG / 2);
+    assert_eq!((survivor.live_peer_count(), survivor.is_ready()), (0, true));
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+    assert!(!survivor.read(|node| node.keys().has_passed(barrier)));
 }
 
 #[test]
