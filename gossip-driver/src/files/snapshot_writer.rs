@@ -95,9 +95,10 @@ impl SnapshotWriter {
     }
 
     /// Returns the snapshot that the file should hold. A node that knows no member any more keeps the
-    /// members of the file.
+    /// members of the file. So does an isolated node, which may have forgotten members that are alive.
     pub(crate) fn next(&self, node: &Node, restored: &[SocketAddr]) -> Snapshot {
-        let mut snapshot = Snapshot::of(node, restored);
+        let earlier = if node.is_isolated() { &self.written.members } else { restored };
+        let mut snapshot = Snapshot::of(node, earlier);
         if snapshot.members.is_empty() {
             snapshot.members.clone_from(&self.written.members);
         }

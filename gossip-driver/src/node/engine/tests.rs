@@ -3,6 +3,7 @@
 mod connections;
 mod files;
 mod guarantees;
+mod isolation;
 mod keys;
 mod queries;
 mod ready;

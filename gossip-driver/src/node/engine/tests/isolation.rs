@@ -1,0 +1,27 @@
+//! A node that presumes its peers dead, although it is only cut off.
+
+use super::*;
+use crate::Snapshot;
+
+/// Runs a node without its peers until it lists none.
+fn cut_off(node: &(SocketAddr, Prepared)) {
+    run(std::slice::from_ref(node), Duration::from_secs(60));
+    assert!(node.1.handle.read(|node| node.is_isolated() && node.live_peer_count() == 0));
+}
+
+#[test]
+fn snapshot_keeps_presumed_and_forgotten_peers() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    let mut nodes = cluster(2, &Config::lan());
+    nodes.push(start("127.0.0.3:7946", |builder| {
+        builder.config(with_isolation_timeout()).seeds([SEED]).snapshot(&file)
+    }));
+    run(&nodes, Duration::from_secs(5));
+    let engine = nodes[2].1.guard.engine();
+    engine.save_snapshot();
+    cut_off(&nodes[2]);
+    gossip(&nodes, 2).forget(gossip(&nodes, 1).id()).unwrap();
+    engine.save_snapshot();
+    assert_eq!(Snapshot::load(&file).unwrap().unwrap().members, [nodes[0].0, nodes[1].0]);
+}
