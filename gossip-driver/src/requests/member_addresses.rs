@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use crate::Node;
+use crate::{Member, Node};
 
 /// Minimum time between two counts, per live member. Non-members can connect at any rate, and counting a large member
 /// list is slow.
@@ -43,12 +43,18 @@ impl MemberAddresses {
     fn count(&mut self, node: &Node) {
         self.counts.clear();
         let own_id = node.local().id();
-        for member in node.members().filter(|member| member.status().is_live()) {
+        for member in possibly_live_members(node) {
             if member.id() != own_id {
                 *self.counts.entry(member.address().ip()).or_default() += 1;
             }
         }
     }
+}
+
+/// Iterates over the live members, and those that this node only presumes dead: it may just be cut off from them.
+pub(crate) fn possibly_live_members(node: &Node) -> impl Iterator<Item = &Member> {
+    let is_presumed = |member: &Member| node.why(&member.id()).is_some_and(|why| why.presumed);
+    node.members().filter(move |member| member.status().is_live() || is_presumed(member))
 }
 
 #[cfg(test)]

@@ -32,8 +32,8 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// Any host can connect to the TCP port. If connections were served in arrival order, one idle host could block a
 /// member's request for ten seconds, so half of the slots are reserved for members.
 ///
-/// A connection counts as a member's if its IP address belongs to a live member. Non-members are grouped by IPv4
-/// address or IPv6 /64 prefix.
+/// A connection counts as a member's if its IP address belongs to a member that is live or only presumed dead.
+/// Non-members are grouped by IPv4 address or IPv6 /64 prefix.
 ///
 /// | Resource | Limit |
 /// | --- | --- |

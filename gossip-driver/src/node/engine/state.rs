@@ -19,7 +19,7 @@ use crate::lease::waiters::LeaseWaiters;
 use crate::node::address::LocalAddress;
 use crate::node::readiness::Readiness;
 use crate::queries::queues::QueryQueues;
-use crate::requests::member_addresses::MemberAddresses;
+use crate::requests::member_addresses::{MemberAddresses, possibly_live_members};
 use crate::seeds::Seeds;
 use crate::seeds::joins::Joins;
 use crate::seeds::probes::SeedProbes;
@@ -141,7 +141,7 @@ impl State {
     /// Advertises the address from which this node reaches its members, these `others` or its seeds.
     pub(crate) fn update_address(&mut self, now: Instant, recheck: bool, others: &[SocketAddr]) {
         let present = *self.node.local().address();
-        let members = self.node.live_members().map(|member| *member.address());
+        let members = possibly_live_members(&self.node).map(|member| *member.address());
         let others = members.chain(others.iter().copied()).chain(self.seeds.addresses());
         let Some(address) = self.local_address.better_address(present, recheck, others) else {
             return;

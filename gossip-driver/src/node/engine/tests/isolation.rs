@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Snapshot;
+use crate::seal::{KeyRing, SealError, Suite, generate_key};
 
 /// Runs a node without its peers until it lists none.
 fn cut_off(node: &(SocketAddr, Prepared)) {
@@ -24,4 +25,27 @@ fn snapshot_keeps_presumed_and_forgotten_peers() {
     gossip(&nodes, 2).forget(gossip(&nodes, 1).id()).unwrap();
     engine.save_snapshot();
     assert_eq!(Snapshot::load(&file).unwrap().unwrap().members, [nodes[0].0, nodes[1].0]);
+}
+
+#[test]
+fn presumed_peer_is_admitted_as_a_member() {
+    let nodes = cluster(3, &with_isolation_timeout());
+    cut_off(&nodes[0]);
+    let engine = nodes[0].1.guard.engine();
+    let State { node, addresses, .. } = &mut *engine.shared.lock();
+    assert_eq!(addresses.members_at(engine.instant(), nodes[1].0.ip(), node), 1);
+}
+
+#[test]
+fn presumed_peer_blocks_a_key_rotation() {
+    let [old, new] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
+    let nodes = [SEED, "127.0.0.2:7946", "127.0.0.3:7946"].map(|address| {
+        let keys = KeyRing::from(old.clone());
+        start(address, |it| it.config(with_isolation_timeout()).seeds([SEED]).key_ring(keys))
+    });
+    run(&nodes, Duration::from_secs(5));
+    cut_off(&nodes[0]);
+    let seal = nodes[0].1.handle.seal();
+    seal.add(new.clone()).unwrap();
+    assert!(matches!(seal.promote(new.id()), Err(SealError::NotAccepted { .. })));
 }
