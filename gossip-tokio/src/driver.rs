@@ -35,7 +35,7 @@ pub(crate) async fn drive<E: Driven>(udp: Udp<E>, tcp: Option<TcpListener>, guar
     }
     let spawn_tasks = || {
         if let Some(node) = engine.as_node() {
-            requests::spawn_all(node, &mut tasks, requests::connect);
+            requests::spawn_all(node, &mut tasks, requests::connect_observed);
         }
         false
     };

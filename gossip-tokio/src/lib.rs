@@ -102,6 +102,7 @@ pub use gossip_driver::prelude::{
 pub use rustls;
 use tokio::runtime::Handle;
 
+pub use crate::requests::ConnectObserver;
 #[cfg(feature = "tls")]
 pub use crate::transport::Tls;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossip_core::Request;
 use gossip_driver::adapter::frame::{Incoming, Outgoing};
 use gossip_driver::adapter::{Backoff, Closed, Driven, DriverGuard, Engine, Served};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -24,6 +25,22 @@ impl<T, E: Driven> Guarded<T, E> {
     }
 }
 
+/// Tells the failure detector whether a peer's host accepted a connection.
+///
+/// See [`Transport::connect_observed`](crate::Transport::connect_observed). Dropping it reports nothing.
+#[derive(Debug)]
+pub struct ConnectObserver {
+    engine: Arc<Engine>,
+    request: Request<SocketAddr>,
+}
+
+impl ConnectObserver {
+    /// Reports the result of `connect`. Errors other than [`io::ErrorKind::ConnectionRefused`] are ignored.
+    pub fn report<S>(self, result: &io::Result<S>) {
+        self.engine.handle_connection(&self.request, result);
+    }
+}
+
 /// Converts a listener for tokio.
 pub(crate) fn listener(listener: std::net::TcpListener) -> io::Result<TcpListener> {
     listener.set_nonblocking(true)?;
@@ -35,6 +52,16 @@ pub(crate) async fn connect(to: SocketAddr) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(to).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
+}
+
+/// Opens a plain TCP connection for a request, and reports the result.
+pub(crate) async fn connect_observed(
+    to: SocketAddr,
+    observer: ConnectObserver,
+) -> io::Result<TcpStream> {
+    let result = connect(to).await;
+    observer.report(&result);
+    result
 }
 
 /// Accepts a plain TCP connection.
@@ -123,7 +150,7 @@ pub(crate) async fn serve(
 pub(crate) fn spawn_all<S, C>(
     engine: &Arc<Engine>,
     tasks: &mut JoinSet<()>,
-    connect: impl Fn(SocketAddr) -> C,
+    connect: impl Fn(SocketAddr, ConnectObserver) -> C,
 ) where
     S: AsyncRead + AsyncWrite + Send + Unpin,
     C: Future<Output = io::Result<S>> + Send + 'static,
@@ -132,7 +159,8 @@ pub(crate) fn spawn_all<S, C>(
     let mut frame = Vec::new();
     while let Some(request) = engine.poll_request(&mut frame) {
         let (engine, frame) = (Arc::clone(engine), std::mem::take(&mut frame));
-        let connecting = connect(request.to);
+        let observer = ConnectObserver { engine: Arc::clone(&engine), request: request.clone() };
+        let connecting = connect(request.to, observer);
         tasks.spawn(async move {
             match exchange(&engine, connecting, frame, engine.time_left(request.deadline)).await {
                 Ok(mut reply) => engine.handle_reply(&request, &mut reply),

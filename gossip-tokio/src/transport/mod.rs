@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 pub use self::tcp::Tcp;
 #[cfg(feature = "tls")]
 pub use self::tls::Tls;
-use crate::Starting;
+use crate::{ConnectObserver, Starting};
 
 /// A custom stream transport, for a node that is [`unbound`](crate::unbound) and runs
 /// [`over`](gossip_driver::Builder::over) your application's connections.
@@ -97,6 +97,23 @@ pub trait Transport: Send + Sync + 'static {
     /// Defer any handshake to the first read, or one slow peer will delay all others. The first bytes must arrive
     /// within one second. After an error, the node calls this method again within 100 ms.
     fn accept(&self) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
+
+    /// Opens a stream for a request, and reports whether the peer's host accepted the connection.
+    ///
+    /// Implement this to provide [connection evidence](gossip_core::DetectorConfig::connection_evidence), with which
+    /// members survive longer pauses and a lone survivor drops crashed peers. Call [`ConnectObserver::report`] as soon
+    /// as TCP's `connect` returns, before any handshake. Report only new connections, because a pooled one says nothing
+    /// about the peer. Set no handshake timeout, because an early failure means that the peer closed the connection.
+    ///
+    /// The default implementation calls [`connect`](Self::connect) and reports nothing.
+    fn connect_observed(
+        &self,
+        to: SocketAddr,
+        observer: ConnectObserver,
+    ) -> impl Future<Output = io::Result<Self::Stream>> + Send {
+        drop(observer);
+        self.connect(to)
+    }
 
     /// Opens a long-lived stream for datagrams, where latency matters more than throughput.
     ///

@@ -38,7 +38,7 @@ async fn drive<T: Transport>(mode: UdpMode, udp: Option<Udp>, transport: T, guar
     tasks.spawn(listen(Arc::clone(engine), Arc::clone(&transport)));
     if mode == UdpMode::Send {
         let spawn_tasks = || {
-            requests::spawn_all(engine, &mut tasks, requests::connect);
+            requests::spawn_all(engine, &mut tasks, requests::connect_observed);
             false
         };
         driver::run(engine, udp, spawn_tasks).await;
@@ -56,15 +56,16 @@ async fn send_over<T: Transport>(
     mut tasks: JoinSet<()>,
 ) {
     let (mut streams, mut writers) = (Streams::new(engine), JoinSet::new());
-    let connect = |to: SocketAddr| {
+    let connect = |to: SocketAddr, observer| {
         let transport = Arc::clone(transport);
-        async move { transport.inner.connect(to).await }
+        async move { transport.inner.connect_observed(to, observer).await }
     };
     let flush = || {
         requests::spawn_all(engine, &mut tasks, connect);
         while let Some(mut probe) = streams.poll_seed_probe() {
-            let (engine, connecting) = (Arc::clone(engine), connect(probe.to));
+            let (engine, transport) = (Arc::clone(engine), Arc::clone(transport));
             tasks.spawn(async move {
+                let connecting = transport.inner.connect(probe.to);
                 let frame = std::mem::take(&mut probe.frame);
                 let reply = requests::exchange(&engine, connecting, frame, probe.timeout).await;
                 probe.finish(reply);

@@ -9,7 +9,7 @@ use gossip_driver::error::TransportError;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::{Tokio, Transport, node};
-use crate::{Error, Starting, requests};
+use crate::{ConnectObserver, Error, Starting, requests};
 
 /// A plain TCP transport, for networks and service meshes that block UDP.
 ///
@@ -87,6 +87,14 @@ impl Transport for BoundTcp {
 
     async fn connect(&self, to: SocketAddr) -> io::Result<TcpStream> {
         requests::connect(to).await
+    }
+
+    async fn connect_observed(
+        &self,
+        to: SocketAddr,
+        observer: ConnectObserver,
+    ) -> io::Result<TcpStream> {
+        requests::connect_observed(to, observer).await
     }
 
     async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {

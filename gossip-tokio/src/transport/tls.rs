@@ -20,7 +20,7 @@ use self::stream::{Connection, Stream, explain};
 use super::streams::TLS_HANDSHAKE;
 use super::tcp::BoundTcp;
 use super::{Tcp, Tokio, Transport, node};
-use crate::Starting;
+use crate::{ConnectObserver, Starting};
 
 /// A mutual TLS transport, using [`rustls`].
 ///
@@ -168,6 +168,14 @@ impl Transport for BoundTls {
 
     async fn connect(&self, to: SocketAddr) -> io::Result<Stream> {
         self.connect_on(self.tcp.connect(to).await?).await
+    }
+
+    async fn connect_observed(
+        &self,
+        to: SocketAddr,
+        observer: ConnectObserver,
+    ) -> io::Result<Stream> {
+        self.connect_on(self.tcp.connect_observed(to, observer).await?).await
     }
 
     async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {

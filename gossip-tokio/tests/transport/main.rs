@@ -2,6 +2,7 @@
 
 #[cfg(feature = "tls")]
 mod certificates;
+mod evidence;
 mod faults;
 mod memory;
 mod options;
