@@ -68,7 +68,9 @@ async fn serve(engine: Arc<Engine>, mut stream: Async<TcpStream>, served: Served
 /// Makes a request of this node.
 pub(crate) async fn exchange(engine: Arc<Engine>, request: Request<SocketAddr>, frame: Vec<u8>) {
     let exchanged = async {
-        let mut stream = Async::<TcpStream>::connect(request.to).await?;
+        let connected = Async::<TcpStream>::connect(request.to).await;
+        engine.handle_connection(&request, &connected);
+        let mut stream = connected?;
         write(&mut stream, frame, |_| Ok(())).await?;
         read(&mut stream, engine.config().requests.frame_limit(), |_, _| Ok(())).await
     };
