@@ -24,6 +24,14 @@ impl Stream {
         let _ = registry.deregister(&mut self.socket);
     }
 
+    /// Returns the result of `connect`, or `None` while it is in progress.
+    pub(crate) fn connect_result(&self) -> Option<io::Result<()>> {
+        match self.socket.take_error() {
+            Ok(None) => self.socket.peer_addr().is_ok().then_some(Ok(())),
+            Ok(Some(error)) | Err(error) => Some(Err(error)),
+        }
+    }
+
     pub(crate) fn is_sending(&self) -> bool {
         self.outgoing.is_some()
     }
@@ -50,10 +58,6 @@ impl Stream {
                 }
                 Err(error) => match error.kind() {
                     ErrorKind::WouldBlock => return Ok(false),
-                    // Not yet, or never: Windows keeps the reason apart.
-                    ErrorKind::NotConnected => {
-                        return self.socket.take_error()?.map_or(Ok(false), Err);
-                    }
                     ErrorKind::Interrupted => {}
                     _ => return Err(error),
                 },

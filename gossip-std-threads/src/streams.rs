@@ -16,17 +16,23 @@ use crate::stream::Stream;
 
 /// The purpose of a connection.
 enum Role {
-    /// A request of this node, with its deadline.
-    Client(Request<SocketAddr>, Instant),
+    /// A request of this node.
+    Client(Outbound),
     /// A request of the peer.
     Server(Served),
+}
+
+struct Outbound {
+    request: Request<SocketAddr>,
+    deadline: Instant,
+    is_connected: bool,
 }
 
 impl Role {
     /// Returns when the connection ends unless it progresses.
     fn deadline(&self) -> Result<Instant, Closed> {
         match self {
-            Self::Client(_, deadline) => Ok(*deadline),
+            Self::Client(outbound) => Ok(outbound.deadline),
             Self::Server(served) => served.deadline(),
         }
     }
@@ -72,8 +78,16 @@ impl Streams {
 
     fn request(&mut self, request: Request<SocketAddr>, frame: Vec<u8>) {
         let deadline = Instant::now() + self.engine.time_left(request.deadline);
-        match TcpStream::connect(request.to) {
-            Ok(socket) => self.add(socket, Role::Client(request, deadline), Some(frame)),
+        let connecting = TcpStream::connect(request.to);
+        // Some systems refuse a loopback connection immediately.
+        if connecting.is_err() {
+            self.engine.handle_connection(&request, &connecting);
+        }
+        match connecting {
+            Ok(socket) => {
+                let outbound = Outbound { request, deadline, is_connected: false };
+                self.add(socket, Role::Client(outbound), Some(frame));
+            }
             Err(error) => self.engine.handle_request_failed(&request, &error),
         }
     }
@@ -131,7 +145,7 @@ impl Streams {
     fn advance(&mut self, token: usize) {
         let Some((role, stream)) = self.connections.get_mut(&token) else { return };
         let done = match role {
-            Role::Client(request, _) => advance_outbound(&self.engine, request, stream),
+            Role::Client(outbound) => advance_outbound(&self.engine, outbound, stream),
             Role::Server(served) => advance_inbound(served, stream),
         };
         match done {
@@ -145,7 +159,7 @@ impl Streams {
         let Some((role, mut stream)) = self.connections.remove(&token) else { return };
         stream.deregister(&self.registry);
         match (role, result) {
-            (Role::Client(request, _), Err(error)) => {
+            (Role::Client(Outbound { request, .. }), Err(error)) => {
                 self.engine.handle_request_failed(&request, &error);
             }
             (Role::Server(_), Err(error)) => self.engine.socket_error("serve", &error),
@@ -157,9 +171,16 @@ impl Streams {
 /// Continues a request of this node. Returns whether it is done.
 fn advance_outbound(
     engine: &Engine,
-    request: &Request<SocketAddr>,
+    outbound: &mut Outbound,
     stream: &mut Stream,
 ) -> io::Result<bool> {
+    let request = &outbound.request;
+    if !outbound.is_connected {
+        let Some(result) = stream.connect_result() else { return Ok(false) };
+        engine.handle_connection(request, &result);
+        result?;
+        outbound.is_connected = true;
+    }
     let has_left = stream.write(|_| Ok(()))?;
     let reply = if has_left { stream.read(|_, _| Ok(()))? } else { None };
     Ok(reply.map(|mut frame| engine.handle_reply(request, &mut frame)).is_some())
