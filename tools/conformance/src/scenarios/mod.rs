@@ -60,6 +60,11 @@ scenarios! {
         leaving_member_delivers_its_answers
         slow_topic_delays_no_other_call
     }
+    connections {
+        lone_survivor_drops_crashed_peers
+        refused_connection_is_evidence
+        stalled_member_stays_suspect_for_longer
+    }
     joins {
         cancelled_join_leaves_no_trace
         dead_seed_does_not_delay_join
