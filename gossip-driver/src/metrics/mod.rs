@@ -27,6 +27,7 @@
 //! | `gossip_members` | Known members by `status`, including this node |
 //! | `gossip_live_peers` | Live members, excluding this node |
 //! | `gossip_local_health` | Lifeguard's local health score, where 0 is healthy |
+//! | `gossip_backoff_level` | The [backoff level](gossip_core::Node::backoff_level), from 0 (normal) to 4 |
 //! | `gossip_isolated` | 1 if no member responds to this node |
 //! | `gossip_settled` | 1 if the member list has converged and the key-value store has caught up |
 //! | `gossip_keys` | Keys in the store, including tombstones |
@@ -87,6 +88,11 @@ impl MetricsSnapshot {
                 node.live_peer_count(),
             ),
             ("gossip_local_health", "Local health score: 0 is healthy.", node.health().into()),
+            (
+                "gossip_backoff_level",
+                "Backoff level, from 0 to 4: each level doubles the failure detector's timeouts.",
+                node.backoff_level().into(),
+            ),
             ("gossip_isolated", "1 if no member responds to this node.", node.is_isolated().into()),
             (
                 "gossip_settled",
@@ -239,6 +245,7 @@ mod tests {
             # HELP gossip_traffic_datagram_sent_bytes Counter of the traffic subsystem: datagram bytes sent.\n\
             gossip_traffic_datagram_sent_bytes_total 0\n";
         assert!(text.contains(traffic), "{text}");
+        assert!(text.contains("\ngossip_backoff_level 0\n"), "{text}");
         assert!(text.contains("\ngossip_members{status=\"up\"} 1\n"), "{text}");
         assert!(
             text.contains("\ngossip_messages_sent_total{kind=\"detector_ping\"} 0\n"),
