@@ -234,7 +234,8 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
             info!(%node, member = %who, change = "forgotten", "membership");
         }
         Event::Detector(DetectorEvent::Isolated) => {
-            warn!(%node, "this node is isolated: no member is responding");
+            let hint = "check this node's network; if its peers are gone, forget them or set an isolation timeout";
+            warn!(%node, hint, "this node is isolated: no member is responding");
         }
         Event::Detector(DetectorEvent::Reconnected) => {
             info!(%node, "this node is no longer isolated");

@@ -234,7 +234,7 @@ impl Gossip {
     /// A suspect has missed some probes. Most suspects recover a moment later, so keep using them.
     ///
     /// Do not use this list as a quorum. An isolated node cannot tell a partition from a crash of all its peers, so it
-    /// keeps them in the list, and both sides of a partition may count a majority. Checking for isolation only shortens
+    /// may keep them listed, and both sides of a partition may count a majority. Checking for isolation only shortens
     /// that overlap, because a node needs seconds to detect it. Use a [`lease`](Self::lease) instead.
     #[must_use]
     pub fn live_members(&self) -> Vec<Member> {
@@ -266,10 +266,13 @@ impl Gossip {
     /// Without this call, the member is removed after
     /// [`MembersConfig::retention`](gossip_core::MembersConfig::retention).
     ///
+    /// An [isolated](gossip_core::Node::is_isolated) node also accepts a live peer. That removal is local, and lasts
+    /// until the peer responds.
+    ///
     /// # Errors
     ///
     /// - [`CommandError::UnknownMember`] if the id is not in the member list.
-    /// - [`CommandError::Live`] if the member is live.
+    /// - [`CommandError::Live`] if the member is this node, or is live while this node is not isolated.
     /// - [`CommandError::Stopped`] if the node has stopped.
     pub fn forget(&self, id: NodeId) -> Result<(), CommandError> {
         self.engine().command_node(|node, now| node.forget(now, id))
@@ -554,7 +557,7 @@ impl Gossip {
     /// | The owner is falsely marked as dead | Two, until it refutes |
     /// | A node has just started | The node claims too many keys until it is [`ready`](Self::ready) |
     /// | The network is partitioned | One on each side |
-    /// | A node is isolated | It keeps its keys and takes no others, except in a cluster of two |
+    /// | A node is isolated | It keeps its keys, and takes those of the peers that it presumes dead |
     ///
     /// Use a [`lease`](Self::lease) for work that must not run twice.
     ///
