@@ -53,6 +53,7 @@ spec:
             - {name: GOSSIP_BIND, value: $(POD_IP)} # port 7946; works with IPv4 and IPv6
             - {name: GOSSIP_CLUSTER, value: example}
             - {name: GOSSIP_JOIN, value: "gossip:7946"}
+            - {name: GOSSIP_ISOLATION_TIMEOUT, value: 30s} # a pod that reaches no peer then presumes them dead
             - {name: GOSSIP_KEY_FILE, value: /keys/keys}
             - {name: GOSSIP_HTTP, value: "0.0.0.0:7980"} # "[::]:7980" in an IPv6 cluster
             - name: GOSSIP_TOKEN

@@ -225,6 +225,8 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("cluster", old.cluster != new.cluster),
         ("profile", old.profile != new.profile),
         ("max-pause", old.max_pause != new.max_pause),
+        ("isolation-timeout", old.isolation_timeout != new.isolation_timeout),
+        ("connection-evidence", old.connection_evidence != new.connection_evidence),
         ("datagram-budget", old.datagram_budget != new.datagram_budget),
         ("key-file", old.keys.is_some() && new.keys.is_none()),
         ("learn-keys", old.learn_keys != new.learn_keys),

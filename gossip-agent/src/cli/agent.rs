@@ -91,13 +91,38 @@ pub(crate) struct AgentOptions {
     /// Timing profile for the network [default: lan]
     #[arg(long, env = "GOSSIP_PROFILE")]
     pub(crate) profile: Option<Profile>,
-    /// Longest pause to tolerate before marking a member as dead, up to 1h [default: about 2s in the lan profile]
+    /// Longest pause to tolerate before marking a member as dead, up to 1h
+    ///
+    /// By default, the lan profile tolerates about 5s for a stalled process, and 2s if its whole machine is paused.
     ///
     /// Raise it on all agents if live migration or heavy swapping causes false positives. Crashes are detected that
     /// much later. Detection can take six times this setting when no third member confirms the suspicion, and it grows
     /// with the logarithm of the cluster size.
     #[arg(long, env = "GOSSIP_MAX_PAUSE", value_name = "TIME")]
     pub(crate) max_pause: Option<humantime::Duration>,
+    /// Time in isolation after which the agent presumes all its peers dead, up to 30 days. Disabled by default
+    ///
+    /// An agent that reaches no member cannot tell whether they lost power or its own network is down, so by default it
+    /// keeps them listed. Set this if a lone survivor must take over. The price is that an agent that is only cut off
+    /// also drops its peers from DNS, runs its member-failed handlers and owns every shard, until it reconnects.
+    #[arg(long, env = "GOSSIP_ISOLATION_TIMEOUT", value_name = "TIME")]
+    pub(crate) isolation_timeout: Option<humantime::Duration>,
+    /// Use TCP connections to tell a stalled member from a crashed one [default: yes]
+    ///
+    /// A silent member whose host accepts connections gets 6s to respond. An isolated agent presumes a member dead
+    /// whose host refuses them. Turn this off if a proxy accepts connections for dead hosts, or a firewall refuses them
+    /// for live ones.
+    #[arg(
+        long,
+        env = "GOSSIP_CONNECTION_EVIDENCE",
+        value_name = "yes|no",
+        value_parser = BoolishValueParser::new(),
+        hide_possible_values = true,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "yes"
+    )]
+    pub(crate) connection_evidence: Option<bool>,
     /// Maximum UDP payload size, 256 to 65000 [default: 1200]
     ///
     /// The default needs a path MTU of 1248 bytes with IPv6, or 1228 with IPv4. On a smaller path, members stay up but

@@ -7,6 +7,7 @@ mod disk;
 mod dns;
 mod handlers;
 mod health;
+mod isolation;
 mod keys;
 mod leased_commands;
 mod leases;

@@ -61,6 +61,8 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
         ("token", settings.token.as_ref().map(|_| "set".into()).unwrap_or_default()),
         ("dns", settings.dns.clone().unwrap_or_default()),
         ("handlers", list(handlers)),
+        ("isolation-timeout", settings.isolation_timeout.map(duration).unwrap_or_default()),
+        ("connection-evidence", if settings.connection_evidence { "yes" } else { "no" }.into()),
     ];
     for (name, value) in lines {
         let value = if value.is_empty() { "-" } else { &value };

@@ -35,6 +35,9 @@ pub(super) struct File {
     pub(super) profile: Option<Profile>,
     #[serde(deserialize_with = "parse_some")]
     pub(super) max_pause: Option<humantime::Duration>,
+    #[serde(deserialize_with = "parse_some")]
+    pub(super) isolation_timeout: Option<humantime::Duration>,
+    pub(super) connection_evidence: Option<bool>,
     pub(super) datagram_budget: Option<usize>,
     pub(super) key_file: Option<PathBuf>,
     pub(super) learn_keys: bool,

@@ -28,6 +28,10 @@ use crate::cli::{AgentOptions, LogFormat, Profile, expand_tilde};
 /// The range of `max-pause`.
 const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3_600);
 
+/// The range of `isolation-timeout`.
+const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
+    Duration::ZERO..=Duration::from_secs(30 * 86_400);
+
 /// All settings of an agent, with their defaults.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Settings {
@@ -44,6 +48,8 @@ pub(crate) struct Settings {
     pub(crate) health: HealthSettings,
     pub(crate) profile: Profile,
     pub(crate) max_pause: Option<Duration>,
+    pub(crate) isolation_timeout: Option<Duration>,
+    pub(crate) connection_evidence: bool,
     pub(crate) datagram_budget: usize,
     pub(crate) key_file: Option<PathBuf>,
     /// The contents of the key file, with the two settings that follow.
@@ -113,6 +119,15 @@ impl Settings {
             )?,
             profile,
             max_pause: read_duration("max-pause", options.max_pause.or(file.max_pause), MAX_PAUSE)?,
+            isolation_timeout: read_duration(
+                "isolation-timeout",
+                options.isolation_timeout.or(file.isolation_timeout),
+                ISOLATION_TIMEOUT,
+            )?,
+            connection_evidence: options
+                .connection_evidence
+                .or(file.connection_evidence)
+                .unwrap_or(true),
             datagram_budget: read_datagram_budget(profile, datagram_budget)?,
             key_file,
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
@@ -142,6 +157,8 @@ impl Settings {
     pub(crate) fn config(&self) -> Config {
         preset(self.profile).with(|config| {
             config.datagram_budget = self.datagram_budget;
+            config.detector.isolation_timeout = self.isolation_timeout;
+            config.detector.connection_evidence = self.connection_evidence;
             let timeout = &mut config.detector.suspicion_timeout;
             *timeout = self.max_pause.unwrap_or_default().max(*timeout);
         })
@@ -342,6 +359,28 @@ mod tests {
         assert_eq!(timeout(&["--max-pause", "5s", "--profile", "wan"], "").unwrap(), 7_500);
         let error = timeout(&["--max-pause", "2h"], "").unwrap_err().to_string();
         assert_eq!(error, "invalid `max-pause`: 2h is out of range; expected 1ms to 1h");
+    }
+
+    #[test]
+    fn isolation_timeout_reaches_the_configuration() {
+        let timeout = |arguments, file| {
+            read(arguments, file).map(|it| it.config().detector.isolation_timeout)
+        };
+        let sample = include_str!("../../../packaging/agent.toml");
+        assert_eq!(timeout(&[], "").unwrap(), None);
+        assert_eq!(timeout(&[], sample).unwrap(), Some(Duration::from_secs(30)));
+        assert_eq!(timeout(&["--isolation-timeout", "0s"], sample).unwrap(), Some(Duration::ZERO));
+        let error = timeout(&["--isolation-timeout", "721h"], "").unwrap_err().to_string();
+        assert!(error.ends_with("expected 0s to 30days"), "{error}");
+    }
+
+    #[test]
+    fn connection_evidence_reaches_the_configuration() {
+        let is_on =
+            |arguments, file| read(arguments, file).unwrap().config().detector.connection_evidence;
+        assert!(is_on(&[], ""));
+        assert!(!is_on(&[], "connection-evidence = false"));
+        assert!(!is_on(&["--connection-evidence=no"], "connection-evidence = true"));
     }
 
     #[test]
