@@ -61,18 +61,23 @@ pub(crate) enum Command {
     /// unless it refutes the suspicion in time. Dead and left members stay in the list for an hour.
     ///
     /// SINCE is the time in the current status, and `*` marks this agent. A member must match all filters to be listed.
+    ///
+    /// If the agent is isolated or backing off, a note on standard error says so. The JSON has `isolated` and
+    /// `backoff_level`.
     #[command(after_long_help = after_help::MEMBERS)]
     Members(Members),
     /// Show the status of this agent
     ///
     /// The output covers the agent's identity and addresses, member counts, convergence (`settled` in JSON), readiness,
-    /// health, encryption and health checks. It also lists files that the agent cannot write, and members whose clocks
-    /// differ from the local clock by more than a minute. Clock skew matters because the later write of a shared key
-    /// wins.
+    /// isolation, health, backoff, encryption and health checks. It also lists files that the agent cannot write, and
+    /// members whose clocks differ from the local clock by more than a minute. Clock skew matters because the later
+    /// write of a shared key wins.
     Info(ClientOptions),
     /// Explain why a member is suspect or dead
     ///
-    /// The output names the members that suspect it, and shows how this agent's own probe failed.
+    /// The output names the members that suspect it, and shows how this agent's own probe failed. Its connection was
+    /// accepted (the process is stalled), refused (the process is gone), closed (by a proxy or another process) or
+    /// unanswered (power loss or a partition). A member that is presumed dead is dead only in this agent's list.
     ///
     /// The exit status is also 0 for a member that is up, in which case the JSON has an empty `accusers` and a
     /// `suspected_s` of 0. Scripts should test `member.status`.
@@ -124,8 +129,9 @@ pub(crate) enum Command {
     Leave(ClientOptions),
     /// Remove a dead or left member from every member list
     ///
-    /// Departed members are otherwise removed after an hour. The command fails for a live member. `gossip force-leave`
-    /// is an alias.
+    /// Departed members are otherwise removed after an hour. The command fails for a live member, unless the agent is
+    /// isolated. An isolated agent removes a live peer only from its own list, until that peer responds.
+    /// `gossip force-leave` is an alias.
     #[command(alias = "force-leave")]
     Forget(OneMember),
     /// Show or change this agent's tags

@@ -56,6 +56,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         settled: gossip.is_settled() && gossip.keys().is_caught_up(),
         ready: Some(agent.why_not_ready().is_none()),
         isolated,
+        backoff_level: gossip.read(|node| node.backoff_level()),
         health,
         seal: gossip.seal().mode().to_string(),
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
@@ -97,6 +98,8 @@ pub(super) async fn why(
         accusers: verdict.accusers.iter().map(|id| agent.name(id)).collect(),
         suspected_s: seconds(verdict.suspected),
         declared_s: verdict.declared.map(seconds),
+        presumed: verdict.presumed,
+        connection: verdict.probe.and_then(|probe| probe.connection).map(|it| it.to_string()),
         member: agent.describe(&member),
     }))
 }
@@ -129,7 +132,8 @@ fn format_evidence(agent: &Agent, verdict: &Verdict) -> String {
 
 /// Forget a departed member
 ///
-/// Removes a dead or left member from every member list. Returns 409 for a live member.
+/// Removes a dead or left member from every member list. Returns 409 for a live member, unless the agent is isolated.
+/// An isolated agent removes a live peer only from its own list, until that peer responds.
 #[utoipa::path(delete, path = "/v1/members/{member}", params(Named), responses((status = 204)))]
 pub(super) async fn forget(
     State(agent): State<Arc<Agent>>,

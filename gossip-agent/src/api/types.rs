@@ -49,7 +49,7 @@ pub(crate) const KINDS: [&str; 16] = [
 const MODES: [&str; 3] = ["plain", "prefer", "require"];
 
 /// The status of an agent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Info {
     /// The agent's version.
     pub(crate) version: String,
@@ -77,8 +77,11 @@ pub(crate) struct Info {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) ready: Option<bool>,
-    /// Whether no other member responds. An isolated node marks no member as dead.
+    /// Whether no other member responds. An isolated node can only presume members dead, in its own member list.
     pub(crate) isolated: bool,
+    /// The backoff level, from 0 (normal) to 4. Each level doubles the failure detector's timeouts.
+    #[serde(default)]
+    pub(crate) backoff_level: u8,
     /// Lifeguard's local health score: 0 is healthy.
     pub(crate) health: u8,
     /// The encryption mode: plain, prefer or require. It covers only encryption keys; see `transport` for TLS.
@@ -107,6 +110,17 @@ pub(crate) struct Info {
 }
 
 impl Info {
+    /// Describes the backoff, if there is any.
+    pub(crate) fn backoff(&self) -> Option<String> {
+        let level = self.backoff_level;
+        let factor = 2_u32.saturating_pow(level.into());
+        (level > 0).then(|| {
+            format!(
+                "level {level}: timeouts are {factor} times as long, so crashes are detected later"
+            )
+        })
+    }
+
     /// Returns whether traffic is encrypted, counting both encryption keys and TLS.
     pub(crate) fn encryption(&self) -> Encryption {
         let tls = self.transport.as_ref().filter(|transport| transport.protocol == "tls");
@@ -154,7 +168,7 @@ pub(crate) struct Member {
 }
 
 /// Why a member is suspect or dead.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Why {
     pub(crate) member: Member,
     /// A human-readable explanation. Its wording may change.
@@ -167,6 +181,15 @@ pub(crate) struct Why {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) declared_s: Option<f64>,
+    /// Whether only this agent presumes the member dead, having lost it while isolated.
+    #[serde(default)]
+    pub(crate) presumed: bool,
+    /// The outcome of this agent's TCP connection to the member: `accepted` (the process is stalled), `refused` (the
+    /// process is gone), `closed` (by a proxy or another process) or `unanswered` (power loss or a partition). Absent
+    /// if no probe by this agent has failed, or `connection-evidence` is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) connection: Option<String>,
 }
 
 /// How fast a member's latest update propagated.

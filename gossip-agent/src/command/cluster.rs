@@ -38,6 +38,7 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     };
     let clocks = info.clocks.iter().map(clock).collect::<Vec<_>>().join(", ");
     let state = state(&info);
+    let backoff = info.backoff().unwrap_or_default();
     let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
     let expiry = info.transport.and_then(|transport| transport.certificate_expiry);
     let lines = [
@@ -54,6 +55,7 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
             info.ready.map(|ready| if ready { "yes" } else { "no" }).unwrap_or_default().into(),
         ),
         ("health", health),
+        ("backoff", backoff),
         ("clocks", clocks),
         ("encryption", encryption),
         ("seat", sanitize(&info.seat.unwrap_or_default())),
@@ -92,10 +94,10 @@ fn state(info: &Info) -> &'static str {
     let live = ["up", "leaving", "suspect"].iter().filter_map(|status| info.members.get(*status));
     let live: usize = live.sum();
     match (info.isolated, info.settled) {
+        (true, _) => "isolated: no other member responds",
         _ if live == 1 => {
             "alone: if you expected other members, see the agent's log for join errors"
         }
-        (true, _) => "isolated: no other member responds",
         (false, true) => "converged",
         (false, false) => "converging",
     }
@@ -130,13 +132,7 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), C
         [member] if member.status != "up" => Err(CliError::Refused(text)),
         [member] if one.ask.json => {
             let member = member.clone();
-            print_json(&Why {
-                member,
-                text,
-                accusers: Vec::new(),
-                suspected_s: 0.0,
-                declared_s: None,
-            })
+            print_json(&Why { member, text, ..Why::default() })
         }
         [_] => print_line(sanitize(&text)),
         _ => Err(CliError::Refused(text)),
@@ -171,11 +167,15 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
     Err(CliError::Refused("cannot join through any seed: see each seed's result".into()))
 }
 
-/// Makes all members forget a dead one.
+/// Makes all members forget a dead one, or an isolated agent forget any peer.
 pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
     let path = format!("/v1/members/{}", url_encode(&one.member));
-    Client::new(&one.ask)?.request_unit(Method::DELETE, &path, Body::None).await?;
-    done(&one.ask, &format!("removed {} from the cluster", sanitize(&one.member)))
+    let client = Client::new(&one.ask)?;
+    let info: Info = client.get("/v1/info").await?;
+    client.request_unit(Method::DELETE, &path, Body::None).await?;
+    let scope =
+        if info.isolated { "this isolated agent, until it responds" } else { "the cluster" };
+    done(&one.ask, &format!("removed {} from {scope}", sanitize(&one.member)))
 }
 
 /// Reports a success that has no other result.

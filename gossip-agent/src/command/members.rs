@@ -5,16 +5,26 @@ mod reachability;
 use std::collections::{BTreeMap, BTreeSet};
 
 use hyper::Method;
+use serde::Serialize;
 
 use super::text::{
-    Table, age, millis, print_json_list, print_line, sanitize, short, status, tag_filters, tags,
+    Table, age, millis, print_json, print_json_list, print_line, print_stderr, sanitize, short,
+    status, tag_filters, tags,
 };
 use super::{CliError, Client, ClientOptions};
-use crate::api::types::{Event, Member, RoundTrip, STATUSES};
+use crate::api::types::{Event, Info, Member, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
 use crate::client::Body;
 
 pub(super) use reachability::reachability;
+
+/// The JSON of `gossip members`.
+#[derive(Serialize)]
+struct MemberList<'a> {
+    members: &'a [Member],
+    isolated: bool,
+    backoff_level: u8,
+}
 
 /// Prints the members, and again after each change if wanted.
 pub(super) async fn list(options: Members) -> Result<(), CliError> {
@@ -30,13 +40,20 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
         let mut members: Vec<Member> = client.get("/v1/members").await?;
         let duplicate_names = duplicate_names(&members);
         members.retain(|member| filter.matches(member));
-        let outline = Some(members.iter().map(outline).collect::<Vec<_>>());
+        let info: Info = client.get("/v1/info").await?;
+        let outline = Some((members.iter().map(outline).collect::<Vec<_>>(), info.isolated));
         if outline != shown {
             let terminal = console::Term::stdout();
             if options.watch && !options.ask.json && terminal.is_term() {
                 terminal.clear_screen()?;
             }
-            print(&members, &duplicate_names, &options.ask)?;
+            if options.ask.json {
+                let Info { isolated, backoff_level, .. } = info;
+                print_json(&MemberList { members: &members, isolated, backoff_level })?;
+            } else {
+                print(&members, &duplicate_names, &options.ask)?;
+                notes(&info).into_iter().for_each(print_stderr);
+            }
         }
         shown = outline;
         let Some(events) = &mut events else { return Ok(()) };
@@ -44,6 +61,19 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
             return Err(client.closed_error());
         }
     }
+}
+
+/// Returns the reasons why the list may be out of date.
+fn notes(info: &Info) -> Vec<String> {
+    let mut notes = Vec::new();
+    if info.isolated {
+        let advice = "check its network, or `gossip forget` the members that are gone";
+        notes.push(format!("note: this agent is isolated, so the list may be wrong: {advice}"));
+    }
+    if let Some(backoff) = info.backoff() {
+        notes.push(format!("note: this agent is at backoff {backoff}"));
+    }
+    notes
 }
 
 /// Returns the fields of a member whose changes `--watch` reprints.
@@ -169,4 +199,16 @@ pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
         table.row([sanitize(&trip.name), rtt]);
     }
     table.print()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backoff_is_noted_above_level_zero() {
+        assert!(notes(&Info::default()).is_empty());
+        let notes = notes(&Info { backoff_level: 3, ..Info::default() });
+        assert!(notes[0].contains("backoff level 3: timeouts are 8 times as long"), "{notes:?}");
+    }
 }

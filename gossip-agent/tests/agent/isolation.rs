@@ -1,6 +1,69 @@
 //! An agent that reaches none of its peers.
 
-use crate::running::{Agent, gossip, outcome, write_settings};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
+
+/// Returns an isolated agent, and its two peers, which are stopped.
+fn isolated(arguments: &[&str]) -> (Agent, [Agent; 2]) {
+    let survivor = Agent::start("survivor", arguments);
+    let peers = ["a", "b"].map(|name| Agent::start(name, &["--join", &survivor.address()]));
+    survivor.until("up", 3);
+    assert_eq!(survivor.run(&["force-leave", "a"]).0, 1);
+    peers.iter().for_each(|peer| peer.signal(Signal::STOP));
+    survivor.until_logged("forget them or set an isolation timeout");
+    (survivor, peers)
+}
+
+fn until_logged_changes(agent: &Agent, change: &str, count: usize) {
+    let field = format!("change=\"{change}\"");
+    wait_for(&field, || (agent.log().matches(&field).count() == count).then_some(()));
+}
+
+#[test]
+fn presumed_deaths_are_explained_and_undone() {
+    let (survivor, peers) = isolated(&["--isolation-timeout", "1s"]);
+    survivor.until("dead", 2);
+    until_logged_changes(&survivor, "failed", 2);
+    assert_eq!(survivor.get("/v1/members/a/why")["presumed"], true);
+    assert!(survivor.run(&["why", "a"]).1.contains("presumed dead"));
+    assert!(survivor.run(&["info"]).1.contains("\nstate      isolated"));
+    assert_eq!(survivor.get("/v1/ready")["ready"], true);
+
+    peers.iter().for_each(|peer| peer.signal(Signal::CONT));
+    survivor.until("up", 3);
+    until_logged_changes(&survivor, "up", 4);
+}
+
+#[test]
+fn isolated_agent_says_so_and_forgets_a_live_peer() {
+    let (survivor, peers) = isolated(&[]);
+    let output = gossip(&["members", "--agent"]).arg(survivor.socket()).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout).lines().count(), 4);
+    assert!(output.stderr.starts_with(b"note: this agent is isolated"));
+    let list: Value = serde_json::from_str(&survivor.run(&["members", "--json"]).1).unwrap();
+    assert!(list["isolated"] == true && list["backoff_level"] == 0, "{list}");
+
+    let removed = "removed a from this isolated agent, until it responds\n";
+    assert_eq!(survivor.run(&["force-leave", "a"]), (0, removed.into()));
+    assert_eq!(survivor.run(&["force-leave", "survivor"]).0, 1);
+    assert_eq!(survivor.get("/v1/members").as_array().unwrap().len(), 2);
+    peers.iter().for_each(|peer| peer.signal(Signal::CONT));
+    survivor.until("up", 3);
+}
+
+#[test]
+fn why_names_the_outcome_of_the_connection() {
+    let observer = Agent::start("observer", &["--max-pause", "1m"]);
+    let peer = Agent::start("peer", &["--join", &observer.address()]);
+    observer.until("up", 2);
+    let why = || observer.request("GET", "/v1/members/peer/why", "").json();
+    peer.signal(Signal::STOP);
+    wait_for("the acceptance", || (why()["connection"] == "accepted").then_some(()));
+    assert_eq!(why()["presumed"], false);
+    assert!(observer.run(&["why", "peer"]).1.contains("connection accepted"));
+}
 
 #[test]
 fn detector_settings_are_checked_and_need_a_restart() {

@@ -50,6 +50,7 @@ fn state(members: usize) -> State {
         settled: true,
         ready: Some(true),
         isolated: false,
+        backoff_level: 0,
         health: 0,
         seal: "plain".to_owned(),
         key: None,
@@ -214,7 +215,14 @@ fn boxes_are_complete_at_both_sizes() {
     let mut state = state(5);
     let text = "no answer to 4 pings and 12 indirect pings in 2.4 s, ".repeat(3) + "2.4 s; the end";
     let accusers = vec!["node-001".to_owned(), "node-002".to_owned()];
-    let why = Why { member: member(3), text, accusers, suspected_s: 3.0, declared_s: Some(1.0) };
+    let why = Why {
+        member: member(3),
+        text,
+        accusers,
+        suspected_s: 3.0,
+        declared_s: Some(1.0),
+        ..Why::default()
+    };
     for size in SIZES {
         state.on_why(Ok(why.clone()));
         let lines = drawn(&state, size).join("\n");
