@@ -77,6 +77,7 @@ export class Summary {
     const trips = this.#cluster.inState("up").flatMap(({ rtt_ms: rtt }) => (rtt === undefined ? [] : [rtt]));
     const middle = trips.sort((a, b) => a - b)[Math.floor(trips.length / 2)];
     say(find("health"), health(info));
+    say(find("backoff"), backoff(info));
     say(find("round-trip"), middle === undefined ? "–" : `${middle.toFixed(1)} ms`);
     say(find("uptime"), duration(info.uptime_s));
     say(find("address"), info.address);
@@ -103,7 +104,9 @@ export class Summary {
       const side = clock.ahead_s < 0 ? "behind" : "ahead of";
       return `The clock of ${clock.name} is ${duration(Math.abs(clock.ahead_s))} ${side} that of ${this.#info.name}.`;
     }
-    if (this.#info.isolated) return "It marks no member as dead while it is isolated, because the fault may be local.";
+    if (this.#info.isolated) {
+      return "The fault may be local, so it can only presume members dead. Check its network, or forget the members that are gone.";
+    }
     if (this.#cluster.inState("suspect").length) {
       return "A suspect member is marked as dead unless it refutes the suspicion in time.";
     }
@@ -128,6 +131,10 @@ function health({ health: score, file_errors: files = [], checks = [] }) {
   if (score) return `degraded (score ${score})`;
   if (files.length) return "cannot write to the data directory";
   return checks.some(({ status }) => status === "failing") ? "a health check is failing" : "good";
+}
+
+function backoff({ backoff_level: level }) {
+  return level ? `Backoff level ${level}: timeouts are ${2 ** level} times as long.` : "";
 }
 
 /** Keeps a short name in one piece: hyphens break lines. */

@@ -7,6 +7,13 @@ import { count, el, facts, fill, find, lasting, list, say } from "./dom.js";
 const FEW = 3;
 const MANY = 6;
 
+const CONNECTIONS = {
+  accepted: " Its host accepted a connection, so the process may be stalled.",
+  refused: " Its host refused a connection.",
+  closed: " A connection to it was closed without an ack.",
+  unanswered: " A connection attempt went unanswered.",
+};
+
 /** Shows the latest failures above the map. */
 export function showVerdicts(cluster, open) {
   const accused = cluster.accused();
@@ -39,8 +46,10 @@ function sentence(why) {
   const { accusers, suspected_s: suspected, declared_s: declared } = why;
   const respite = declared === undefined ? 0 : suspected - declared;
   const proof = respite >= 0.1 ? ` It had ${respite.toFixed(1)}\u00a0s to refute the suspicion.` : "";
+  const connection = CONNECTIONS[why.connection] ?? "";
+  if (why.presumed) return `Presumed dead while this agent was isolated.${connection}`;
   if (!accusers.length) return "Reported by other members.";
-  return `It did not respond to probes from ${list(accusers)}.${proof}`;
+  return `It did not respond to probes from ${list(accusers)}.${proof}${connection}`;
 }
 
 /** Opens the dialog with a member's details. */

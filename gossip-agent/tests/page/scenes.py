@@ -117,7 +117,7 @@ def check_hidden_tab(browser, stage):
 
 
 def check_isolation(browser):
-    """An isolated agent marks no member as dead, and only a click makes the members probe each other."""
+    """The page explains an isolation, and only a click makes the members probe each other."""
     members = [member(1, "anna"), member(2, "ben", "suspect"), member(3, "carol", "suspect")]
     stage = Stage(members, [past("member-updated", members[0]) | {"text": "anna removed tag api"}])
     stage.isolated = True
@@ -127,7 +127,7 @@ def check_isolation(browser):
            "links": silent["links"] | {"unprobed": 0, "missing": ["ben", "carol"]}}
     stage.reachability = [own, silent | {"name": "ben"}, silent | {"name": "carol"}]
     browser.open(stage.address)
-    expect(browser, f"{text('#agreement')}?.startsWith('It marks no member as dead')", "the page explains the isolation")
+    expect(browser, f"{text('#agreement')}?.startsWith('The fault may be local')", "the page explains the isolation")
     expect(browser, f"{text('#events li')}?.endsWith('anna removed tag api')", "an update says what changed")
     if "/v1/reachability" in stage.asked:
         raise AssertionError("the page probes without a click")
@@ -135,6 +135,16 @@ def check_isolation(browser):
     for line in ("0 of 3 links work, 1 not probed.", "anna has no link to ben and carol.",
                  "ben and carol did not report (no answer)."):
         expect(browser, f"{text('#reachability')}.includes('{line}')", line)
+
+
+def check_backoff_and_presumed_death(browser):
+    stage = Stage([member(1, "anna"), member(2, "ben", "dead")])
+    stage.backoff_level = 2
+    stage.evidence = {"presumed": True, "connection": "refused", "accusers": []}
+    browser.open(stage.address)
+    expect(browser, f"{text('#backoff')} === 'Backoff level 2: timeouts are 4 times as long.'", "the page shows the backoff")
+    reason = "Presumed dead while this agent was isolated. Its host refused a connection."
+    expect(browser, f"{text('#verdicts .why')} === '{reason}'", "the card gives the evidence")
 
 
 def check_refusals(browser):
@@ -160,5 +170,6 @@ def check_scenes(browser, pictures):
     browser.look(1440, 900, "light")
     check_trouble(browser, pictures)
     check_isolation(browser)
+    check_backoff_and_presumed_death(browser)
     check_refusals(browser)
     print("the scenes are right")

@@ -29,6 +29,7 @@ class Stage(ThreadingHTTPServer):
         self.seal = {"mode": "plain", "keys": []}
         self.refusal = None
         self.isolated, self.reachability = False, []
+        self.backoff_level, self.evidence = 0, {}
         self.streams = []
         self.asked = []
         Thread(target=self.serve_forever, daemon=True).start()
@@ -58,11 +59,11 @@ class Stage(ThreadingHTTPServer):
             states = [member["status"] for member in self.members]
             return {"cluster": "orders", "name": self.members[0]["name"], "address": self.members[0]["address"],
                     "members": {state: states.count(state) for state in states}, "settled": True, "isolated": self.isolated,
-                    "health": 0, "uptime_s": 4000.0, "seal": self.seal["mode"]}
+                    "health": 0, "backoff_level": self.backoff_level, "uptime_s": 4000.0, "seal": self.seal["mode"]}
         if path.endswith("/why"):
             member = next(member for member in self.members if member["id"] in path)
             return {"member": member, "text": f"{member['name']} answered none of 4 pings", "suspected_s": 3.0,
-                    "declared_s": 1.5, "accusers": ["anna", "ben"]}
+                    "declared_s": 1.5, "accusers": ["anna", "ben"]} | self.evidence
         return None
 
 
