@@ -51,7 +51,7 @@ impl Pair {
             is_reason(&self.server.get("/v1/info")["checks"][0]["reason"]).then_some(())
         });
         self.until_listed(false);
-        let key = || self.client.get("/v1/kv?prefix=gossip/health/api")[0]["value"]["text"].take();
+        let key = || self.client.get("/v1/kv?prefix=gossip/health/api")[0]["value"]["text"].clone();
         wait_for("the reason at the client", || key().is_string().then_some(()));
     }
 }
