@@ -87,7 +87,7 @@ pub enum CommandError {
     NotLive,
     /// The recipient is this node. When you send to all members, skip [`Node::local`](crate::Node::local).
     Ourselves,
-    /// The member is live. Only dead members and members that have left can be forgotten.
+    /// The member is live. Only an [isolated](crate::Node::is_isolated) node can forget a live peer.
     Live,
     /// This node's metadata is not in the [`Tags`](crate::Tags) format. Clear it with
     /// [`Node::set_meta`](crate::Node::set_meta) before you set tags.

@@ -198,6 +198,7 @@ impl<A: Address> Table<A> {
             return Merge::Refused { full: false };
         }
         let slot = self.insert(member);
+        self.slot_mut(slot).departed_at = now.as_signed_micros();
         self.addresses.insert(self.address_hash(&claim.address), slot);
         self.list(slot);
         if !after.is_live() {
@@ -235,6 +236,10 @@ impl<A: Address> Table<A> {
             self.list(slot);
         }
         if after.is_live() {
+            let is_new_suspect = after == Status::Suspect && (before != after || claim_changed);
+            if is_new_suspect && !self.slot(slot).is_presumed() {
+                self.slot_mut(slot).departed_at = now.as_signed_micros();
+            }
             if !before.is_live() {
                 let entry = self.slot_mut(slot);
                 entry.expired = false;

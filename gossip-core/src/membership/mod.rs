@@ -67,7 +67,7 @@ pub(crate) mod records;
 pub(crate) mod repair;
 pub(crate) mod replication;
 pub(crate) mod requests;
-mod rules;
+pub(crate) mod rules;
 pub(crate) mod rumor;
 pub(crate) mod run;
 pub(crate) mod send;

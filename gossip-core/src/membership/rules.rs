@@ -4,6 +4,10 @@ use core::time::Duration;
 
 use crate::{Config, DetectorKind};
 
+/// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
+/// hear a lone accuser, and could not refute; nor do the members that reach the suspect.
+pub(crate) const ACCUSERS_NEEDED: usize = 2;
+
 /// The rules of failure detection.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {

@@ -21,8 +21,8 @@ use super::{LocalCondition, OwnClaim, own_incarnation};
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Phase};
 use crate::membership::context::State;
-use crate::membership::detector::ACCUSERS_NEEDED;
 use crate::membership::effect::Effect;
+use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
 /// Time for which a death counts as a flap.

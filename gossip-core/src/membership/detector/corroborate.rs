@@ -9,12 +9,13 @@
 use alloc::boxed::Box;
 
 use super::FailureDetector;
-use super::suspicion::{ACCUSERS_NEEDED, Evaluation, Verification};
+use super::suspicion::{Evaluation, Verification};
 use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;
 use crate::membership::effect::{Effect, ReportedVerdict};
+use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::membership::timing::probe::ProbeTiming;
 use crate::membership::timing::suspicion::min_suspicion_timeout;
 use crate::{Address, NodeId};

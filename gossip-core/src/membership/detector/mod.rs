@@ -57,7 +57,6 @@ use schedule::Schedule;
 use search::Search;
 use self_check::SelfChecks;
 use spurious::TimedOut;
-pub(crate) use suspicion::ACCUSERS_NEEDED;
 use suspicion::Suspicion;
 use target::ProbeTarget;
 use verdict::Verdicts;

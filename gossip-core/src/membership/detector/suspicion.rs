@@ -35,6 +35,7 @@ use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
 use crate::membership::effect::{Effect, ReportedVerdict};
+use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::membership::timing::probe::{
     ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
 };
@@ -43,10 +44,6 @@ use crate::membership::timing::suspicion::{
 };
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeId};
-
-/// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
-/// hear a lone accuser, and could not refute; nor do the members that reach the suspect.
-pub(crate) const ACCUSERS_NEEDED: usize = 2;
 
 /// Number of probe intervals after its timeout from which on a suspicion needs no second accuser in a signed cluster.
 /// Peers that have long known the member as dead sign no accusation, and a live member would have refuted by then.

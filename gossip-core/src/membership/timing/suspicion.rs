@@ -3,9 +3,10 @@
 use core::time::Duration;
 
 use super::probe::direct_timeout;
-use crate::member::{Accusers, Phase};
+use crate::member::{Accusers, Phase, Slot};
 use crate::membership::context::Context;
-use crate::{Address, Instant, NodeId};
+use crate::membership::rules::ACCUSERS_NEEDED;
+use crate::{Address, Instant, NodeId, Status};
 
 /// Returns how long an accuser keeps a suspicion private while it pings on. A suspect that is only
 /// slow answers by then, and the other monitors still have time to confirm.
@@ -45,6 +46,16 @@ pub(crate) fn suspicion_timeout_for<A: Address>(
 /// faster probes than the presets asks for faster detection.
 pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
     6 * cx.config.detector.probe_interval.min(Duration::from_secs(1))
+}
+
+/// Returns whether a confirmed suspect has outlasted its timeout. It is still live only because it may be stalled, and
+/// no other member should wait for it.
+pub(crate) fn is_overdue<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
+    let accusers = slot.member.accusers();
+    cx.rules.uses_connections
+        && slot.status() == Status::Suspect
+        && accusers >= ACCUSERS_NEEDED.min(cx.table.live().len())
+        && slot.absence(cx.now) + announce_delay(cx) >= suspicion_timeout(cx, accusers)
 }
 
 /// Returns when a node looks at a suspicion again whose timeout ends at `deadline`.

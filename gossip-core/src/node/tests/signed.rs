@@ -4,7 +4,7 @@ use super::cluster::{Accuser, Cluster, ELSEWHERE, LIAR, VICTIM, WITNESS};
 use super::*;
 use crate::member::{Claim, Meta, Phase};
 use crate::membership::claim::message::Standing;
-use crate::membership::detector::ACCUSERS_NEEDED;
+use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::signed::Statement;
 use crate::wire::Rest;
 use crate::wire::kind::STANDING;

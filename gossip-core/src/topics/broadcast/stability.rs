@@ -5,9 +5,9 @@
 //! the number and its parts have answered. A whole window of messages therefore costs two small datagrams per member,
 //! and the origin keeps no state per member.
 //!
-//! A check waits neither for dead members, nor longer than [`max_wait`] for a late one. The origin does not wait for
-//! that member again until it has caught up or, if it was silent and not slow, until it responds. Either exemption
-//! expires after one window.
+//! A check waits neither for dead or [stalled](is_overdue) members, nor longer than [`max_wait`] for a late one. The
+//! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until it
+//! responds. Either exemption expires after one window.
 
 use core::time::Duration;
 
@@ -21,6 +21,7 @@ use crate::journal::message::{
 };
 use crate::member::Group;
 use crate::membership::context::Context;
+use crate::membership::timing::suspicion::is_overdue;
 use crate::transport::draft::BroadcastDraft;
 use crate::util::deadline::Deadlines;
 use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
@@ -395,9 +396,11 @@ fn delegate<A: Address>(
     fits: impl Fn(&NodeId) -> bool,
 ) -> Option<NodeId> {
     let table = cx.table;
-    let supports_checks = |id: &NodeId| {
-        table.get(id).is_some_and(|slot| slot.member.claim.answers_stability_checks())
+    let can_answer = |id: &NodeId| {
+        table.get(id).is_some_and(|slot| {
+            slot.member.claim.answers_stability_checks() && !is_overdue(cx, slot)
+        })
     };
-    part.nearest(table, place, &|id| supports_checks(id) && fits(id))
-        .or_else(|| part.nearest(table, place, &supports_checks))
+    part.nearest(table, place, &|id| can_answer(id) && fits(id))
+        .or_else(|| part.nearest(table, place, &can_answer))
 }
