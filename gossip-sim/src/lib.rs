@@ -72,6 +72,7 @@
 //! | [`random_deliveries`] | many publishers, with restarts, pauses and partitions | each message arrives once and in order, or is reported as a gap |
 //! | [`random_absences`] | sleep, restarts with old keys files, clock skew | no removed key reappears, and no key is lost |
 //! | [`random_churn`] | churn, long partitions, heavy writes, TTLs | nodes converge quickly, and the last write wins |
+//! | [`random_partitions`] | outages of a shared link, with pauses and crashes | undisturbed members never mark each other as dead |
 //! | [`random_leases`] | failing holders and voters, clock drift, a changing number of voters | a lease never has two holders, and ends up with a stable one |
 //!
 //! [`swarm::random_deliveries`] checks the same delivery guarantees for swarms.
@@ -98,7 +99,7 @@ pub use network::{
 pub use report::log::{LoggedEvent, PacketTap, Place};
 pub use scenarios::{
     DeliveryCounts, LeaseCounts, random_absences, random_churn, random_deliveries, random_faults,
-    random_leases, random_messages,
+    random_leases, random_messages, random_partitions,
 };
 pub use sim::{DetectionTimes, Sim, SimConfig, local};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::micros;
 use super::queue::Queue;
 use super::tcp_flow::TcpFlow;
+use crate::random::Random;
 
 /// An uplink, downlink or [shared link](crate::SharedLink) with a fixed bandwidth and a drop-tail queue.
 ///
@@ -27,6 +28,12 @@ impl Link {
         let bits_per_second = (rate * 1e6) as u64;
         assert!(bits_per_second > 0, "the link rate must be at least 1 bit/s");
         Self { bits_per_second, queue: Duration::from_millis(100), tcp_rtt: None }
+    }
+
+    /// Draws a link that a small cluster can fill: 0.25 to 8 Mbit/s, with a queue of 0.2 to 1 s.
+    pub(crate) fn random_shared(random: &mut Random) -> Self {
+        let link = Self::mbit([0.25, 1.0, 8.0][random.below(3) as usize]);
+        link.queue(Duration::from_millis(200 + random.below(801)))
     }
 
     /// Sets the maximum queueing delay. The link drops any packet that would wait longer.

@@ -7,7 +7,7 @@ use gossip_core::{Config, Order, Scope, Targets, Topic};
 
 use super::mix::{Mix, Skipped, formed_cluster};
 use crate::random::Random;
-use crate::{Access, Fault, Network, Sim, SimConfig};
+use crate::{Access, Fault, Link, Network, SharedLink, Sim, SimConfig};
 
 const NODES: usize = 12;
 const FAULTS: usize = 60;
@@ -67,6 +67,7 @@ impl Scenario {
         let mut mix = Mix::new(seed);
         let mut sim = formed_cluster((0..NODES).map(|_| mix.draw()), SimConfig::new(seed), &config);
         (0..NODES).for_each(|index| sim.set_seeds(index, [0, 1, (index + 5) % NODES]));
+        sim.forbid_false_deaths();
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() });
         let writes = Random::new(seed, WRITES);
         Self { sim, random, writes, links: Random::new(seed, LINKS), mix, free_address: 1_000 }
@@ -109,11 +110,21 @@ impl Scenario {
         self.sim.run_until_converged(Duration::from_secs(60));
     }
 
-    /// Now and then gives a node other links.
+    /// Now and then gives a node other links, or lets nodes share one.
     fn change_link(&mut self) {
         if self.links.below(6) == 0 {
             let node = self.links.below(NODES as u64) as usize;
             self.sim.apply(&Fault::Access { node, access: Access::random(&mut self.links) });
+        } else if self.links.below(30) == 0 {
+            let edge = 2 + self.links.below(NODES as u64 - 2) as usize;
+            let place = match self.links.below(2) {
+                0 => SharedLink::bus(0..edge),
+                _ => SharedLink::between(0..edge, edge..NODES),
+            };
+            self.sim.apply(&Fault::SharedLink {
+                place,
+                link: Some(Link::random_shared(&mut self.links)),
+            });
         }
     }
 

@@ -7,6 +7,7 @@ mod faults;
 mod leases;
 mod messages;
 mod mix;
+mod partitions;
 
 pub use absences::random_absences;
 pub use churn::random_churn;
@@ -14,3 +15,4 @@ pub use deliveries::{DeliveryCounts, random_deliveries};
 pub use faults::random_faults;
 pub use leases::{LeaseCounts, random_leases};
 pub use messages::random_messages;
+pub use partitions::random_partitions;

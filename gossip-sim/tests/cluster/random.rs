@@ -53,3 +53,10 @@ fn last_writes_win_and_all_converge_under_churn_in_a_signed_cluster() {
     // dead owner returns.
     [1256, 3336, 1720, 2992].into_iter().for_each(|seed| random_churn(seed, signed));
 }
+
+#[test]
+fn undisturbed_members_never_mark_each_other_as_dead() {
+    let signed = |index| local(index).signed(Identity::new([index as u8; 32]));
+    (0..30).for_each(|seed| gossip_sim::random_partitions(seed, local));
+    (30..33).for_each(|seed| gossip_sim::random_partitions(seed, signed));
+}

@@ -99,6 +99,7 @@ impl Run {
         let sim_config = SimConfig::new(seed).network(network);
         let mut sim = Sim::with_apps(0, sim_config, &config(), |_| Counter::default());
         sim.enable_wall_clocks();
+        sim.forbid_false_deaths();
         let has_zones = random.below(2) == 0;
         if has_zones {
             sim.set_distances(|from, to| Duration::from_millis(DISTANCES[from % 3][to % 3]));

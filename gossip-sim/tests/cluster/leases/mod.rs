@@ -200,3 +200,13 @@ fn a_holder_stays_and_the_next_one_follows_at_rtts_of_up_to_an_eighth_of_the_dur
         run_until_held_by(&mut sim, 4, T + Duration::from_secs(1));
     }
 }
+
+#[test]
+fn stalled_holder_is_replaced_as_fast_as_a_crashed_one() {
+    let [stalled, crashed] = [Fault::Pause(3), Fault::Crash(3)].map(|fault| {
+        let mut sim = contend(cluster(3));
+        sim.apply(&fault);
+        run_until_held_by(&mut sim, 4, 2 * T)
+    });
+    assert!(stalled < crashed + T / 20, "{stalled:?}, {crashed:?}");
+}

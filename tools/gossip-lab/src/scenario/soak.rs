@@ -7,13 +7,14 @@ use serde::Serialize;
 use super::parallel::{CallOnDrop, in_parallel};
 use super::{Curve, Error, Outcome};
 use gossip_sim::{
-    local, random_absences, random_churn, random_deliveries, random_faults, random_messages, swarm,
+    local, random_absences, random_churn, random_deliveries, random_faults, random_messages,
+    random_partitions, swarm,
 };
 
 /// One seed in this many runs its churn and its deliveries with members that sign, which takes longer.
 const SIGNED: u64 = 8;
 
-/// Runs many seeds of random faults ([`random_faults`]), churn ([`random_churn`]), load
+/// Runs many seeds of random faults ([`random_faults`], [`random_partitions`]), churn ([`random_churn`]), load
 /// ([`random_messages`]), deliveries ([`random_deliveries`], also in a swarm) and absences
 /// ([`random_absences`]) on all cores, with all invariants checked.
 #[derive(Clone, Copy, Debug, Args)]
@@ -62,6 +63,7 @@ impl Soak {
             let node = if is_signed { signed } else { local };
             let peer = if is_signed { signed_peer } else { swarm::local };
             random_churn(seed, node);
+            random_partitions(seed, node);
             let deliveries = random_messages(seed)
                 + random_deliveries(seed, node).delivered
                 + swarm::random_deliveries(seed, peer).delivered;

@@ -1,0 +1,98 @@
+//! The connection of a probe tells a stalled process from a dead one.
+
+use std::time::Duration;
+
+use gossip_core::ConnectionOutcome::{Accepted, Refused, Unanswered};
+use gossip_core::{Config, Identity, Order, Topic};
+use gossip_sim::{Fault, Sim, SimConfig, local};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns a cluster that logs deaths. Its members sign if the seed is odd.
+fn cluster(nodes: usize, seed: u64, connection_evidence: bool) -> Sim {
+    let mut config = Config::lan();
+    config.detector.connection_evidence = connection_evidence;
+    config.broadcast.max_payload = 1 << 14;
+    config.broadcast.window_bytes = 1 << 16;
+    let mut sim = Sim::new(SimConfig::new(seed));
+    for node in 0..nodes {
+        let identity = Identity::new([node as u8; 32]);
+        sim.add(
+            if seed % 2 == 1 { local(node).signed(identity) } else { local(node) },
+            config.clone(),
+        );
+    }
+    sim.join_all(Duration::ZERO);
+    sim.run_for(20 * SECOND);
+    sim.record(|logged| logged.failed().is_some());
+    sim
+}
+
+#[test]
+fn pause_of_five_seconds_is_survived_unless_the_rule_is_off() {
+    for (seed, nodes) in (0..12).zip([2, 3, 12].into_iter().cycle()) {
+        for connection_evidence in [true, false] {
+            let mut sim = cluster(nodes, seed, connection_evidence);
+            sim.pause(1);
+            sim.run_for(5 * SECOND);
+            sim.resume(1);
+            sim.run_for(10 * SECOND);
+            assert_eq!(sim.log().is_empty(), connection_evidence, "{nodes} nodes");
+        }
+    }
+}
+
+#[test]
+fn verdict_has_the_outcome_of_the_connection() {
+    let cases = [
+        (Fault::Pause(1), Accepted, 6..9),
+        (Fault::Exit(1), Refused, 2..5),
+        (Fault::Crash(1), Unanswered, 2..5),
+    ];
+    for (fault, outcome, seconds) in cases {
+        for seed in 0..4 {
+            let mut sim = cluster(12, seed, true);
+            sim.apply(&fault);
+            let took = sim.run_until(10 * SECOND, |sim| sim.listed_by(1) == 0).unwrap();
+            assert!(seconds.contains(&took.as_secs()), "{fault:?}: {took:?}");
+            let why = sim.node(sim.log()[0].node).why(&sim.id(1)).unwrap();
+            assert!(why.to_string().ends_with(&format!("connection {outcome}")), "{why}");
+        }
+    }
+}
+
+#[test]
+fn another_process_at_the_address_is_no_stall() {
+    let mut sim = cluster(12, 0, true);
+    sim.crash(1);
+    sim.relocate(1, 100);
+    let mut stranger = local(50).cluster("other");
+    stranger.address = 1;
+    sim.add(stranger, Config::lan());
+    assert!(sim.run_until(4 * SECOND, |sim| sim.listed_by(1) == 0).is_some());
+}
+
+/// Returns how long a publisher needs for several retransmit buffers of messages while a subscriber is paused.
+fn publishing_time(mut sim: Sim) -> Duration {
+    let topic = Topic::new("news");
+    (0..sim.len()).for_each(|node| sim.subscribe(node, topic));
+    let start = sim.now();
+    sim.pause(1);
+    for _ in 0..300 {
+        while sim.publish(0, topic, &[0; 1_000], Order::Fifo).is_err() {
+            sim.run_for(SECOND / 100);
+        }
+    }
+    sim.now().saturating_duration_since(start)
+}
+
+#[test]
+fn stalled_subscriber_holds_up_a_publisher_no_longer_than_a_dead_one() {
+    for nodes in [2, 5, 20] {
+        let [stalled, dead] = [true, false].map(|evidence| {
+            let times = [0, 2, 4, 6].map(|seed| publishing_time(cluster(nodes, seed, evidence)));
+            times.iter().sum::<Duration>() / 4
+        });
+        assert!(dead > SECOND && stalled < dead * 11 / 10, "{nodes} nodes: {stalled:?}, {dead:?}");
+    }
+}

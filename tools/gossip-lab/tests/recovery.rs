@@ -1,0 +1,15 @@
+//! Clusters on shared links return to their idle state.
+
+use gossip_lab::scenario::recovery::{Recovery, summarize};
+
+#[test]
+fn clusters_recover_from_each_kind_of_incident() {
+    // Longer timeouts alone save none of these.
+    for seed in [1, 11, 19, 23, 28, 30, 31, 85] {
+        let runs = Recovery { runs: 1 }.run(seed, 1, || ());
+        let (outcome, failure) = summarize(&runs).unwrap();
+        assert_eq!(failure, None, "{}", runs[0]);
+        let peak = outcome.curves[0].points.iter().map(|(_, load)| *load).fold(0.0, f64::max);
+        assert!(peak > 90.0, "the link was never full: {}", runs[0]);
+    }
+}
