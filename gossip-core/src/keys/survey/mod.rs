@@ -159,10 +159,12 @@ impl Survey {
             let mut value = Vec::new();
             for to in &self.destinations {
                 let micros = to.median().or_else(|| read(published, to.region));
-                let mut bytes = [0; 7];
-                let entry = micros.map(|micros| (to.region.to_le_bytes(), micros));
-                let entry = entry.and_then(|entry| postcard::to_slice(&entry, &mut bytes).ok());
-                value.extend_from_slice(entry.unwrap_or_default());
+                let Some(micros) = micros else { continue };
+                // Not as one tuple: Rust 1.95 can miscompile that for x86-64, and add part of a pointer to `micros`.
+                value.extend_from_slice(&to.region.to_le_bytes());
+                value.extend_from_slice(
+                    postcard::to_slice(&micros, &mut [0; 5]).unwrap_or_default(),
+                );
             }
             value
         });
