@@ -46,11 +46,6 @@ impl Readiness {
         self.is_ready
     }
 
-    /// Makes a standalone node wait for the cluster that it is about to join.
-    pub(crate) fn require_peer(&mut self) {
-        self.has_had_peer = false;
-    }
-
     /// Adds a waiter, and returns its ticket.
     pub(crate) fn begin(&mut self, deadline: Instant) -> u64 {
         self.next += 1;

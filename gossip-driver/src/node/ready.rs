@@ -58,8 +58,8 @@ impl Gossip {
     ///
     /// Use this for a readiness probe. You do not need to call [`ready`](Self::ready) first. Unlike
     /// [`is_settled`](Self::is_settled), it stays `true` while members and keys change, and when the node is isolated
-    /// or loses its last peer. It becomes `false` when the node leaves or stops, and while a standalone node that was
-    /// given a seed waits for that cluster.
+    /// or loses its last peer. It becomes `false` when the node leaves or stops, and while a node that has never
+    /// had a peer waits for a new seed.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.engine().shared.view(|state| state.readiness.is_ready())
@@ -89,13 +89,6 @@ impl State {
     pub(crate) fn advance_readiness(&mut self, now: Instant) -> bool {
         let progress = self.join_progress();
         self.readiness.advance(now, &mut self.node, progress)
-    }
-
-    /// Notes that the application is about to join a cluster.
-    pub(crate) fn before_join(&mut self) {
-        if self.join_progress() == JoinProgress::Standalone {
-            self.readiness.require_peer();
-        }
     }
 
     fn join_progress(&self) -> JoinProgress {

@@ -76,7 +76,6 @@ impl Engine {
     /// it is resolved.
     pub(crate) fn join(self: &Arc<Self>, seeds: Vec<String>) -> Pending<Vec<SeedOutcome>> {
         let (ticket, running) = self.shared.command(|state, now| {
-            state.before_join();
             let ticket = state.joins.begin(now, seeds.iter().cloned());
             let running = state.driver == DriverState::Running;
             if !running {

@@ -129,7 +129,7 @@ fn readiness_outlasts_changes_and_the_last_peer() {
 }
 
 #[test]
-fn standalone_survivor_waits_for_the_cluster_that_it_joins() {
+fn seedless_survivor_stays_ready_after_a_failed_join() {
     let mut nodes = cluster(2, &Config::lan());
     nodes.truncate(1);
     run(&nodes, LONG);
@@ -137,8 +137,8 @@ fn standalone_survivor_waits_for_the_cluster_that_it_joins() {
     drop(gossip(&nodes, 0).join(["127.0.0.2:7946"]));
     let mut wait = gossip(&nodes, 0).ready(LONG);
     run(&nodes, LONG);
-    assert_eq!(outcome(&mut wait), Some(Err(NotReady::NoMember)));
-    assert!(!gossip(&nodes, 0).is_ready());
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+    assert!(gossip(&nodes, 0).is_ready());
 }
 
 #[test]
