@@ -762,7 +762,7 @@ mod tests {
     fn documentation_of_fields_states_preset_values() {
         let documentation = documentation();
         let [lan, wan, local] = [Config::lan(), Config::wan(), Config::local()].map(|c| values(&c));
-        assert_eq!(lan.len(), 38, "all fields are found");
+        assert_eq!(lan.len(), 40, "all fields are found");
         for (field, lan) in &lan {
             let [lan, wan, local] =
                 [lan, &wan[field], &local[field]].map(|value| prose(&field.1, value));

@@ -171,11 +171,8 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
 pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
     let path = format!("/v1/members/{}", url_encode(&one.member));
     let client = Client::new(&one.ask)?;
-    let info: Info = client.get("/v1/info").await?;
     client.request_unit(Method::DELETE, &path, Body::None).await?;
-    let scope =
-        if info.isolated { "this isolated agent, until it responds" } else { "the cluster" };
-    done(&one.ask, &format!("removed {} from {scope}", sanitize(&one.member)))
+    done(&one.ask, &format!("removed {} from the member list", sanitize(&one.member)))
 }
 
 /// Reports a success that has no other result.

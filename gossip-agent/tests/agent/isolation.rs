@@ -45,7 +45,7 @@ fn isolated_agent_says_so_and_forgets_a_live_peer() {
     let list: Value = serde_json::from_str(&survivor.run(&["members", "--json"]).1).unwrap();
     assert!(list["isolated"] == true && list["backoff_level"] == 0, "{list}");
 
-    let removed = "removed a from this isolated agent, until it responds\n";
+    let removed = "removed a from the member list\n";
     assert_eq!(survivor.run(&["force-leave", "a"]), (0, removed.into()));
     assert_eq!(survivor.run(&["force-leave", "survivor"]).0, 1);
     assert_eq!(survivor.get("/v1/members").as_array().unwrap().len(), 2);

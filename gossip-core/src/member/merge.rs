@@ -312,7 +312,7 @@ pub(super) fn version<A>(cluster: HashKey, member: &Member<A>) -> u16 {
         accusation.incarnation == member.claim.incarnation
             && (!has_left || accusation.level == Level::Forgotten)
     };
-    let level = member.accusation.as_deref().filter(has_effect).map(|accusation| accusation.level);
+    let level = member.accusation().filter(has_effect).map(|accusation| accusation.level);
     let fields = (member.claim.incarnation, member.claim.phase, level);
     let mut bytes = [0; 32];
     let Ok(bytes) = postcard::to_slice(&fields, &mut bytes) else {

@@ -129,10 +129,9 @@ pub(crate) fn write_record<A: Address>(
 ) -> bool {
     let member = &slot.member;
     let age = millis(slot.age(now));
-    let record = (round, age, &member.id, &member.claim, member.accusation.as_deref());
+    let record = (round, age, &member.id, &member.claim, member.accusation());
     if let Some(proofs) = &table.proofs {
-        let accusers =
-            member.accusation.as_deref().map(|accusation| accusation.accusers.as_slice());
+        let accusers = member.accusation().map(|accusation| accusation.accusers.as_slice());
         let proof = proofs.proof_bytes(&member.id, accusers.unwrap_or_default());
         return writer.put(RECORD, &(record, Rest(&proof)));
     }
@@ -149,7 +148,8 @@ fn write_with_steps<A: Address>(
     round: u8,
     age: u32,
 ) -> bool {
-    let Member { id, claim, accusation, .. } = member;
+    let Member { id, claim, .. } = member;
+    let accusation = member.accusation();
     let mut steps: Vec<Epoch> = claim.incarnation.epoch.steps().collect();
     loop {
         let saved = writer.save();
@@ -158,7 +158,7 @@ fn write_with_steps<A: Address>(
             let step = Claim { incarnation, ..claim.bare() };
             writer.put(RECORD, &(round, age, id, &step, Option::<&Accusation>::None));
         }
-        if writer.put(RECORD, &(round, age, id, claim, accusation.as_deref())) {
+        if writer.put(RECORD, &(round, age, id, claim, accusation)) {
             return true;
         }
         writer.restore(saved);

@@ -17,7 +17,7 @@ impl<A: Address> Table<A> {
     pub(crate) fn presume(&mut self, now: Instant, id: &NodeId, presumption: Option<Presumption>) {
         let Some(slot) = self.find(id).map(|slot| self.slot_mut(slot)) else { return };
         let was_presumed = slot.is_presumed();
-        slot.member.presumption = presumption;
+        slot.member.presume(presumption);
         if slot.is_presumed() != was_presumed {
             slot.departed_at = now.as_signed_micros();
             self.presumed = if was_presumed { self.presumed - 1 } else { self.presumed + 1 };

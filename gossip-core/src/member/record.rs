@@ -208,9 +208,15 @@ pub struct Member<A> {
     pub(crate) id: NodeId,
     pub(crate) claim: Claim<A, Meta>,
     /// Boxed because it is rare.
-    pub(crate) accusation: Option<Box<Accusation>>,
-    /// This is no part of the record, and never spreads.
-    pub(crate) presumption: Option<Presumption>,
+    absence: Option<Box<Absence>>,
+}
+
+/// What speaks against a member. At least one field is set.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Absence {
+    accusation: Option<Accusation>,
+    /// This is not part of the record, and never spreads.
+    presumption: Option<Presumption>,
 }
 
 /// What a node shows its application of a member that it lost while it was isolated.
@@ -222,7 +228,20 @@ pub(crate) enum Presumption {
 
 impl<A> Member<A> {
     pub(crate) fn new(id: NodeId, claim: Claim<A, Meta>) -> Self {
-        Self { id, claim, accusation: None, presumption: None }
+        Self { id, claim, absence: None }
+    }
+
+    pub(crate) fn accusation(&self) -> Option<&Accusation> {
+        self.absence.as_ref()?.accusation.as_ref()
+    }
+
+    pub(crate) fn presumption(&self) -> Option<Presumption> {
+        self.absence.as_ref()?.presumption
+    }
+
+    pub(super) fn presume(&mut self, presumption: Option<Presumption>) {
+        self.absence.get_or_insert_default().presumption = presumption;
+        self.drop_stale_accusation();
     }
 
     /// Returns the member's id.
@@ -301,14 +320,20 @@ impl<A> Member<A> {
     /// Returns the member's status.
     #[must_use]
     pub fn status(&self) -> Status {
-        let status = self.record_status();
-        if status.is_live() && self.presumption.is_some() { Status::Dead } else { status }
+        if self.is_presumed_dead() { Status::Dead } else { self.record_status() }
+    }
+
+    /// Returns `true` if the member is dead only in the view of this node, which lost it while
+    /// [isolated](crate::Node::is_isolated). Other members may still reach it.
+    #[must_use]
+    pub fn is_presumed_dead(&self) -> bool {
+        self.presumption().is_some() && self.record_status().is_live()
     }
 
     /// Returns the status in the replicated record, which is the one that the protocol uses.
     pub(crate) fn record_status(&self) -> Status {
         let claim = &self.claim;
-        let accusation = self.accusation.as_deref();
+        let accusation = self.accusation();
         let dead_in_this_generation = accusation.is_some_and(|a| {
             a.level >= Level::Dead && a.incarnation.generation() == claim.incarnation.generation()
         });
@@ -325,7 +350,7 @@ impl<A> Member<A> {
 
     /// Returns whether the application of some node has forgotten this member since it departed.
     pub(crate) fn is_forgotten(&self) -> bool {
-        let accusation = self.accusation.as_deref();
+        let accusation = self.accusation();
         accusation
             .is_some_and(|a| a.level == Level::Forgotten && a.incarnation == self.claim.incarnation)
     }
@@ -333,17 +358,18 @@ impl<A> Member<A> {
     /// Returns how many nodes have reported the member's current incarnation as suspect or dead, up to four.
     #[must_use]
     pub fn accusers(&self) -> usize {
-        let accusation = self.accusation.as_deref();
+        let accusation = self.accusation();
         accusation
             .filter(|a| a.incarnation == self.claim.incarnation)
             .map_or(0, |a| a.accusers.as_slice().len())
     }
 
-    /// Removes an accusation of an earlier incarnation.
+    /// Removes an accusation of an earlier incarnation, and frees its memory if nothing else needs it.
     pub(super) fn drop_stale_accusation(&mut self) {
-        let is_stale = |a: &Accusation| a.incarnation < self.claim.incarnation;
-        if self.accusation.as_deref().is_some_and(is_stale) {
-            self.accusation = None;
+        let Some(absence) = &mut self.absence else { return };
+        absence.accusation.take_if(|it| it.incarnation < self.claim.incarnation);
+        if **absence == Absence::default() {
+            self.absence = None;
         }
     }
 }
@@ -370,7 +396,7 @@ impl<A: Ord + Clone> Member<A> {
     /// Returns the accusation if it is saturated: further accusers make no difference. They make none if the level is
     /// dead, or if the accusation already names as many accusers as it can.
     pub(super) fn saturated_accusation(&self) -> Option<(Incarnation, Level)> {
-        let Accusation { incarnation, level, accusers } = self.accusation.as_deref()?;
+        let Accusation { incarnation, level, accusers } = self.accusation()?;
         let saturated = *level >= Level::Dead || accusers.is_full();
         saturated.then_some((*incarnation, *level))
     }
@@ -380,10 +406,10 @@ impl<A: Ord + Clone> Member<A> {
         if accusation.incarnation < self.claim.incarnation {
             return false;
         }
-        match &mut self.accusation {
+        match &mut self.absence.get_or_insert_default().accusation {
             Some(known) => known.merge(accusation),
             none => {
-                *none = Some(Box::new(accusation.clone()));
+                *none = Some(accusation.clone());
                 true
             }
         }
@@ -444,7 +470,7 @@ mod tests {
     }
 
     fn merged(mut a: Member<u8>, b: &Member<u8>) -> Member<u8> {
-        a.merge(&b.claim, b.accusation.as_deref());
+        a.merge(&b.claim, b.accusation());
         a
     }
 
@@ -461,14 +487,14 @@ mod tests {
             let ab = merged(a.clone(), &b);
             prop_assert_eq!(merged(ab.clone(), &a), ab.clone(), "inflationary");
             let mut again = ab;
-            let unchanged = again.merge(&a.claim, a.accusation.as_deref());
+            let unchanged = again.merge(&a.claim, a.accusation());
             prop_assert_eq!(unchanged, Merged::default());
         }
 
         #[test]
         fn merge_reports_exactly_the_changes(a in member(), b in member()) {
             let mut after = a.clone();
-            let merged = after.merge(&b.claim, b.accusation.as_deref());
+            let merged = after.merge(&b.claim, b.accusation());
             prop_assert_eq!(merged.claim_changed, after.claim != a.claim);
             prop_assert_eq!(merged.claim_changed || merged.accusation_changed, after != a);
             let moved = merged.visible.is_some_and(|changes| changes.address);
@@ -529,6 +555,6 @@ mod tests {
         assert_eq!(left.status(), Status::Left);
 
         member.merge(&up(4).claim, None);
-        assert_eq!((member.status(), member.accusation), (Status::Up, None));
+        assert_eq!((member.status(), member.accusation()), (Status::Up, None));
     }
 }

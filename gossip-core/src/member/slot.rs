@@ -107,12 +107,12 @@ impl<A> Slot<A> {
 
     /// Returns whether the member's record is live, but this node presumes it dead.
     pub(crate) fn is_presumed(&self) -> bool {
-        self.member.presumption.is_some() && self.status().is_live()
+        self.member.is_presumed_dead()
     }
 
     /// Returns whether the application sees the member.
     pub(crate) fn is_shown(&self) -> bool {
-        !self.is_hidden() && self.member.presumption != Some(Presumption::Forgotten)
+        !self.is_hidden() && self.member.presumption() != Some(Presumption::Forgotten)
     }
 
     /// Returns whether the cluster has forgotten the member.

@@ -419,7 +419,7 @@ impl<A: Address> Table<A> {
         if self.slot(slot).expired {
             return;
         }
-        self.presumed -= usize::from(live && self.slot(slot).member.presumption.is_some());
+        self.presumed -= usize::from(live && self.slot(slot).member.presumption().is_some());
         let position = self.slot(slot).position;
         let list = if live { &mut self.live } else { &mut self.departed };
         list.swap_remove(position as usize);

@@ -99,7 +99,9 @@ impl<A: Address> Membership<A> {
         protocols: &mut Protocols<'_, A>,
         id: NodeId,
     ) -> Result<(), CommandError> {
-        let slot = self.state.table.get(&id).filter(|slot| slot.is_shown());
+        let slot = self.state.table.get(&id).filter(|slot| !slot.is_hidden());
+        // A member that only this node has forgotten can be forgotten everywhere, once its record has departed.
+        let slot = slot.filter(|slot| slot.is_shown() || !slot.is_presumed());
         let slot = slot.ok_or(CommandError::UnknownMember)?;
         let is_lost = !slot.member.status().is_live() || self.detector.is_isolated();
         if !is_lost || id == self.local_id() {

@@ -35,6 +35,8 @@ pub(crate) enum Effect<A> {
     ApplyVerdict { id: NodeId, verdict: Box<ReportedVerdict> },
     /// Show a member as dead, without changing its record.
     PresumeDead { id: NodeId, connection: ConnectionOutcome },
+    /// List a member again that was presumed dead, and has answered.
+    Relist { id: NodeId },
     /// Spread the record of a member once more, since others may have missed it.
     Spread { id: NodeId },
     /// Spread this node's own record, which has changed.

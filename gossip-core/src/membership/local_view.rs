@@ -35,8 +35,7 @@ impl<A: Address> Membership<A> {
     }
 
     /// Lists a member again that has answered, if it was presumed dead.
-    #[inline]
-    pub(super) fn end_presumption(&mut self, id: NodeId) {
+    pub(super) fn relist(&mut self, id: NodeId) {
         if self.state.table.is_presumed(&id) {
             self.state.table.presume(self.state.now, &id, None);
             self.detector.on_found(&mut self.state.cx(), &id);
@@ -46,7 +45,8 @@ impl<A: Address> Membership<A> {
 
     /// Reports the change of a record. Returns `false` if a presumption hides it.
     pub(super) fn show_change(&mut self, id: NodeId, change: Change) -> bool {
-        let Some(presumption) = self.state.table.get(&id).and_then(|slot| slot.member.presumption)
+        let Some(presumption) =
+            self.state.table.get(&id).and_then(|slot| slot.member.presumption())
         else {
             self.report(id, change.before, change.visible);
             return true;

@@ -32,7 +32,7 @@
 //! | Attack | Bound |
 //! | --- | --- |
 //! | A greater claim in a member's name | The member learns of it and claims something greater, usually within one RTT. |
-//! | A forged death | It needs two accusers, one of which the receiver knows as live. Otherwise it is a suspicion. |
+//! | A forged death | It needs two accusers, one of which the receiver knows as live. The receiver pings the member before it believes a sudden one. |
 //! | Fake members | They count towards no quorum, and give way to live newcomers. Crashes are detected a few seconds later. |
 //! | Ids chosen so that attackers are a member's only monitors | One probe in eight goes to a random member. |
 //! | Different claims with the same sync version | Two nodes that disagree about them exchange the full records. |

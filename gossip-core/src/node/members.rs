@@ -119,7 +119,7 @@ impl<A: Address> Node<A> {
         (!slot.member.status().is_live()).then(|| slot.absence(self.membership.state.now))
     }
 
-    /// Returns a keyed hash of the member list, ignoring suspicions.
+    /// Returns a keyed hash of the member list, ignoring suspicions and [presumed deaths](Member::is_presumed_dead).
     ///
     /// Within a cluster, equal lists have equal fingerprints. Different lists collide with a probability of 2^-64.
     #[must_use]
@@ -240,7 +240,7 @@ impl<A: Address> Node<A> {
     /// An isolated node *presumes* a peer dead if the peer's host refuses connections, if you [`forget`](Self::forget)
     /// it, or after [`isolation_timeout`](crate::DetectorConfig::isolation_timeout). It then reports
     /// [`Failed`](crate::MemberEvent::Failed), lists the peer as dead and takes over its shards. This view is local and
-    /// never spreads: the node keeps searching, reaps no member, and passes no [barrier](Self::keys_barrier). The peer
+    /// never spreads: the node keeps searching, reaps no such peer, and passes no [barrier](Self::keys_barrier). The peer
     /// is [`Up`](crate::MemberEvent::Up) again as soon as it responds, possibly with the same incarnation.
     ///
     /// A node with only one live peer never becomes isolated, and marks that peer as dead instead. A partition of a

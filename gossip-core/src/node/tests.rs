@@ -99,6 +99,17 @@ fn forge(node: &Node<u32>, sender: u32, write: impl FnOnce(&mut Writer<'_>)) -> 
     buf[..len].to_vec()
 }
 
+/// Runs a node for the two probe timeouts in which it verifies a verdict. No member answers.
+fn verify_verdicts(node: &mut Node<u32>) {
+    let mut now = node.membership.state.now;
+    let end = now + 2 * node.config().detector.probe_timeout;
+    while now <= end {
+        node.handle_timeout(now);
+        while node.poll_transmit(now, &mut [0; 1_200]).is_some() {}
+        now = node.poll_timeout().unwrap();
+    }
+}
+
 fn put_record(writer: &mut Writer<'_>, index: u32, accusation: Option<&Accusation>) {
     writer.put(RECORD, &(255u8, 0u32, id(index), claim(index, 0), accusation));
 }
@@ -338,6 +349,7 @@ fn ineffective_accusation_keeps_fingerprint() {
     let accusation = accused_by(claim(2, 0).incarnation, Level::Dead, [1, 3]);
     let mut datagram = forge(&node, 3, |writer| put_record(writer, 2, Some(&accusation)));
     node.handle_datagram(at(2), &3, &mut datagram).unwrap();
+    verify_verdicts(&mut node);
     assert_eq!(node.member(&id(2)).unwrap().status(), Status::Dead);
 }
 

@@ -53,8 +53,7 @@ impl MemberAddresses {
 
 /// Iterates over the live members, and those that this node only presumes dead: it may just be cut off from them.
 pub(crate) fn possibly_live_members(node: &Node) -> impl Iterator<Item = &Member> {
-    let is_presumed = |member: &Member| node.why(&member.id()).is_some_and(|why| why.presumed);
-    node.members().filter(move |member| member.status().is_live() || is_presumed(member))
+    node.members().filter(|member| member.status().is_live() || member.is_presumed_dead())
 }
 
 #[cfg(test)]

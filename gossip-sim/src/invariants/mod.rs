@@ -67,8 +67,8 @@ impl Checks {
     pub(crate) fn set_from_table(&mut self, observer: usize, subject: usize, member: &Member<u32>) {
         let reported = match member.status() {
             Status::Suspect => Reported::Suspect,
-            // The list does not show whether a death is presumed.
-            Status::Dead => Reported::PresumedDead,
+            Status::Dead if member.is_presumed_dead() => Reported::PresumedDead,
+            Status::Dead => Reported::Dead,
             Status::Left => Reported::Left,
             _ => Reported::Live,
         };

@@ -36,7 +36,7 @@ pub(crate) struct Standing {
 impl Standing {
     pub(crate) fn of<A>(member: &Member<A>) -> Self {
         let Claim { incarnation, phase, .. } = member.claim;
-        let accusation = member.accusation.as_deref();
+        let accusation = member.accusation();
         let current = accusation.filter(|accusation| accusation.incarnation == incarnation);
         Self {
             incarnation,

@@ -26,9 +26,7 @@ impl FailureDetector {
         {
             probe.connection = outcome;
         }
-        if outcome == ConnectionOutcome::Refused {
-            self.search.on_refused(request.to);
-        }
+        self.search.on_connection(request.to, outcome);
         self.update_evidence(cx, &request.to, outcome);
     }
 

@@ -2,9 +2,9 @@
 //!
 //! After a partition, each side holds well-supported verdicts about the other, and hands them to the neighbours of
 //! the accused. So a node applies a verdict at once only if it saw it coming: it has held the suspicion for a probe
-//! timeout, the suspect has not answered, and no timeout has lately proved wrong. Any other verdict counts as a
-//! suspicion. If it has enough accusers, the node pings the member, and applies it after two probe timeouts without an
-//! answer. An ordinary crash is not delayed, because its suspicion arrives first.
+//! timeout, and the suspect has not answered. Any other verdict counts as a suspicion. If it has enough accusers, the
+//! node pings the member, and applies it after two probe timeouts without an answer. An ordinary crash is not delayed,
+//! because its suspicion arrives first.
 
 use alloc::boxed::Box;
 
@@ -44,17 +44,15 @@ impl FailureDetector {
         if !is_verdict || self.awaits_confirmation(cx, id, accusation) {
             return None;
         }
-        let is_death = accusation.level == Level::Dead;
-        if !is_death || !is_supported(cx, accusation) || has_just_answered(cx, slot) {
+        let suspicion =
+            self.suspicions.get(id).filter(|it| it.incarnation == accusation.incarnation);
+        if accusation.level != Level::Dead
+            || !is_supported(cx, accusation)
+            || has_just_answered(cx, slot)
+        {
             return Some(Doubt::Unfounded);
         }
-        let is_expected = self.suspicions.get(id).is_some_and(|suspicion| {
-            suspicion.incarnation == accusation.incarnation
-                && suspicion.heard_at + cx.timing.probe_timeout() <= cx.now
-                && !suspicion.is_contested
-        });
-        // After a partition or under congestion, the suspect may never have heard of the suspicion.
-        let is_expected = is_expected && !cx.timing.backoff.is_alert(cx.now);
+        let is_expected = suspicion.is_some_and(|it| it.expects_verdict(cx));
         (cx.rules.verifies_verdicts && !is_expected).then_some(Doubt::Unexpected)
     }
 

@@ -31,7 +31,7 @@ impl<A: Address> Membership<A> {
                     if let Some(id) =
                         self.detector.on_indirect_ack(&mut self.state.cx(), relay, nonce)
                     {
-                        self.end_presumption(id);
+                        self.detector.on_answer(&mut self.state.cx(), id);
                     }
                 }
             }
@@ -164,7 +164,7 @@ impl<A: Address> Membership<A> {
         };
         self.detector.on_heard(&mut self.state.cx(), id);
         self.detector.on_reached(&mut self.state.cx());
-        self.end_presumption(id);
+        self.detector.on_answer(&mut self.state.cx(), id);
         let was_verified = self.state.table.is_verified(&id);
         let (now, table) = (self.state.now, &mut self.state.table);
         // A probe's nonce may have gone to the previous address. A cookie depends on the address.

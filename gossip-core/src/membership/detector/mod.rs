@@ -62,6 +62,7 @@ use target::ProbeTarget;
 use verdict::Verdicts;
 
 use super::context::{Context, State};
+use super::effect::Effect;
 use crate::member::{Group, Table};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
@@ -158,7 +159,7 @@ impl FailureDetector {
         came_up: bool,
     ) {
         let Some(slot) = cx.table.get(&id) else { return };
-        match (slot.status(), slot.member.accusation.as_deref()) {
+        match (slot.status(), slot.member.accusation()) {
             (Status::Suspect, Some(accusation)) => self.suspect(cx, id, accusation),
             (Status::Dead, _) => self.record_verdict(cx, id),
             _ => {
@@ -178,6 +179,16 @@ impl FailureDetector {
     #[cfg(test)]
     pub(crate) fn has_heard(&self, id: NodeId) -> bool {
         self.quorum.has_heard(id)
+    }
+
+    /// Handles a member's answer to any ping, directly, through a relay or over a stream.
+    #[inline]
+    fn on_answer<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
+        self.on_datagram(cx, &id);
+        self.forget_timeout(&id);
+        if cx.table.is_presumed(&id) {
+            cx.push(Effect::Relist { id });
+        }
     }
 
     /// Handles the first answer of a member from the address that it claims.
@@ -223,14 +234,15 @@ impl FailureDetector {
 
     /// Returns why a member is suspected or dead.
     pub(crate) fn why<A: Address>(&self, table: &Table<A>, id: &NodeId) -> Option<Verdict> {
-        let slot =
-            table.get(id).filter(|slot| slot.member.accusation.is_some() || slot.is_presumed())?;
+        let slot = table
+            .get(id)
+            .filter(|slot| slot.member.accusation().is_some() || slot.is_presumed())?;
         let (suspected, declared, probe) = match (self.verdicts.get(id), self.suspicions.get(id)) {
             (Some(verdict), _) => (verdict.suspected, Some(verdict.declared), verdict.probe),
             (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
             (None, None) => return None,
         };
-        let accusers = slot.member.accusation.iter().flat_map(|it| it.accusers.as_slice());
+        let accusers = slot.member.accusation().into_iter().flat_map(|it| it.accusers.as_slice());
         let known = accusers.filter_map(|&short| table.by_short(short));
         let accusers = known.map(|slot| slot.member.id).collect();
         Some(Verdict { accusers, suspected, declared, probe, presumed: slot.is_presumed() })

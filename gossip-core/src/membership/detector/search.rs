@@ -49,6 +49,8 @@ enum Connectivity {
         pings: usize,
         /// The members that have refused a connection. Their pings have until the next round to be answered.
         refused: Vec<NodeId>,
+        /// The members that have accepted one, sorted.
+        accepted: Vec<NodeId>,
     },
 }
 
@@ -101,7 +103,12 @@ impl Search {
             self.state = Connectivity::Searching { rounds: rounds + 1 };
             self.next_round = Some(cx.now + ack_timeout(cx, Rtt::UNKNOWN));
         } else {
-            self.state = Connectivity::Isolated { since: cx.now, pings: 0, refused: Vec::new() };
+            self.state = Connectivity::Isolated {
+                since: cx.now,
+                pings: 0,
+                refused: Vec::new(),
+                accepted: Vec::new(),
+            };
             cx.push(Effect::Report(DetectorEvent::Isolated));
         }
         self.ping_next(cx, PINGS_PER_ROUND);
@@ -124,15 +131,22 @@ impl Search {
         self.ping_next(cx, PINGS_ON_RECONNECT);
     }
 
-    pub(super) fn on_refused(&mut self, id: NodeId) {
-        if let Connectivity::Isolated { refused, .. } = &mut self.state {
-            refused.push(id);
+    pub(super) fn on_connection(&mut self, id: NodeId, outcome: ConnectionOutcome) {
+        let Connectivity::Isolated { refused, accepted, .. } = &mut self.state else { return };
+        match (outcome, accepted.binary_search(&id)) {
+            (ConnectionOutcome::Refused, _) => refused.push(id),
+            (ConnectionOutcome::Accepted, Err(index)) => accepted.insert(index, id),
+            _ => {}
         }
+    }
+
+    fn has_accepted(&self, id: &NodeId) -> bool {
+        matches!(&self.state, Connectivity::Isolated { accepted, .. } if accepted.binary_search(id).is_ok())
     }
 
     /// Presumes members dead at the end of an isolated node's round.
     fn presume_deaths<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let Connectivity::Isolated { since, pings, refused } = &mut self.state else { return };
+        let Connectivity::Isolated { since, pings, refused, .. } = &mut self.state else { return };
         for id in refused.drain(..) {
             cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Refused });
         }
@@ -226,6 +240,9 @@ impl FailureDetector {
     ) {
         cx.stats.detector.deaths_presumed += 1;
         let suspicion = self.suspicions.get(&id);
+        let is_stalled =
+            connection == ConnectionOutcome::Unanswered && self.search.has_accepted(&id);
+        let connection = if is_stalled { ConnectionOutcome::Accepted } else { connection };
         let searched =
             FailedProbe::searched(cx.now, cx.rules.uses_connections.then_some(connection));
         let probe = suspicion.and_then(|suspicion| suspicion.evidence).unwrap_or(searched);
@@ -237,6 +254,8 @@ impl FailureDetector {
     /// Handles the answer of a member that was presumed dead.
     pub(crate) fn on_found<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
         self.verdicts.remove(id);
-        self.search.ping_next(cx, 1);
+        if cx.table.presumed_count() >= PINGS_ON_RECONNECT {
+            self.search.ping_next(cx, 1);
+        }
     }
 }

@@ -15,11 +15,13 @@ use crate::{Address, NodeId, Status};
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
 
-/// A failed probe of a live member that has been silent since.
+/// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
 pub(super) struct TimedOut {
     id: NodeId,
     nonce: u32,
+    /// Whether a datagram of the member has arrived since. It may still be unable to receive.
+    was_spurious: bool,
 }
 
 impl FailureDetector {
@@ -28,20 +30,21 @@ impl FailureDetector {
     pub(super) fn on_timed_out<A>(&mut self, cx: &Context<'_, A>, id: NodeId, nonce: u32) -> bool {
         let is_second = self.forget_timeout(&id);
         self.timed_out.truncate(MAX_TIMED_OUT - 1);
-        self.timed_out.insert(0, TimedOut { id, nonce });
+        self.timed_out.insert(0, TimedOut { id, nonce, was_spurious: false });
         is_second || !cx.timing.is_congested() || self.suspicions.get(&id).is_some()
     }
 
     #[inline]
-    fn forget_timeout(&mut self, id: &NodeId) -> bool {
+    pub(super) fn forget_timeout(&mut self, id: &NodeId) -> bool {
         let index = self.timed_out.iter().position(|probe| probe.id == *id);
         index.map(|index| self.timed_out.remove(index)).is_some()
     }
 
     /// Handles an ack that belongs to no running probe. If it answers a failed one, that is no evidence any more.
-    pub(super) fn on_late_ack<A: Address>(&mut self, cx: &Context<'_, A>, nonce: u32) {
+    pub(super) fn on_late_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32) {
         let is_answered = |probe: &&TimedOut| probe.nonce | RETRY_BIT == nonce | RETRY_BIT;
         if let Some(&TimedOut { id, .. }) = self.timed_out.iter().find(is_answered) {
+            self.on_answer(cx, id);
             self.self_checks.drop_deferred(&id);
             self.clear_evidence(cx, &id);
         }
@@ -65,7 +68,9 @@ impl FailureDetector {
     /// Notes a datagram of a member, after its records were merged.
     #[inline]
     pub(crate) fn on_datagram<A: Address>(&mut self, cx: &mut Context<'_, A>, from: &NodeId) {
-        if self.forget_timeout(from) {
+        if let Some(probe) = self.timed_out.iter_mut().find(|it| it.id == *from && !it.was_spurious)
+        {
+            probe.was_spurious = true;
             cx.stats.detector.spurious_timeouts += 1;
             self.signal(cx, from, Signal::Strong);
         }

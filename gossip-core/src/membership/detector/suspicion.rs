@@ -21,7 +21,7 @@
 //! threshold above three, one half of a small cluster could never mark the other half as dead.
 //!
 //! All other nodes are bystanders. They probe the suspect themselves if no accuser has decided when the longest timeout
-//! expires.
+//! expires, or sooner under congestion.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -107,10 +107,24 @@ impl Suspicion {
 
     /// Returns when the timeout ends, which is later for a stalled process.
     pub(super) fn deadline(&self) -> Instant {
-        match self.evidence.and_then(|evidence| evidence.connection) {
-            Some(ConnectionOutcome::Accepted) => self.expires_at.max(self.stall_until),
-            _ => self.expires_at,
+        if self.accepts_connections() {
+            self.expires_at.max(self.stall_until)
+        } else {
+            self.expires_at
         }
+    }
+
+    fn accepts_connections(&self) -> bool {
+        self.evidence.is_some_and(|it| it.connection == Some(ConnectionOutcome::Accepted))
+    }
+
+    /// Returns whether another node's verdict would be no surprise.
+    pub(super) fn expects_verdict<A>(&self, cx: &Context<'_, A>) -> bool {
+        // After a partition or under congestion, the rumour may not have reached the suspect.
+        let was_pinged =
+            self.evidence.is_some() || (self.probe.is_some() && !cx.timing.is_congested());
+        let could_refute = was_pinged || !cx.timing.backoff.is_alert(cx.now);
+        could_refute && !self.is_contested && self.heard_at + cx.timing.probe_timeout() <= cx.now
     }
 
     /// Adds a failed probe to the evidence. Returns whether it is the first.
@@ -180,6 +194,10 @@ impl FailureDetector {
         if is_new && target.ring.is_some() {
             // The other monitors of a suspect give a second opinion.
             suspicion.probe = self.probe(cx, target);
+        } else if is_new && cx.timing.backoff.is_alert(cx.now) && !cx.timing.is_congested() {
+            // Pinging now saves verifying the verdict, which would delay it at each hop.
+            suspicion.probe =
+                self.ping_again(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
         } else if cx.rules.needs_evidence && suspicion.evidence.is_some() {
             self.meet_deadline(cx, &mut suspicion, earlier_deadline);
         }
@@ -441,7 +459,7 @@ fn reachable<A: Address>(cx: &Context<'_, A>, suspect: NodeId) -> usize {
 
 /// Returns the number of accusers of this incarnation of a member.
 fn accusers<A: Address>(cx: &Context<'_, A>, id: &NodeId, incarnation: Incarnation) -> usize {
-    let accusation = cx.table.get(id).and_then(|slot| slot.member.accusation.as_deref());
+    let accusation = cx.table.get(id).and_then(|slot| slot.member.accusation());
     let accusation = accusation.filter(|accusation| accusation.incarnation == incarnation);
     accusation.map_or(0, |accusation| accusation.accusers.as_slice().len())
 }

@@ -196,7 +196,8 @@ impl<A: Address> Seeds<A> {
                 cx.push(join_effect(&seed.address, seed.nonce));
             }
             join.asked += at_once;
-            join.next = cx.now + cx.timing.probe_timeout();
+            join.next =
+                cx.now + cx.timing.probe_timeout().min(4 * cx.config.detector.probe_timeout);
         }
         let is_done = |join: &Join<A>| join.seeds.iter().all(|seed| seed.admitted_by.is_some());
         let now = cx.now;

@@ -5,7 +5,7 @@
 //!
 //! | Observation | Mechanism | Effect |
 //! | --- | --- | --- |
-//! | The network is congested. | `backoff` | All times here, up to 16-fold. The probe interval stays. |
+//! | The network is congested. | `backoff` | The times of [`Timing`], up to 16-fold. The probe interval stays. |
 //! | This node is slow. | `health` | Its probes, up to 9-fold by default |
 //! | One member flaps. | `suspicion::flap_delay` | Its suspicion starts later. |
 //!
@@ -34,7 +34,7 @@ use crate::Config;
 /// Number of concurrent probes, before it is divided by the backoff factor.
 const PROBE_WINDOW: usize = 8;
 
-/// The pace of anti-entropy under congestion. At the highest level, its version lists cost as much as idle probes do.
+/// The rate limit of anti-entropy under congestion. At the highest level, its version lists cost as much as idle probes do.
 const RECORDS_PER_REPAIR_INTERVAL: u32 = 40;
 
 /// The versions in one datagram. A larger set is compared by digests.

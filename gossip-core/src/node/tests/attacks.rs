@@ -219,8 +219,12 @@ fn most_attacks_harm_open_cluster() {
     let harmless =
         ON_CLAIMS.into_iter().filter(|(_, attack)| harm(open.clone(), *attack).is_empty());
     let names: Vec<_> = harmless.map(|(name, _)| name).collect();
-    let bounded =
-        ["a claim at the end of the epochs", "a leave told as a crash", "accusations of everybody"];
+    let bounded = [
+        "a claim at the end of the epochs",
+        "a forged death",
+        "a leave told as a crash",
+        "accusations of everybody",
+    ];
     assert_eq!(names, bounded);
 }
 

@@ -88,9 +88,11 @@ fn death_takes_signatures_of_known_members() {
     newcomer.membership.state.table.proofs.as_mut().unwrap().remove(&cluster.id(3));
     core::mem::swap(&mut cluster.nodes[WITNESS], &mut newcomer);
     cluster.accuse(VICTIM, Level::Dead, &accusers);
+    super::verify_verdicts(&mut cluster.nodes[WITNESS]);
     assert_ne!(cluster.status(VICTIM), Status::Dead, "one accuser has no known key");
     core::mem::swap(&mut cluster.nodes[WITNESS], &mut newcomer);
     cluster.accuse(VICTIM, Level::Dead, &accusers);
+    super::verify_verdicts(&mut cluster.nodes[WITNESS]);
     assert_eq!(cluster.status(VICTIM), Status::Dead);
 }
 

@@ -164,6 +164,9 @@ fn death_without_known_accusers_is_a_suspicion() {
             .for_each(|&by| _ = accusation.merge(&Accusation::new(accused, Level::Dead, by)));
         let mut datagram = forge(&node, 9, |writer| put_record(writer, index, Some(&accusation)));
         node.handle_datagram(at(2), &9, &mut datagram).unwrap();
+        assert_eq!(node.member(&id(index)).unwrap().status(), Status::Suspect);
+        let mut node = node.clone();
+        verify_verdicts(&mut node);
         assert_eq!(node.member(&id(index)).unwrap().status(), status, "{accusers:?}");
     }
 }

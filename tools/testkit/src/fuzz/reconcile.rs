@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
-use gossip_core::{CommandError, Config, Instant, Member, Stats};
+use gossip_core::{CommandError, Config, DetectorKind, Instant, Member, Stats};
 
 use super::bounds;
 use super::life::ENVELOPE;
@@ -133,6 +133,8 @@ fn config(setup: Setup) -> Config {
         config.detector.suspicion_timeout,
         config.join.reconnect_interval,
     ) = (hour, hour, hour);
+// It merges a verdict without pinging first, so the outcome does not depend on time.
+config.detector.kind = DetectorKind::Swim;
     config
 }
 
