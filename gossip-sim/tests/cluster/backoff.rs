@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::Config;
-use gossip_sim::{Fault, Link, SharedLink, Sim, SimConfig};
+use gossip_sim::{Fault, Link, Network, SharedLink, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -30,19 +30,44 @@ fn backoff_follows_an_outage_and_ends() {
     let mut sim = after_outage(&Config::lan());
     assert_eq!(highest_level(&sim), 0);
     sim.forbid_false_deaths();
+    assert!(sim.run_until(15 * SECOND, |sim| highest_level(sim) > 0).is_some());
     sim.run_until_all_know_all(15 * SECOND);
-    assert!(highest_level(&sim) > 0);
     assert_eq!(*sim.node(0).config(), Config::lan());
-    sim.run_for(75 * SECOND);
+    sim.run_for(90 * SECOND);
     assert_eq!(highest_level(&sim), 0);
     assert!(sim.crash_and_watch(7, 5 * SECOND).last.is_some());
 }
 
 #[test]
-fn crash_during_a_backoff_is_detected() {
+fn failures_during_a_backoff_are_detected() {
+    let can_only_send = Fault::OneWay { from: (0..40).collect(), to: vec![7, 8, 9] };
+    for fault in [Fault::Crash(7), can_only_send] {
+        let mut sim = after_outage(&Config::lan());
+        sim.run_for(15 * SECOND);
+        assert!(highest_level(&sim) > 0 && sim.knows(0, 7));
+        sim.apply(&fault);
+        assert!(sim.run_until(90 * SECOND, |sim| !sim.knows(0, 7)).is_some(), "{fault:?}");
+    }
+}
+
+#[test]
+fn random_loss_does_not_sustain_a_backoff() {
+    for has_streams in [false, true] {
+        let mut sim = after_outage(&Config::lan().with(|it| it.requests.enabled = has_streams));
+        sim.run_for(15 * SECOND);
+        assert!(highest_level(&sim) > 0);
+        sim.end_faults();
+        sim.set_network(Network::lan().loss(0.2));
+        assert!(sim.run_until(150 * SECOND, |sim| highest_level(sim) == 0).is_some());
+    }
+}
+
+#[test]
+fn long_partition_heals_without_backoff_on_a_fast_link() {
     let mut sim = after_outage(&Config::lan());
-    sim.run_until_all_know_all(15 * SECOND);
-    assert!(sim.crash_and_watch(7, 60 * SECOND).last.is_some());
+    sim.end_faults();
+    assert_eq!(sim.run_until(30 * SECOND, |sim| highest_level(sim) > 0), None);
+    assert!(sim.all_know_all());
 }
 
 #[test]

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use gossip_core::{CommandError, Config, ConnectionOutcome, Event, MemberEvent, Scope, Status};
-use gossip_sim::{Fault, Sim, SimConfig};
+use gossip_core::{
+    CommandError, Config, ConnectionOutcome, Event, Identity, MemberEvent, Scope, Status,
+};
+use gossip_sim::{Fault, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -17,11 +19,21 @@ enum Cause {
 
 const CAUSES: [Cause; 3] = [Cause::Timeout, Cause::Firewall, Cause::Operator];
 
+/// Returns a formed cluster. Its members sign if their number is odd.
 fn cluster(nodes: usize, cause: Cause) -> Sim {
     let mut config = Config::lan();
     config.members.retention = 100 * SECOND;
     config.detector.isolation_timeout = (cause == Cause::Timeout).then_some(5 * SECOND);
-    let mut sim = Sim::formed_cluster(nodes, SimConfig::new(nodes as u64), &config);
+    let mut sim = Sim::new(SimConfig::new(nodes as u64));
+    for node in 0..nodes {
+        let local = if nodes % 2 == 1 {
+            local(node).signed(Identity::new([node as u8; 32]))
+        } else {
+            local(node)
+        };
+        sim.add(local, config.clone());
+    }
+    sim.join_all(Duration::ZERO);
     sim.forbid_false_deaths();
     sim.run_for(20 * SECOND);
     sim
@@ -53,7 +65,7 @@ fn forget(sim: &mut Sim, peer: usize) -> Result<(), CommandError> {
 
 #[test]
 fn killed_peers_fail_once_and_can_rejoin() {
-    for nodes in [3, 12, 50] {
+    for nodes in [3, 4, 7, 12, 50] {
         let mut sim = cluster(nodes, Cause::Operator);
         sim.record(|logged| logged.node == 0 && logged.failed().is_some());
         (1..nodes).for_each(|peer| sim.exit(peer));

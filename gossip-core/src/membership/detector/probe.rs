@@ -204,7 +204,13 @@ impl FailureDetector {
 
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
         let target = probe.target.id;
-        let count = cx.timing.fanout(cx.config.detector.indirect_probes);
+        let configured = cx.config.detector.indirect_probes;
+        // Without a stream, fewer relays would fail so many probes on a lossy path that the backoff never ends.
+        let count = if cx.config.requests.enabled {
+            cx.timing.fanout(configured)
+        } else {
+            configured.into()
+        };
         let mut relays = self.relays_for(cx, target, count);
         let left = probe.end.saturating_duration_since(cx.now);
         // The last round is left to all members: the path to the whole zone may be broken.
@@ -306,8 +312,8 @@ impl FailureDetector {
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
-        self.check_delay(cx, &probe, is_first);
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
+        self.check_delay(cx, &probe);
         if let Some(rtt) = rtt {
             cx.paths.on_answer(rtt);
         }

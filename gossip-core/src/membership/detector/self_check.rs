@@ -160,6 +160,10 @@ impl FailureDetector {
     /// Notes that a member answered a ping of this node: this node is not cut off.
     pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.self_checks.silent.clear();
+        if self.search.is_isolated() {
+            // These probes failed for a reason.
+            self.timed_out.clear();
+        }
         self.search.on_reached(cx);
         if let Some(self_check) = self.self_checks.running.take() {
             for probe in self_check.probes {

@@ -15,6 +15,9 @@ use crate::{Address, NodeId, Status};
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
 
+/// Number of probe intervals within which a member refutes a death that was premature, and not due to a partition.
+const RECENT_DEATH: u32 = 4;
+
 /// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
 pub(super) struct TimedOut {
@@ -50,17 +53,11 @@ impl FailureDetector {
         }
     }
 
-    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in lost or slow
-    /// first pings.
-    pub(super) fn check_delay<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        probe: &Probe,
-        is_first: bool,
-    ) {
-        if cx.timing.is_congested()
-            && (!is_first || probe.begun + 2 * cx.config.detector.probe_timeout < cx.now)
-        {
+    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in slow acks, and in
+    /// probes that need relays. A single lost ping is common without congestion.
+    pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
+        let is_slow = || probe.begun + 2 * cx.config.detector.probe_timeout < cx.now;
+        if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
     }
@@ -87,10 +84,25 @@ impl FailureDetector {
             self.forget_timeout(id);
             return;
         }
-        match (change.before, change.after) {
-            (Some(Status::Dead), Status::Up) => self.signal(cx, id, Signal::Strong),
-            (Some(Status::Suspect), Status::Up) => self.signal(cx, id, Signal::Weak),
-            _ => {}
+        let (signal, is_from_partition) = match (change.before, change.after) {
+            (Some(Status::Dead), Status::Up) => {
+                let recently =
+                    cx.now.saturating_sub(cx.config.detector.probe_interval * RECENT_DEATH);
+                (
+                    Signal::Strong,
+                    self.verdicts.get(id).is_none_or(|verdict| verdict.declared < recently),
+                )
+            }
+            (Some(Status::Suspect), Status::Up) => {
+                (Signal::Weak, self.suspicions.get(id).is_some_and(|it| it.is_contested))
+            }
+            _ => return,
+        };
+        if !is_from_partition || cx.timing.is_congested() {
+            self.signal(cx, id, signal);
+        } else if signal == Signal::Strong && cx.rules.backs_off {
+            // These timeouts were right. The healing may overload a link, but a backoff would slow it on all others.
+            cx.timing.backoff.alert(cx.now);
         }
     }
 

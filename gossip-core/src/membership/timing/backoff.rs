@@ -13,8 +13,8 @@ use crate::id::ShortId;
 
 pub(crate) const MAX_LEVEL: u8 = 4;
 
-/// Time within which signals about three different members start a backoff: fewer may be those members' own fault.
-/// Two suffice to raise it further, because the node then probes less.
+/// Time within which three signals start a backoff. Two raise it further, because the node then probes less. Signals in
+/// a row about one member count once, since they may be that member's own fault.
 const SIGNAL_WINDOW: u32 = 8;
 
 /// Time after a strong signal for which weak ones count.
@@ -28,7 +28,7 @@ const DECAY: u32 = 15;
 pub(crate) enum Signal {
     /// A member was heard from after its probe had failed, or a dead member has refuted.
     Strong,
-    /// A suspect has refuted, or a ping was lost or slow during a backoff. Random loss and long paths cause that too.
+    /// A suspect has refuted, or a probe was slow during a backoff. Random loss and long paths cause that too.
     Weak,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Backoff {
     level: u8,
     changed_at: Instant,
     alert_until: Instant,
-    /// The last two members that signals were about, the latest first, and until when each counts.
+    /// The last two signals, the latest first: their members, which differ, and until when each counts.
     recent: [Option<(ShortId, Instant)>; 2],
     interval: Duration,
 }
@@ -67,22 +67,31 @@ impl Backoff {
         self.level > 0 || now < self.alert_until
     }
 
+    /// Lets weak signals count for a while.
+    pub(crate) fn alert(&mut self, now: Instant) {
+        self.alert_until = now + self.interval * ALERT_WINDOW;
+    }
+
     pub(crate) fn on_signal(&mut self, now: Instant, about: ShortId, signal: Signal) {
         if signal == Signal::Strong {
-            self.alert_until = now + self.interval * ALERT_WINDOW;
+            self.alert(now);
         } else if self.alert_until <= now {
             return;
         }
-        let recent = self.recent.into_iter().flatten();
-        let mut others = recent.filter(|&(other, until)| other != about && now < until);
-        self.recent = [Some((about, now + self.interval * SIGNAL_WINDOW)), others.next()];
-        if others.next().is_some() || (self.level > 0 && self.recent[1].is_some()) {
+        let [last, second_last] =
+            self.recent.map(|signal| signal.filter(|&(_, until)| now < until));
+        self.recent[0] = Some((about, now + self.interval * SIGNAL_WINDOW));
+        if last.is_some_and(|(member, _)| member == about) {
+            return;
+        }
+        self.recent[1] = last;
+        if second_last.is_some() || (self.level > 0 && last.is_some()) {
             self.recent = [None; 2];
             self.raise(now);
         }
     }
 
-    /// Raises the level, unless the last change has had no time to take effect.
+    /// Raises the level, at most once per interval, so that one burst of signals counts once.
     fn raise(&mut self, now: Instant) {
         if self.level == 0 || self.changed_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
@@ -118,10 +127,11 @@ mod tests {
     }
 
     #[test]
-    fn raise_needs_three_members_within_eight_intervals() {
+    fn raise_needs_three_signals_about_several_members_within_eight_intervals() {
         assert_eq!(after([(0, 1, Strong), (1, 2, Strong), (7, 3, Strong)]).level, 1);
         assert_eq!(after([(0, 1, Strong), (1, 2, Strong), (8, 3, Strong)]).level, 0);
-        assert_eq!(after((0..20).map(|index| (0, index % 2, Strong))).level, 0);
+        assert_eq!(after((0..20).map(|index| (0, index / 10, Strong))).level, 0);
+        assert_eq!(after([(0, 1, Strong), (1, 2, Strong), (2, 1, Strong)]).level, 1);
     }
 
     #[test]

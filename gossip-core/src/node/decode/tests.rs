@@ -112,7 +112,7 @@ fn accused(incarnation: Incarnation, level: Level, accusers: &[u32]) -> Option<A
     for &accuser in accusers {
         member.accuse(&Accusation::new(incarnation, level, ShortId(accuser)));
     }
-    member.accusation.map(|accusation| *accusation)
+    member.accusation().cloned()
 }
 
 /// Writes a record from a member list, as a node does.
