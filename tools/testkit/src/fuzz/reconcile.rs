@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
-use gossip_core::{CommandError, Config, DetectorKind, Instant, Member, Stats};
+use gossip_core::{CommandError, Config, Instant, Member, Stats};
 
 use super::bounds;
 use super::life::ENVELOPE;
@@ -133,8 +133,6 @@ fn config(setup: Setup) -> Config {
         config.detector.suspicion_timeout,
         config.join.reconnect_interval,
     ) = (hour, hour, hour);
-// It merges a verdict without pinging first, so the outcome does not depend on time.
-config.detector.kind = DetectorKind::Swim;
     config
 }
 
@@ -273,8 +271,20 @@ impl Pair {
         }
     }
 
+    /// Lets all three nodes apply the deaths that they were taught, for which they first ping in vain.
+    fn verify_verdicts(&mut self) {
+        let time = 2 * self.reference.node.config().detector.probe_timeout;
+        self.net.run_for(time, false);
+        while let Some(at) =
+            self.reference.node.poll_timeout().filter(|at| *at <= self.net.now + time)
+        {
+            self.reference.apply_unchecked(at, &Input::Timeout);
+        }
+    }
+
     /// Loses no more datagrams, and checks that the tables become equal and then stay silent.
     fn heal_and_check(&mut self) {
+        self.verify_verdicts();
         let start = self.net.now;
         let under_way = self.net.packets.len() as u64;
         let [syncs, received] = self.work();
