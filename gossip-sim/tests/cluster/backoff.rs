@@ -11,13 +11,13 @@ fn highest_level(sim: &Sim) -> u8 {
     sim.present().map(|node| sim.node(node).backoff_level()).max().unwrap()
 }
 
-/// Returns 40 nodes at two sites, right after an outage of their 512 kbit/s link.
+/// Returns 40 nodes at two sites, right after an outage of their 128 kbit/s link.
 fn after_outage(config: &Config) -> Sim {
     let mut sim = Sim::formed_cluster(40, SimConfig::new(1), config);
     sim.run_for(20 * SECOND);
     sim.set_shared_link(
         &SharedLink::between(0..20, 20..40),
-        Some(Link::mbit(0.512).queue(SECOND / 2)),
+        Some(Link::mbit(0.128).queue(SECOND / 2)),
     );
     sim.apply(&Fault::Partition((0..20).collect()));
     sim.run_for(30 * SECOND);
@@ -31,7 +31,7 @@ fn backoff_follows_an_outage_and_ends() {
     assert_eq!(highest_level(&sim), 0);
     sim.forbid_false_deaths();
     assert!(sim.run_until(15 * SECOND, |sim| highest_level(sim) > 0).is_some());
-    sim.run_until_all_know_all(15 * SECOND);
+    sim.run_until_all_know_all(30 * SECOND);
     assert_eq!(*sim.node(0).config(), Config::lan());
     sim.run_for(90 * SECOND);
     assert_eq!(highest_level(&sim), 0);

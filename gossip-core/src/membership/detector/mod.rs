@@ -207,11 +207,14 @@ impl FailureDetector {
         self.schedule.on_change(cx, &mut self.rng, id, false);
     }
 
-    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence.
+    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence. An outage
+    /// long enough to isolate it does not count.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
             self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;
-        is_unpinged || self.search.is_searching() || state.timing.health.is_degraded(state.now)
+        let is_degraded =
+            is_unpinged || self.search.is_searching() || state.timing.health.is_degraded(state.now);
+        is_degraded && !self.is_isolated()
     }
 
     /// Returns whether this node hears from no member.

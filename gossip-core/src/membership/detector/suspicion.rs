@@ -20,8 +20,8 @@
 //! responded recently, those suffice, but there must be at least one unless the suspect is the only peer. With a
 //! threshold above three, one half of a small cluster could never mark the other half as dead.
 //!
-//! All other nodes are bystanders. They probe the suspect themselves if no accuser has decided when the longest timeout
-//! expires, or sooner under congestion.
+//! All other nodes are bystanders. They ping the suspect once, and probe it if no accuser has decided when the longest
+//! timeout expires, or sooner under congestion.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -48,6 +48,9 @@ use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeI
 /// Number of probe intervals after its timeout from which on a suspicion needs no second accuser in a signed cluster.
 /// Peers that have long known the member as dead sign no accusation, and a live member would have refuted by then.
 const SINGLE_ACCUSER_INTERVALS: u32 = 20;
+
+/// Number of peers from which on bystanders ping a suspect only after a partition or a spurious timeout.
+const LARGE_CLUSTER: usize = 256;
 
 /// A suspicion in progress.
 #[derive(Clone, Debug)]
@@ -119,11 +122,10 @@ impl Suspicion {
     }
 
     /// Returns whether another node's verdict would be no surprise.
-    pub(super) fn expects_verdict<A>(&self, cx: &Context<'_, A>) -> bool {
-        // After a partition or under congestion, the rumour may not have reached the suspect.
+    pub(super) fn expects_verdict<A: Address>(&self, cx: &Context<'_, A>) -> bool {
         let was_pinged =
             self.evidence.is_some() || (self.probe.is_some() && !cx.timing.is_congested());
-        let could_refute = was_pinged || !cx.timing.backoff.is_alert(cx.now);
+        let could_refute = was_pinged || trusts_rumor(cx);
         could_refute && !self.is_contested && self.heard_at + cx.timing.probe_timeout() <= cx.now
     }
 
@@ -194,7 +196,7 @@ impl FailureDetector {
         if is_new && target.ring.is_some() {
             // The other monitors of a suspect give a second opinion.
             suspicion.probe = self.probe(cx, target);
-        } else if is_new && cx.timing.backoff.is_alert(cx.now) && !cx.timing.is_congested() {
+        } else if is_new && !trusts_rumor(cx) && !cx.timing.is_congested() {
             // Pinging now saves verifying the verdict, which would delay it at each hop.
             suspicion.probe =
                 self.ping_again(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
@@ -447,6 +449,13 @@ pub(super) enum Evaluation {
     /// Too few members accuse the suspect.
     Unconfirmed,
     Dead,
+}
+
+/// Returns whether a bystander leaves it to the rumour to notify a suspect. The rumour may be stuck on a link that the
+/// two do not need, but the pings of a large cluster would flood the suspect.
+fn trusts_rumor<A: Address>(cx: &Context<'_, A>) -> bool {
+    !cx.rules.verifies_verdicts
+        || (cx.table.live().len() >= LARGE_CLUSTER && !cx.timing.backoff.is_alert(cx.now))
 }
 
 /// Returns the number of healthy members other than `suspect` that have answered this node lately, at
