@@ -117,6 +117,9 @@ impl Survey {
                 self.begin(cx, topology);
             }
         } else if is_over(MAX_DURATION) || self.destinations.iter().all(|to| to.count == SAMPLES) {
+            if cx.timing.is_congested() {
+                self.destinations.iter_mut().for_each(Destination::discount_queueing);
+            }
             return self.finish(published);
         }
         let lost = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
@@ -228,6 +231,11 @@ impl Destination {
         self.samples.copy_within(place..self.count, place + 1);
         self.samples[place] = micros;
         self.count += 1;
+    }
+
+    /// Lowers all samples to the shortest, which has waited least in a queue.
+    fn discount_queueing(&mut self) {
+        self.samples = [self.samples[0]; SAMPLES];
     }
 
     /// Returns whether all samples are well above an RTT, or all well below. A queue delays only some.
