@@ -136,8 +136,9 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(Step::Overdue(sweep.with));
         }
-        // Peers that are live but unreachable, or have no space for keys, must not block the round.
-        if self.timeouts > MAX_TIMEOUTS || self.failures > 1 {
+        // Peers that are live but unreachable, or have no space for keys, must not block the round. A full local store must.
+        let is_full = !self.is_handover && cx.store.records.is_overflowing();
+        if !is_full && (self.timeouts > MAX_TIMEOUTS || self.failures > 1) {
             self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }
         if self.sweep.is_none() {
