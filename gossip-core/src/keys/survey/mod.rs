@@ -233,9 +233,10 @@ impl Destination {
         self.count += 1;
     }
 
-    /// Lowers all samples to the shortest, which has waited least in a queue.
+    /// Limits the samples to a little more than the shortest, which has waited least in a queue.
     fn discount_queueing(&mut self) {
-        self.samples = [self.samples[0]; SAMPLES];
+        let limit = self.samples[0].saturating_add(MIN_CHANGE.max(self.samples[0] / 8));
+        self.samples = self.samples.map(|sample| sample.min(limit));
     }
 
     /// Returns whether all samples are well above an RTT, or all well below. A queue delays only some.
