@@ -269,7 +269,9 @@ pub struct DetectorConfig {
     /// cut off also lists no peer and [owns](crate::Node::owner_of) every shard, until it reconnects. The node first
     /// pings every member twice, at eight per probe interval, even if that takes longer than this timeout.
     ///
-    /// Presets: `None`, so silent peers stay listed.
+    /// With `None`, silent peers stay listed.
+    ///
+    /// Presets: `None`.
     pub isolation_timeout: Option<Duration>,
 }
 

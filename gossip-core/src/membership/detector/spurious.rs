@@ -10,7 +10,7 @@ use super::probe::{Probe, RETRY_BIT};
 use crate::member::Change;
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
-use crate::{Address, NodeId, Status};
+use crate::{Address, Instant, NodeId, Status};
 
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
@@ -18,13 +18,16 @@ const MAX_TIMED_OUT: usize = 32;
 /// Number of probe intervals within which a member refutes a death that was premature, and not due to a partition.
 const RECENT_DEATH: u32 = 4;
 
+/// Number of probe intervals for which a failed probe says something about the present network.
+const RECENT_TIMEOUT: u32 = 30;
+
 /// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
 pub(super) struct TimedOut {
     id: NodeId,
     nonce: u32,
-    /// Whether a datagram of the member has arrived since. It may still be unable to receive.
-    was_spurious: bool,
+    /// Until when a datagram of the member is a signal. It is no answer, since the member may be unable to receive.
+    signals_until: Instant,
 }
 
 impl FailureDetector {
@@ -33,7 +36,8 @@ impl FailureDetector {
     pub(super) fn on_timed_out<A>(&mut self, cx: &Context<'_, A>, id: NodeId, nonce: u32) -> bool {
         let is_second = self.forget_timeout(&id);
         self.timed_out.truncate(MAX_TIMED_OUT - 1);
-        self.timed_out.insert(0, TimedOut { id, nonce, was_spurious: false });
+        let signals_until = cx.now + cx.config.detector.probe_interval * RECENT_TIMEOUT;
+        self.timed_out.insert(0, TimedOut { id, nonce, signals_until });
         is_second || !cx.timing.is_congested() || self.suspicions.get(&id).is_some()
     }
 
@@ -65,9 +69,10 @@ impl FailureDetector {
     /// Notes a datagram of a member, after its records were merged.
     #[inline]
     pub(crate) fn on_datagram<A: Address>(&mut self, cx: &mut Context<'_, A>, from: &NodeId) {
-        if let Some(probe) = self.timed_out.iter_mut().find(|it| it.id == *from && !it.was_spurious)
+        if let Some(probe) =
+            self.timed_out.iter_mut().find(|it| it.id == *from && cx.now < it.signals_until)
         {
-            probe.was_spurious = true;
+            probe.signals_until = cx.now;
             cx.stats.detector.spurious_timeouts += 1;
             self.signal(cx, from, Signal::Strong);
         }

@@ -432,6 +432,10 @@ impl FailureDetector {
     /// Ends the suspicion of a member that was declared dead, and remembers the evidence.
     pub(super) fn record_verdict<A>(&mut self, cx: &Context<'_, A>, id: NodeId) {
         let suspicion = self.suspicions.remove(&id);
+        if suspicion.is_none() && self.verdicts.get(&id).is_some() {
+            // A further accuser does not erase the evidence.
+            return;
+        }
         let verdict = KnownVerdict {
             suspected: suspicion.as_ref().map_or(cx.now, |suspicion| suspicion.heard_at),
             declared: cx.now,

@@ -476,9 +476,10 @@ fn watcher_probes_accused_member_at_once() {
     let watched = |id: &NodeId| detector.schedule.target(*id).ring.is_some();
     let stranger = (1..=20).find(|&index| !watched(&id(index))).unwrap();
     let accused = index_of(target);
-    for index in [stranger, accused] {
-        accuse(&mut world, &mut detector, index, 77);
-    }
+    accuse(&mut world, &mut detector, stranger, 77);
+    assert!(matches!(world.effects()[..], [Effect::Ping { attach: Some(_), ring: None, .. }]));
+    assert!(detector.probes.values().all(|probe| !probe.is_full_probe), "a bystander only pings");
+    accuse(&mut world, &mut detector, accused, 77);
     let begun = world.effects();
     assert!(
         matches!(begun[..], [Effect::Ping { to, attach: Some(_), ring: Some(_), .. }] if to == target),
