@@ -46,7 +46,7 @@ pub(crate) struct Probe {
     /// Number of relays asked.
     pub(super) relays: u8,
     /// Number of relays that reported no answer. A silent relay hints that this node is cut off.
-    nacks: u8,
+    pub(super) nacks: u8,
     /// Number of relays that had time for a nack.
     pub(super) nacks_expected: u8,
     /// The points of local health that its failure costs, unless a member answers this node.
@@ -359,6 +359,7 @@ impl FailureDetector {
         let slot = cx.table.get(&probe.target.id);
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
+            self.check_silence(cx, probe);
             // Lifeguard's LHA-Probe: this node may also have missed relays that sent no nack.
             // Without relays there is no comparison, and the failure itself counts.
             let missing = probe.nacks_expected.saturating_sub(probe.nacks);

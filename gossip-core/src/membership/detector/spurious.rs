@@ -10,7 +10,7 @@ use super::probe::{Probe, RETRY_BIT};
 use crate::member::Change;
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
-use crate::{Address, Instant, NodeId, Status};
+use crate::{Address, ConnectionOutcome, Instant, NodeId, Status};
 
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
@@ -62,6 +62,15 @@ impl FailureDetector {
     pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         let is_slow = || probe.begun + 2 * cx.config.detector.probe_timeout < cx.now;
         if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
+            self.signal(cx, &probe.target.id, Signal::Weak);
+        }
+    }
+
+    /// Handles a failed probe. If not even a relay or the target's host replied, the congestion lasts.
+    pub(super) fn check_silence<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
+        let is_silent = probe.nacks == 0 && probe.connection == ConnectionOutcome::Unanswered;
+        if cx.timing.is_congested() && is_silent && probe.nacks_expected > 0 && !self.is_isolated()
+        {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
     }
