@@ -148,8 +148,8 @@ impl Suspicion {
     /// Converts the remaining times from one backoff factor to another.
     pub(super) fn rescale(&mut self, now: Instant, from: u32, to: u32) {
         let rescale = |at: Instant| at.min(now) + at.saturating_duration_since(now) * to / from;
-        self.expires_at = rescale(self.expires_at);
         self.private_until = self.private_until.map(rescale);
+        self.expires_at = rescale(self.expires_at);
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
