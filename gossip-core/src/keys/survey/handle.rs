@@ -19,10 +19,13 @@ impl ReplicatedKeys {
         let surveyor = surveyor(&base.state.table, zone.region()).map(|slot| slot.member.id);
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
         let (now, cx) = (base.state.now, &mut base.cx());
+        let published = self.store.value_of(WriterId::Owner(own), ZONE_RTTS);
+        // A correction is left to anti-entropy. It often follows congestion, which the burst of a rumour could restart.
+        let rumor_age = published.is_none().then_some(0);
         let written = if is_on && surveyor == Some(own) {
-            let published =
-                self.store.value_of(WriterId::Owner(own), ZONE_RTTS).unwrap_or_default();
-            let Some(value) = self.survey.advance(cx, published) else { return };
+            let Some(value) = self.survey.advance(cx, published.unwrap_or_default()) else {
+                return;
+            };
             if self.max_value(base, ZONE_RTTS.len()).is_none_or(|limit| value.len() > limit) {
                 return;
             }
@@ -32,7 +35,7 @@ impl ReplicatedKeys {
             self.store.unset(now, Scope::Own, ZONE_RTTS)
         };
         if let Ok(Some(change)) = written {
-            self.on_key_change(base, change, Some(0), None);
+            self.on_key_change(base, change, rumor_age, None);
         }
     }
 
