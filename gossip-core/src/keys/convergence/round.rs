@@ -47,6 +47,8 @@ pub(super) struct Round {
     pub(super) timeouts: u8,
     /// Number of sweeps that were given up.
     failures: u8,
+    /// Whether the local store was full when the round last advanced.
+    was_full: bool,
 }
 
 /// The next thing that has happened in a round.
@@ -73,6 +75,7 @@ impl Round {
             sweep: None,
             timeouts: 0,
             failures: 0,
+            was_full: false,
         }
     }
 
@@ -136,8 +139,13 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(Step::Overdue(sweep.with));
         }
-        // Peers that are live but unreachable, or have no space for keys, must not block the round. A full local store must.
         let is_full = !self.is_handover && cx.store.records.is_overflowing();
+        if self.was_full && !is_full {
+            // The peers were not at fault.
+            (self.timeouts, self.failures) = (0, 0);
+        }
+        self.was_full = is_full;
+        // Only a full local store may block the round, and no peer that is unreachable or has no space for keys.
         if !is_full && (self.timeouts > MAX_TIMEOUTS || self.failures > 1) {
             self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }

@@ -75,9 +75,10 @@ fn full_store_fetches_the_missing_keys_once_it_has_capacity() {
             sim.command(0, |node, now| node.remove_key(now, Scope::Shared, &[b'a', number]));
         assert_eq!(removed, Ok(true));
     }
-    sim.run_for(60 * SECOND);
+    let took = sim.run_until(60 * SECOND, |sim| sim.node(0).keys().has_passed(barrier)).unwrap();
+    assert_eq!(key_counts(&sim)[0], 60, "the barrier waits for the missing keys");
+    sim.run_for(60 * SECOND - took);
     assert_eq!(key_counts(&sim), [60; 4]);
-    assert!(sim.node(0).keys().has_passed(barrier));
 }
 
 #[test]
