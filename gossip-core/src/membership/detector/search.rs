@@ -247,7 +247,8 @@ impl FailureDetector {
             FailedProbe::searched(cx.now, cx.rules.uses_connections.then_some(connection));
         let probe = suspicion.and_then(|suspicion| suspicion.evidence).unwrap_or(searched);
         let suspected = suspicion.map_or(cx.now, |suspicion| suspicion.heard_at);
-        let verdict = KnownVerdict { suspected, declared: cx.now, probe: Some(probe) };
+        let verdict =
+            KnownVerdict { incarnation: None, suspected, declared: cx.now, probe: Some(probe) };
         self.verdicts.insert(id, verdict, cx.config.members.retention);
     }
 

@@ -430,13 +430,16 @@ impl FailureDetector {
     }
 
     /// Ends the suspicion of a member that was declared dead, and remembers the evidence.
-    pub(super) fn record_verdict<A>(&mut self, cx: &Context<'_, A>, id: NodeId) {
+    pub(super) fn record_verdict<A: Address>(&mut self, cx: &Context<'_, A>, id: NodeId) {
         let suspicion = self.suspicions.remove(&id);
-        if suspicion.is_none() && self.verdicts.get(&id).is_some() {
+        let incarnation = cx.table.get(&id).map(|slot| slot.member.incarnation());
+        let is_same = |known: &KnownVerdict| known.incarnation.or(incarnation) == incarnation;
+        if suspicion.is_none() && self.verdicts.get(&id).is_some_and(is_same) {
             // A further accuser does not erase the evidence.
             return;
         }
         let verdict = KnownVerdict {
+            incarnation,
             suspected: suspicion.as_ref().map_or(cx.now, |suspicion| suspicion.heard_at),
             declared: cx.now,
             probe: suspicion.and_then(|suspicion| suspicion.evidence),

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
-use crate::{FailedProbe, Instant, NodeId};
+use crate::{FailedProbe, Incarnation, Instant, NodeId};
 
 /// Number of verdicts whose evidence a node remembers.
 const MAX_VERDICTS: usize = 256;
@@ -12,6 +12,8 @@ const MAX_VERDICTS: usize = 256;
 /// The remembered part of a verdict.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownVerdict {
+    /// The accused incarnation. A presumed death has none.
+    pub(super) incarnation: Option<Incarnation>,
     pub(super) suspected: Instant,
     pub(super) declared: Instant,
     pub(super) probe: Option<FailedProbe>,
