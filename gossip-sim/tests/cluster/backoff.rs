@@ -13,16 +13,26 @@ fn highest_level(sim: &Sim) -> u8 {
 
 /// Returns 40 nodes at two sites, right after an outage of their 128 kbit/s link.
 fn after_outage(config: &Config) -> Sim {
+    after_outage_of(Link::mbit(0.128), config)
+}
+
+fn after_outage_of(link: Link, config: &Config) -> Sim {
     let mut sim = Sim::formed_cluster(40, SimConfig::new(1), config);
     sim.run_for(20 * SECOND);
-    sim.set_shared_link(
-        &SharedLink::between(0..20, 20..40),
-        Some(Link::mbit(0.128).queue(SECOND / 2)),
-    );
+    sim.set_shared_link(&SharedLink::between(0..20, 20..40), Some(link.queue(SECOND / 2)));
     sim.apply(&Fault::Partition((0..20).collect()));
     sim.run_for(30 * SECOND);
     sim.heal();
     sim
+}
+
+#[test]
+fn link_of_512_kbit_recovers_from_an_outage_within_seconds() {
+    let mut sim = after_outage_of(Link::mbit(0.512), &Config::lan());
+    sim.forbid_false_deaths();
+    sim.run_until_all_know_all(15 * SECOND);
+    assert_eq!(sim.run_until(75 * SECOND, |sim| !sim.all_know_all()), None);
+    assert_eq!(highest_level(&sim), 0);
 }
 
 #[test]

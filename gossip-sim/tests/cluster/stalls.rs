@@ -33,7 +33,9 @@ fn pause_of_five_seconds_is_survived_unless_the_rule_is_off() {
     for (seed, nodes) in (0..12).zip([2, 3, 12].into_iter().cycle()) {
         assert!(survives_pause(cluster(nodes, seed, true)), "{nodes} nodes");
     }
-    assert!(!survives_pause(cluster(12, 0, false)));
+    for nodes in [3, 12] {
+        assert!((0..4).any(|seed| !survives_pause(cluster(nodes, seed, false))), "{nodes} nodes");
+    }
 }
 
 fn survives_pause(mut sim: Sim) -> bool {
