@@ -130,8 +130,8 @@ pub(crate) enum Command {
     /// Remove a dead or left member from every member list
     ///
     /// Departed members are otherwise removed after an hour. The command fails for a live member, unless the agent is
-    /// isolated. An isolated agent removes a live peer only from its own list, until that peer responds.
-    /// `gossip force-leave` is an alias.
+    /// isolated. An isolated agent removes a peer that is live or presumed dead only from its own list, until that peer
+    /// responds. `gossip force-leave` is an alias.
     #[command(alias = "force-leave")]
     Forget(OneMember),
     /// Show or change this agent's tags

@@ -100,7 +100,7 @@ pub(crate) struct AgentOptions {
     /// with the logarithm of the cluster size.
     #[arg(long, env = "GOSSIP_MAX_PAUSE", value_name = "TIME")]
     pub(crate) max_pause: Option<humantime::Duration>,
-    /// Time in isolation after which the agent presumes all its peers dead, up to 30 days. Disabled by default
+    /// Time in isolation after which the agent presumes all its peers dead, up to 30 days. Disabled by default or by 0
     ///
     /// An agent that reaches no member cannot tell whether they lost power or its own network is down, so by default it
     /// keeps them listed. Set this if a lone survivor must take over. The price is that an agent that is only cut off

@@ -134,7 +134,11 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), C
             let member = member.clone();
             print_json(&Why { member, text, ..Why::default() })
         }
-        [_] => print_line(sanitize(&text)),
+        [_] => {
+            print_line(sanitize(&text))?;
+            note_isolation(client, &one.ask, "its view may be out of date").await;
+            Ok(())
+        }
         _ => Err(CliError::Refused(text)),
     }
 }
@@ -172,7 +176,16 @@ pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
     let path = format!("/v1/members/{}", url_encode(&one.member));
     let client = Client::new(&one.ask)?;
     client.request_unit(Method::DELETE, &path, Body::None).await?;
-    done(&one.ask, &format!("removed {} from the member list", sanitize(&one.member)))
+    done(&one.ask, &format!("removed {} from the cluster", sanitize(&one.member)))?;
+    note_isolation(&client, &one.ask, "other members may still list it").await;
+    Ok(())
+}
+
+/// Warns if the result of a command holds only for an isolated agent.
+async fn note_isolation(client: &Client, ask: &ClientOptions, consequence: &str) {
+    if !ask.json && client.get::<Info>("/v1/info").await.is_ok_and(|info| info.isolated) {
+        print_stderr(format_args!("note: this agent is isolated, so {consequence}"));
+    }
 }
 
 /// Reports a success that has no other result.

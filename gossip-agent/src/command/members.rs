@@ -67,8 +67,8 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
 fn notes(info: &Info) -> Vec<String> {
     let mut notes = Vec::new();
     if info.isolated {
-        let advice = "check its network, or `gossip forget` the members that are gone";
-        notes.push(format!("note: this agent is isolated, so the list may be wrong: {advice}"));
+        let advice = "check its network, and `gossip forget` any listed member that is gone";
+        notes.push(format!("note: this agent is isolated until a peer responds: {advice}"));
     }
     if let Some(backoff) = info.backoff() {
         notes.push(format!("note: this agent is at backoff {backoff}"));

@@ -45,8 +45,10 @@ fn isolated_agent_says_so_and_forgets_a_live_peer() {
     let list: Value = serde_json::from_str(&survivor.run(&["members", "--json"]).1).unwrap();
     assert!(list["isolated"] == true && list["backoff_level"] == 0, "{list}");
 
-    let removed = "removed a from the member list\n";
-    assert_eq!(survivor.run(&["force-leave", "a"]), (0, removed.into()));
+    let output = gossip(&["force-leave", "a", "--agent"]).arg(survivor.socket()).output().unwrap();
+    assert!(output.status.success());
+    assert_eq!(output.stdout, b"removed a from the cluster\n");
+    assert!(output.stderr.starts_with(b"note: this agent is isolated"));
     assert_eq!(survivor.run(&["force-leave", "survivor"]).0, 1);
     assert_eq!(survivor.get("/v1/members").as_array().unwrap().len(), 2);
     peers.iter().for_each(|peer| peer.signal(Signal::CONT));
@@ -71,6 +73,9 @@ fn detector_settings_are_checked_and_need_a_restart() {
     check.env("GOSSIP_ISOLATION_TIMEOUT", "45s").env("GOSSIP_CONNECTION_EVIDENCE", "no");
     let (_, text) = outcome(&mut check);
     assert!(text.contains("\nisolation-timeout 45s\nconnection-evidence no\n"), "{text}");
+    let (code, text) = outcome(check.args(["--isolation-timeout", "0"]));
+    let timeout = text.lines().find(|line| line.starts_with("isolation-timeout"));
+    assert!(code == 0 && timeout.is_none_or(|line| !line.ends_with('s')), "{text}");
 
     let dir = tempfile::tempdir().unwrap();
     let agent = Agent::start("first", &["--config", &write_settings(dir.path(), "# none")]);

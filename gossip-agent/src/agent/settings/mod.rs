@@ -123,7 +123,8 @@ impl Settings {
                 "isolation-timeout",
                 options.isolation_timeout.or(file.isolation_timeout),
                 ISOLATION_TIMEOUT,
-            )?,
+            )?
+            .filter(|timeout| !timeout.is_zero()),
             connection_evidence: options
                 .connection_evidence
                 .or(file.connection_evidence)
