@@ -20,7 +20,7 @@ impl ReplicatedKeys {
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
         let (now, cx) = (base.state.now, &mut base.cx());
         let published = self.store.value_of(WriterId::Owner(own), ZONE_RTTS);
-        // A correction is left to anti-entropy. It often follows congestion, which the burst of a rumour could restart.
+        // Later changes are left to anti-entropy. They often follow congestion, which a rumour's burst could restart.
         let rumor_age = published.is_none().then_some(0);
         let written = if is_on && surveyor == Some(own) {
             let Some(value) = self.survey.advance(cx, published.unwrap_or_default()) else {

@@ -7,7 +7,7 @@
 //! A node that is repeatedly marked as dead delays its refutation, so that others do not see it flap. The first death
 //! in ten minutes is refuted immediately, and the n-th after 5 s × 2^n, up to five minutes. A death counts if two live
 //! members (or the only peer) accuse the node, and the node knows that it was slow, paused or cut off in the last
-//! minute. A node that returns from isolation refutes immediately.
+//! minute. A death does not count if the node learns of it while still isolated, as from its first ack.
 //!
 //! A node is *unreachable* if it learned of an accusation more than eight probe intervals ago and has since received no
 //! ping other than ping-backs. It learns of suspicions from the acks to its own probes and would otherwise refute them

@@ -2,9 +2,9 @@
 //!
 //! After a partition, each side holds well-supported verdicts about the other, and hands them to the neighbours of
 //! the accused. So a node applies a verdict at once only if it saw it coming: it has held the suspicion for a probe
-//! timeout, and the suspect has not answered. Any other verdict counts as a suspicion. If it has enough accusers, the
-//! node pings the member, and applies it after two probe timeouts without an answer. An ordinary crash is not delayed,
-//! because its suspicion arrives first.
+//! timeout, and the suspect has not answered its ping. Any other verdict counts as a suspicion. If it has enough
+//! accusers, the node pings the member, and applies it after two probe timeouts without an answer. An ordinary crash is
+//! not delayed, because its suspicion arrives first.
 
 use alloc::boxed::Box;
 

@@ -20,8 +20,8 @@
 //! responded recently, those suffice, but there must be at least one unless the suspect is the only peer. With a
 //! threshold above three, one half of a small cluster could never mark the other half as dead.
 //!
-//! All other nodes are bystanders. They ping the suspect once, and probe it if no accuser has decided when the longest
-//! timeout expires, or sooner under congestion.
+//! All other nodes are bystanders. They ping the suspect once, unless the cluster is large or congested. They probe it
+//! if no accuser has decided when the longest timeout expires, or sooner under congestion.
 
 use alloc::boxed::Box;
 use core::time::Duration;

@@ -28,7 +28,8 @@ const DECAY: u32 = 15;
 pub(crate) enum Signal {
     /// A member was heard from after its probe had failed, or a dead member has refuted.
     Strong,
-    /// A suspect has refuted, or a probe was slow during a backoff. Random loss and long paths cause that too.
+    /// A suspect has refuted, or a probe was slow or had silent relays during a backoff. Random loss and long paths
+    /// cause that too.
     Weak,
 }
 
@@ -62,7 +63,7 @@ impl Backoff {
         1 << self.level
     }
 
-    /// Returns whether any timeout has lately proved wrong.
+    /// Returns whether any timeout has lately proved wrong, or a partition has healed.
     pub(crate) fn is_alert(&self, now: Instant) -> bool {
         self.level > 0 || now < self.alert_until
     }

@@ -87,7 +87,7 @@ impl Display for Run {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "seed {}: {}: ", self.seed, Plan::draw(self.seed))?;
         match self.check() {
-            Ok(measured) => write!(f, "recovered after {:?}", measured.recovered),
+            Ok(measured) => write!(f, "recovered after {}s", measured.recovered.as_secs()),
             Err(error) => write!(f, "FAILED: {error}"),
         }
     }

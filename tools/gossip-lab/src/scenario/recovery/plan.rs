@@ -146,7 +146,7 @@ impl Display for Plan {
             Incident::CompetingFlow(duration) => write!(f, "competing flow for {duration:?}"),
             Incident::MassStart => f.write_str("mass start"),
             Incident::MassRestart { members, downtime } => {
-                write!(f, "{} restart after {downtime:?}", members.len())
+                write!(f, "{} restart after {}s of downtime", members.len(), downtime.as_secs())
             }
             Incident::MassCrash { members, loses_power } => {
                 let verb = if *loses_power { "lose power" } else { "are killed" };
