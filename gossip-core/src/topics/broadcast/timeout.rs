@@ -5,7 +5,7 @@ use core::time::Duration;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
 use crate::membership::context::Context;
-use crate::membership::timing::probe::ack_timeout;
+use crate::membership::timing::probe::expected_ack_time;
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
@@ -38,9 +38,10 @@ pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Du
     }
 }
 
-/// Returns a timeout within its bounds, or a guess without one.
+/// Returns a timeout within its bounds, or a guess without one. The detector's backoff does not raise them: messages
+/// have their own congestion control, and must be fetched before they expire.
 fn bounded<A>(cx: &Context<'_, A>, timeout: Option<Duration>) -> Duration {
-    let longest = ack_timeout(cx, Rtt::UNKNOWN);
+    let longest = cx.config.detector.probe_timeout.max(expected_ack_time(cx, Rtt::UNKNOWN));
     timeout.unwrap_or(longest / 16).clamp(MIN_TIMEOUT.min(longest), longest)
 }
 
