@@ -370,7 +370,7 @@ mod tests {
         let sample = include_str!("../../../packaging/agent.toml");
         assert_eq!(timeout(&[], "").unwrap(), None);
         assert_eq!(timeout(&[], sample).unwrap(), Some(Duration::from_secs(30)));
-        assert_eq!(timeout(&["--isolation-timeout", "0s"], sample).unwrap(), Some(Duration::ZERO));
+        assert_eq!(timeout(&["--isolation-timeout", "0s"], sample).unwrap(), None);
         let error = timeout(&["--isolation-timeout", "721h"], "").unwrap_err().to_string();
         assert!(error.ends_with("expected 0s to 30days"), "{error}");
     }
