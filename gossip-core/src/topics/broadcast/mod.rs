@@ -260,7 +260,7 @@ impl<A: Address> Host for Context<'_, A> {
     }
 
     fn timeout(&self) -> Duration {
-        timeout::for_any_member(self)
+        timeout::for_fetch(self)
     }
 
     fn reorder_delay(&self) -> Duration {

@@ -5,7 +5,7 @@ use core::time::Duration;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
 use crate::membership::context::Context;
-use crate::membership::timing::probe::expected_ack_time;
+use crate::membership::timing::probe::{ack_timeout, expected_ack_time};
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
@@ -15,6 +15,12 @@ const MIN_TIMEOUT: Duration = Duration::from_millis(10);
 /// Returns the time to wait for any member.
 pub(super) fn for_any_member<A>(cx: &Context<'_, A>) -> Duration {
     bounded(cx, cx.paths.timeout())
+}
+
+/// Returns the time to wait for missed messages. A backoff does not raise its bound, because they soon expire.
+pub(super) fn for_fetch<A>(cx: &Context<'_, A>) -> Duration {
+    let longest = cx.config.detector.probe_timeout.max(expected_ack_time(cx, Rtt::UNKNOWN));
+    for_any_member(cx).min(longest)
 }
 
 /// Returns the time to wait for one member, which depends on its zone.
@@ -38,10 +44,9 @@ pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Du
     }
 }
 
-/// Returns a timeout within its bounds, or a guess without one. The detector's backoff does not raise them: messages
-/// have their own congestion control, and must be fetched before they expire.
+/// Returns a timeout within its bounds, or a guess without one.
 fn bounded<A>(cx: &Context<'_, A>, timeout: Option<Duration>) -> Duration {
-    let longest = cx.config.detector.probe_timeout.max(expected_ack_time(cx, Rtt::UNKNOWN));
+    let longest = ack_timeout(cx, Rtt::UNKNOWN);
     timeout.unwrap_or(longest / 16).clamp(MIN_TIMEOUT.min(longest), longest)
 }
 
