@@ -145,7 +145,7 @@ impl Round {
             (self.timeouts, self.failures) = (0, 0);
         }
         self.was_full = is_full;
-        // Only a full local store may block the round, and no peer that is unreachable or has no space for keys.
+        // Unreachable or full peers must not block the round. A full local store does.
         if !is_full && (self.timeouts > MAX_TIMEOUTS || self.failures > 1) {
             self.quorum = self.quorum.min(self.confirmed.len().max(1));
         }

@@ -207,8 +207,8 @@ impl FailureDetector {
         self.schedule.on_change(cx, &mut self.rng, id, false);
     }
 
-    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence. It is not
-    /// while it is isolated.
+    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence. Returns `false`
+    /// while the node is isolated.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
             self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;

@@ -12,7 +12,7 @@ const MAX_VERDICTS: usize = 256;
 /// The remembered part of a verdict.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownVerdict {
-    /// The accused incarnation. A presumed death has none.
+    /// The incarnation that was marked as dead. A presumed death has none.
     pub(super) incarnation: Option<Incarnation>,
     pub(super) suspected: Instant,
     pub(super) declared: Instant,
