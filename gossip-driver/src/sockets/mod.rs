@@ -3,6 +3,9 @@
 pub(crate) mod backoff;
 mod batch;
 pub(crate) mod datagrams;
+pub(crate) mod dial;
+#[cfg(target_os = "linux")]
+mod interfaces;
 mod offload;
 pub(crate) mod route;
 mod sources;

@@ -13,3 +13,29 @@ pub(crate) fn default_source(to: SocketAddr) -> Option<IpAddr> {
     socket.connect(to).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }
+
+/// Returns whether this host has an address.
+pub(crate) fn is_local(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_ok()
+}
+
+/// Returns whether a node on a wildcard address must replace the default source for `to` with its `advertised` address.
+///
+/// It must if the host has that address, unless the route leads into another of the host's networks. A peer there may
+/// have no route back to the advertised address, and reverse path filters drop packets from it.
+#[cfg(target_os = "linux")]
+pub(crate) fn prefers_advertised(advertised: IpAddr, to: SocketAddr) -> bool {
+    if advertised.is_ipv4() != to.is_ipv4() {
+        return false;
+    }
+    let Some(default) = default_source(to) else { return false };
+    default != advertised
+        && is_local(advertised)
+        && super::interfaces::can_replace(advertised, default, to.ip())
+}
+
+/// Other systems always choose the source for a wildcard address.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn prefers_advertised(_: IpAddr, _: SocketAddr) -> bool {
+    false
+}

@@ -8,11 +8,13 @@ use std::time::Instant;
 use gossip_core::Address;
 
 use super::outbound::Outbound;
-use super::socket;
+use super::socket::limit_delay;
 use super::writer::Writer;
 use crate::Engine;
 use crate::events::warning_filter::Side;
 use crate::seeds::engine::SeedProbe;
+use crate::sockets::dial;
+use crate::sockets::route::prefers_advertised;
 use crate::wait::notifier::Notifier;
 
 /// Bytes in a batch: any one datagram, and so few that the writers have their turn long before a queue is full.
@@ -79,7 +81,27 @@ impl Engine {
     ///
     /// Returns an error if the socket cannot be created or configured.
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        socket::open([self.advertised().ip(), self.local_addr().ip()], to)
+        let socket = dial::open(&[self.advertised().ip(), self.local_addr().ip()], to)?;
+        limit_delay(&socket);
+        Ok(socket.into())
+    }
+
+    /// Returns an unconnected, non-blocking TCP socket with `TCP_NODELAY`, for requests to `to`.
+    ///
+    /// Peers recognise a member by its source address, so the socket is bound to the advertised address if the host has
+    /// it. On UDP, the exceptions for [datagrams](crate::Datagrams#source-addresses) apply.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the socket cannot be created or configured.
+    pub fn request_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
+        let advertised = self.advertised().ip();
+        let bound = self.local_addr().ip();
+        let is_wildcard_udp = bound.is_unspecified() && self.shared.lock().local_address.sends_udp;
+        if is_wildcard_udp && !prefers_advertised(advertised, to) {
+            return Ok(dial::open(&[], to)?.into());
+        }
+        Ok(dial::open(&[advertised, bound], to)?.into())
     }
 
     /// Logs an error on an incoming connection.
