@@ -19,10 +19,11 @@ impl ReplicatedKeys {
         let surveyor = surveyor(&base.state.table, zone.region()).map(|slot| slot.member.id);
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
         let (now, cx) = (base.state.now, &mut base.cx());
-        let published = self.store.value_of(WriterId::Owner(own), ZONE_RTTS);
-        // Later changes are left to anti-entropy. They often follow congestion, which a rumour's burst could restart.
-        let rumor_age = published.is_none().then_some(0);
+        let mut rumor_age = None;
         let written = if is_on && surveyor == Some(own) {
+            let published = self.store.value_of(WriterId::Owner(own), ZONE_RTTS);
+            // Later changes are left to anti-entropy. They often follow congestion, which a rumour could restart.
+            rumor_age = published.is_none().then_some(0);
             let Some(value) = self.survey.advance(cx, published.unwrap_or_default()) else {
                 return;
             };
