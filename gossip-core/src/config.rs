@@ -379,6 +379,8 @@ pub struct RequestsConfig {
     pub max_frame: usize,
     /// The maximum number of outgoing requests in flight, including those for anti-entropy and probes. Range: 1 to
     /// 4,096. Presets: 64.
+    ///
+    /// Unless you lower it, the adapters add a [reserve](crate::Node::enable_request_reserve) of 192.
     pub max_in_flight: usize,
 }
 
@@ -388,6 +390,13 @@ impl RequestsConfig {
     #[must_use]
     pub const fn frame_limit(&self) -> usize {
         self.max_frame.saturating_add(128)
+    }
+
+    /// Returns how long a request may last if its caller waits longer than [`timeout`](Self::timeout): six times as
+    /// long.
+    #[must_use]
+    pub const fn max_timeout(&self) -> Duration {
+        self.timeout.saturating_mul(6)
     }
 }
 

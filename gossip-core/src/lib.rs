@@ -194,7 +194,8 @@ pub use swarm::Swarm;
 pub use time::Instant;
 pub use topics::query::Targets;
 pub use transport::Transmit;
-pub use transport::requests::{Bottleneck, Request, RequestId};
+pub use transport::requests::{Request, RequestId, RequestInfo};
+pub use transport::slots::Bottleneck;
 
 /// Types for encryption and signed mode: encryption keys, modes, certificates and admission policies.
 pub mod security {

@@ -23,6 +23,7 @@ impl<A: Address> Membership<A> {
             self.state.table.presume(self.state.now, &id, Some(Presumption::Dead));
             self.detector.on_presumed(&mut self.state.cx(), id, connection);
             self.report(id, before, None);
+            self.cx().fail_requests_to(id);
             protocols.notify(self, Notice::PresumedDead { id });
         }
     }

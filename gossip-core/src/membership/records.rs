@@ -212,6 +212,7 @@ impl<A: Address> Membership<A> {
         }
         if after == Status::Dead && before != Some(Status::Dead) {
             self.seeds.on_dead(cx.table, &id);
+            cx.fail_requests_to(id);
         }
         if let Some(round) = round.filter(|_| should_spread) {
             self.spread(id, round, from);

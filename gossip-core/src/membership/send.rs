@@ -2,12 +2,14 @@
 
 use super::context::Context;
 use super::detector::message::Ping;
+use super::effect::Effect;
 use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
 use crate::transport::requests::RequestKind;
+use crate::transport::slots::SlotKind;
 use crate::transport::source::{Reply, Source, Via};
-use crate::{Address, NodeId};
+use crate::{Address, Instant, NodeId};
 
 impl<A: Address> Context<'_, A> {
     /// Queues a datagram to a member. Returns `false` if it is not sent.
@@ -35,18 +37,37 @@ impl<A: Address> Context<'_, A> {
             RequestKind::Ping { .. } => self.timing.retry_interval(),
             _ => self.config.requests.timeout,
         };
-        let deadline = self.now + timeout;
+        self.request_until(to, kind, self.now + timeout)
+    }
+
+    pub(crate) fn request_until(
+        &mut self,
+        to: NodeId,
+        kind: RequestKind,
+        deadline: Instant,
+    ) -> bool {
         self.transport.requests.start(deadline, self.config, &mut self.stats.traffic, to, kind)
     }
 
-    /// Starts a request that a retry would start again, if there is room. An equal one may still be in flight, and must
-    /// not compete with it for the link.
-    pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind) {
+    /// Starts a request for a query that ends at `end`, if there is room. A retry does not start a second one, which
+    /// would compete with the first for the link.
+    pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind, end: Instant) {
         let requests = &self.transport.requests;
-        if requests.bottleneck(self.config, to).is_none()
-            && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
-        {
-            self.request(to, kind);
+        let timeout = match requests.slots.find(to) {
+            Ok(SlotKind::Shared) => self.config.requests.timeout,
+            // Up to five times as many requests now share this node's uplink.
+            Ok(SlotKind::Reserve) => self.config.requests.max_timeout(),
+            Err(_) => return,
+        };
+        if self.now < end && !requests.kinds().any(|other| other.carries_the_same_as(&kind)) {
+            self.request_until(to, kind, end.min(self.now + timeout));
+        }
+    }
+
+    /// Fails the requests to a member that has died.
+    pub(super) fn fail_requests_to(&mut self, member: NodeId) {
+        while let Some(request) = self.transport.requests.pop_to(member) {
+            self.push(Effect::RequestFailed(request));
         }
     }
 

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::route;
+use crate::id::ShortId;
 use crate::member::message::Record;
 use crate::membership::Membership;
 use crate::membership::context::State;
@@ -13,7 +14,8 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
 use crate::wire::{Channel, ENVELOPE, ReadError, SEALED, Unsealed};
 use crate::{
-    Address, ConnectionOutcome, Instant, Node, Reject, RequestId, SealKeyId, SealMode, Stats,
+    Address, ConnectionOutcome, Instant, Member, Node, Reject, RequestId, SealKeyId, SealMode,
+    Stats,
 };
 
 /// The maximum datagram length on any network.
@@ -220,6 +222,21 @@ impl<A: Address> Node<A> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns the peer that the first 13 bytes of a frame name as its sender, so that a driver can apply per-peer limits.
+    ///
+    /// Returns `None` if the sender is unknown or the bytes fail [`check_frame`](Self::check_frame). The result is not
+    /// authenticated: anyone who has observed a peer's traffic can copy these bytes.
+    #[must_use]
+    pub fn frame_sender(&self, start: &[u8]) -> Option<&Member<A>> {
+        self.check_frame(start).ok()?;
+        let sender = ShortId(u32::from_le_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?));
+        let table = &self.membership.state.table;
+        if sender == table.local().short {
+            return None;
+        }
+        self.member(&table.by_short(sender)?.member.id)
     }
 
     /// Decrypts and validates a whole datagram or frame before any of it is handled, so that a rejected packet has no

@@ -289,7 +289,26 @@ impl<A: Address> Node<A> {
         payload: &[u8],
         delivery: Delivery,
     ) -> Result<SendId, CommandError> {
-        self.command(now, |base, _| base.send(to, payload, delivery))
+        let timeout = self.config().requests.timeout;
+        self.command(now, |base, _| base.send(to, payload, delivery, timeout))
+    }
+
+    /// Sends `payload` as [`Delivery::Request`], with `timeout` instead of `requests.timeout`.
+    ///
+    /// The timeout is capped at [`RequestsConfig::max_timeout`](crate::RequestsConfig::max_timeout).
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`send`](Self::send).
+    pub fn send_with_timeout(
+        &mut self,
+        now: Instant,
+        to: NodeId,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Result<SendId, CommandError> {
+        let timeout = timeout.min(self.config().requests.max_timeout());
+        self.command(now, |base, _| base.send(to, payload, Delivery::Request, timeout))
     }
 
     /// Returns the maximum payload size for [`send`](Self::send).
@@ -306,11 +325,21 @@ impl<A: Address> Node<A> {
     /// Returns the limit that a new reliable send to `to` should wait for, or `None` if it can start now.
     ///
     /// The limits are 16 requests in flight to one member, and three quarters of
-    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. They reserve capacity for other members and
-    /// for the protocol itself. [`call`](Self::call) enforces them, but [`send`](Self::send) does not.
+    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. Beyond that total, a member can use the
+    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`call`](Self::call)
+    /// enforces these limits, but [`send`](Self::send) does not.
     #[must_use]
     pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
-        self.membership.state.transport.requests.bottleneck(self.config(), to)
+        self.membership.state.transport.requests.slots.find(to).err()
+    }
+
+    /// Allows 192 requests beyond [`max_in_flight`](crate::RequestsConfig::max_in_flight), for members that have few
+    /// in flight.
+    ///
+    /// Calls and reliable sends to healthy members then continue while a hundred others are unresponsive. The adapters
+    /// enable the reserve. This does nothing if `max_in_flight` is below its preset of 64.
+    pub fn enable_request_reserve(&mut self) {
+        self.membership.state.transport.requests.slots.enable_reserve();
     }
 
     /// Sets whether this node rejects incoming reliable sends, in order to apply backpressure.

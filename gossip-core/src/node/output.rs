@@ -5,7 +5,10 @@ use alloc::vec::Vec;
 use super::route;
 use crate::transport::draft::Draft;
 use crate::wire::{Channel, Protection, SealTag, Sent, Writer};
-use crate::{Address, Event, Instant, Node, NodeId, Request, Stats, Transmit};
+use crate::{
+    Address, Event, Instant, Node, NodeId, Request, RequestId, RequestInfo, SealMode, Stats,
+    Transmit,
+};
 
 /// Outputs, which the driver drains after inputs and commands.
 impl<A: Address> Node<A> {
@@ -45,8 +48,13 @@ impl<A: Address> Node<A> {
     #[inline(never)]
     pub fn poll_request(&mut self, now: Instant, buf: &mut Vec<u8>) -> Option<Request<A>> {
         self.advance(now);
+        let is_encrypted = self.seal_mode() != SealMode::Plain;
         let state = &mut self.membership.state;
-        let (request, to, mut draft) = state.transport.requests.take_next(&state.table)?;
+        // Replies take their numbers from the same counter.
+        let frame_number =
+            state.stats.traffic.requests_sent + state.stats.traffic.requests_received;
+        let (request, to, mut draft) =
+            state.transport.requests.take_next(&state.table, frame_number, is_encrypted)?;
         let drafts = core::slice::from_mut(&mut draft);
         let (tag, has_rest) =
             self.write_frame(buf, (&request.to, Some(to)), None, Channel::Request, drafts);
@@ -54,6 +62,15 @@ impl<A: Address> Node<A> {
         state.stats.traffic.requests_sent += 1;
         state.transport.requests.on_sent(request.id, tag, has_rest.then_some(draft));
         Some(request)
+    }
+
+    /// Describes the request `id`, for a driver that pools connections.
+    ///
+    /// Returns `None` once the request has ended, for example because its member died. The driver can then close its
+    /// connection before the deadline.
+    #[must_use]
+    pub fn request_info(&self, id: RequestId) -> Option<RequestInfo> {
+        self.membership.state.transport.requests.info(id)
     }
 
     /// Returns the oldest queued event, if any.

@@ -36,6 +36,7 @@ mod hidden_difference;
 mod payload;
 #[cfg(feature = "signed")]
 mod replays;
+mod requests;
 #[cfg(feature = "signed")]
 mod signed;
 mod time;

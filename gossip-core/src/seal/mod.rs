@@ -49,6 +49,7 @@ use session::Session;
 use window::Windows;
 
 use crate::id::{SealKeyId, ShortId};
+use crate::transport::requests::REPLAY_WINDOW;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::{
@@ -69,7 +70,7 @@ const MAX_REMOVED: usize = 32;
 const DATAGRAM_WINDOW_WORDS: usize = 16;
 
 /// Words of the replay window for requests: a large one may take seconds.
-const REQUEST_WINDOW_WORDS: usize = 64;
+const REQUEST_WINDOW_WORDS: usize = REPLAY_WINDOW.div_ceil(64) as usize + 1;
 
 /// Number of sessions with a window for their requests.
 const MAX_REQUESTERS: usize = 1_024;

@@ -12,6 +12,7 @@
 pub(crate) mod draft;
 pub(crate) mod outbox;
 pub(crate) mod requests;
+pub(crate) mod slots;
 pub(crate) mod source;
 pub(crate) mod unverified;
 
@@ -41,7 +42,7 @@ impl<A: Address> Transport<A> {
     pub(crate) fn new(now: Instant, config: &Config, table: &Table<A>) -> Self {
         Self {
             outbox: Outbox::new(now, config, table.local().short),
-            requests: Requests::new(table.secret),
+            requests: Requests::new(config, table.secret),
             mark: table.cluster.mark(),
             overhead: 0,
             scratch: Vec::with_capacity(config.datagram_budget),

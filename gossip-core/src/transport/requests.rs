@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use super::draft::{
     Content, DetectorDraft, DirectDraft, Draft, QueryDraft, RepairDraft, RumorDraft,
 };
+use super::slots::{SlotKind, Slots};
 use crate::id::{ShortId, ShortIds};
 use crate::member::{Slot, Table};
 use crate::replica::Set;
@@ -19,25 +20,12 @@ use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
 /// Number of further requests for one page, if its reply does not fit into a frame.
 pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 
-/// Number of requests to one member from which on those that can wait do so.
-const MAX_PER_MEMBER: usize = 16;
+/// Number of frames by which an encrypted request may fall behind a later one and still pass the replay window.
+pub(crate) const REPLAY_WINDOW: u64 = 4_000;
 
 /// Bytes of calls, or of answers, in flight to one member. One may be larger. More of them would share a slow link, and
 /// time out together.
 pub(crate) const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
-
-/// The limit that is blocking a call or a reliable send.
-///
-/// A driver can use it to skip the other operations in its backlog that the same limit blocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Bottleneck {
-    /// The limit for one topic on one member.
-    Topic,
-    /// The limit for one member, across all topics.
-    Member,
-    /// This node's limit across all members.
-    Node,
-}
 
 /// Identifies a [`Request`] made by this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,6 +44,19 @@ pub struct Request<A> {
     pub to: A,
     /// The time at which the node stops waiting for the reply.
     pub deadline: Instant,
+}
+
+/// What a connection pool needs to know about a [`Request`].
+///
+/// See [`Node::request_info`](crate::Node::request_info).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RequestInfo {
+    /// The destination member.
+    pub member: NodeId,
+    /// Whether the failure detector made the request. A probe needs a new connection, because an open one does not show
+    /// whether the member's host still accepts connections.
+    pub is_probe: bool,
 }
 
 /// The purpose of a request.
@@ -85,6 +86,10 @@ impl RequestKind {
 
     pub(crate) fn is_application_data(&self) -> bool {
         matches!(self, Self::Payload { .. } | Self::Answer(_))
+    }
+
+    pub(crate) fn is_probe(&self) -> bool {
+        matches!(self, Self::Ping { .. })
     }
 
     /// Returns whether both carry one question, or one answer.
@@ -132,9 +137,17 @@ pub(crate) struct InFlight {
     pub(crate) is_accepted: bool,
     /// Its authentication tag, to which that of the reply is bound.
     tag: SealTag,
+    slot: SlotKind,
+    /// The number of its frame among all frames of this node, once the driver has taken it.
+    frame_number: Option<u64>,
 }
 
 impl InFlight {
+    /// Returns whether the frame `number` would push this request out of the replay window.
+    fn lags(&self, number: u64) -> bool {
+        !self.kind.is_probe() && self.frame_number.is_some_and(|own| number >= own + REPLAY_WINDOW)
+    }
+
     pub(crate) fn is_push(&self) -> bool {
         matches!(self.kind, RequestKind::Records(..))
     }
@@ -163,6 +176,7 @@ pub(crate) struct Delivered {
 #[derive(Clone, Debug)]
 pub(crate) struct Requests {
     in_flight: Deadlines<RequestId, InFlight>,
+    pub(crate) slots: Slots,
     /// Requests that the driver has not taken yet.
     waiting: VecDeque<RequestId>,
     count: u64,
@@ -170,9 +184,10 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn new(secret: HashKey) -> Self {
+    pub(crate) fn new(config: &Config, secret: HashKey) -> Self {
         Self {
             in_flight: Deadlines::new(secret),
+            slots: Slots::new(config.requests.max_in_flight),
             waiting: VecDeque::new(),
             count: 0,
             send_count: 0,
@@ -196,40 +211,55 @@ impl Requests {
         if !config.requests.enabled {
             return false;
         }
-        if self.in_flight.len() >= config.requests.max_in_flight {
+        let own_slot = match kind {
+            RequestKind::Payload { .. } | RequestKind::Question(_) | RequestKind::Answer(_) => {
+                self.slots.find(to).ok()
+            }
+            _ => None,
+        };
+        let Some(slot) = own_slot.or(self.slots.find_shared()) else {
             stats.requests_dropped += 1;
             return false;
-        }
-        let tag = SealTag::default();
+        };
+        self.slots.acquire(to, slot);
         self.count += 1;
         let id = RequestId(self.count);
-        self.in_flight.set(id, deadline, InFlight { to, kind, deadline, is_accepted: false, tag });
+        let tag = SealTag::default();
+        let request =
+            InFlight { to, kind, deadline, is_accepted: false, tag, slot, frame_number: None };
+        self.in_flight.set(id, deadline, request);
         self.waiting.push_back(id);
         true
     }
 
-    /// Returns what a request that can wait should wait for. It leaves room for other members, and for the protocol.
-    pub(crate) fn bottleneck(&self, config: &Config, to: NodeId) -> Option<Bottleneck> {
-        if 4 * self.in_flight.len() >= 3 * config.requests.max_in_flight {
-            return Some(Bottleneck::Node);
-        }
-        let of_member = self.in_flight.values().filter(|request| request.to == to).count();
-        (of_member >= MAX_PER_MEMBER).then_some(Bottleneck::Member)
-    }
-
     /// Takes the next request for the driver, with its receiver and its draft.
+    ///
+    /// An encrypted request waits while it could push an earlier one out of the receiver's replay window. The receiver
+    /// would reject the earlier one, and a reliable send cannot be repeated.
     pub(crate) fn take_next<A: Address>(
         &mut self,
         table: &Table<A>,
+        frame_number: u64,
+        is_encrypted: bool,
     ) -> Option<(Request<A>, NodeId, Draft)> {
-        while let Some(id) = self.waiting.pop_front() {
-            let Some(request) = self.in_flight.get_mut(&id) else { continue };
+        let mut blocked = Vec::new();
+        if is_encrypted && !self.waiting.is_empty() {
+            let lagging = self.in_flight.values().filter(|request| request.lags(frame_number));
+            blocked.extend(lagging.map(|request| request.to));
+        }
+        let is_ready =
+            |request: &InFlight| request.kind.is_probe() || !blocked.contains(&request.to);
+        loop {
+            let index =
+                self.waiting.iter().position(|id| self.in_flight.get(id).is_some_and(is_ready))?;
+            let id = self.waiting.remove(index)?;
+            let request = self.in_flight.get_mut(&id)?;
+            request.frame_number = Some(frame_number);
             let Some(Slot { member, .. }) = table.get(&request.to) else { continue };
             let draft = request.kind.take_draft(table.target_tag(&member.id, member.incarnation()));
             let (to, deadline) = (member.claim.address.clone(), request.deadline);
             return Some((Request { id, to, deadline }, member.id, draft));
         }
-        None
     }
 
     /// Notes the tag of a request's frame, and the rest of a draft that did not fit. The rest follows the reply: frames
@@ -256,8 +286,20 @@ impl Requests {
     /// Takes a request that has had no reply in time.
     pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<InFlight> {
         let (id, request) = self.in_flight.pop(now)?;
-        self.cancel(id);
+        self.release(id, &request);
         Some(request)
+    }
+
+    /// Takes the oldest request to a member, except for probes.
+    pub(crate) fn pop_to(&mut self, member: NodeId) -> Option<InFlight> {
+        let all = self.in_flight.iter_with_deadlines();
+        let matching = all.filter(|(.., request)| request.to == member && !request.kind.is_probe());
+        self.close(matching.map(|(id, ..)| *id).min()?)
+    }
+
+    pub(crate) fn info(&self, id: RequestId) -> Option<RequestInfo> {
+        let request = self.in_flight.get(&id)?;
+        Some(RequestInfo { member: request.to, is_probe: request.kind.is_probe() })
     }
 
     /// Iterates over the purposes of the requests in flight.
@@ -272,16 +314,18 @@ impl Requests {
 
     /// Returns a request that is in flight, if it is a ping.
     pub(crate) fn ping_mut(&mut self, id: RequestId) -> Option<&mut InFlight> {
-        self.in_flight.get_mut(&id).filter(|it| matches!(it.kind, RequestKind::Ping { .. }))
+        self.in_flight.get_mut(&id).filter(|it| it.kind.is_probe())
     }
 
     /// Removes a request that is in flight.
     pub(crate) fn close(&mut self, id: RequestId) -> Option<InFlight> {
-        self.cancel(id);
-        self.in_flight.remove(&id)
+        let request = self.in_flight.remove(&id)?;
+        self.release(id, &request);
+        Some(request)
     }
 
-    fn cancel(&mut self, id: RequestId) {
+    fn release(&mut self, id: RequestId, request: &InFlight) {
+        self.slots.release(request.to, request.slot);
         self.waiting.retain(|waiting| *waiting != id);
     }
 
@@ -289,8 +333,8 @@ impl Requests {
     pub(crate) fn clear(&mut self) -> Vec<SendId> {
         self.waiting.clear();
         let end = Instant::from_micros(u64::MAX);
-        let dropped = core::iter::from_fn(|| self.in_flight.pop(end));
-        let payload = |(_, request): (RequestId, InFlight)| match request.kind {
+        let dropped = core::iter::from_fn(|| self.pop_expired(end));
+        let payload = |request: InFlight| match request.kind {
             RequestKind::Payload { id, .. } => Some(id),
             _ => None,
         };

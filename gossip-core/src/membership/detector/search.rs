@@ -171,8 +171,9 @@ impl Search {
                 if cx.rules.uses_connections
                     && *pings <= PASSES * peers
                     && !cx.table.is_presumed(&to)
+                    && !cx.transport.requests.slots.are_scarce()
                 {
-                    cx.request_once(to, RequestKind::Ping { nonce: cx.table.cookie(&to, 0) });
+                    cx.request(to, RequestKind::Ping { nonce: cx.table.cookie(&to, 0) });
                 }
             }
         }

@@ -1,6 +1,7 @@
 //! Payloads that the application sends.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use crate::membership::Membership;
 use crate::transport::draft::{DirectDraft, Draft};
@@ -41,6 +42,7 @@ impl<A: Address> Membership<A> {
         to: NodeId,
         payload: &[u8],
         delivery: Delivery,
+        timeout: Duration,
     ) -> Result<SendId, CommandError> {
         self.ensure_running()?;
         let limit = delivery.max_payload(&self.state.config)?;
@@ -65,7 +67,12 @@ impl<A: Address> Membership<A> {
                 self.cx().enqueue(address, Some(to), Draft::Direct(draft))
             }
             Delivery::Request => {
-                self.cx().request(to, RequestKind::Payload { id, target_tag, bytes })
+                let deadline = self.state.now + timeout;
+                self.cx().request_until(
+                    to,
+                    RequestKind::Payload { id, target_tag, bytes },
+                    deadline,
+                )
             }
         };
         if accepted { Ok(id) } else { Err(CommandError::Busy) }

@@ -127,3 +127,27 @@ fn nodes_with_equal_entropy_repeat_no_nonce() {
     });
     assert_eq!(BTreeSet::from(nonces).len(), starts.len());
 }
+
+#[test]
+fn delayed_request_stays_within_the_replay_window() {
+    let mut cluster = Cluster::with(&Config::lan(), 2, |_, local| local.key_ring(key()));
+    let now = cluster.now;
+    let to = cluster.id(RECEIVER);
+    let [sender, receiver] = &mut cluster.nodes[..] else { unreachable!() };
+    let mut exchange = |sender: &mut Node<u32>, id, frame: &mut [u8]| {
+        let mut reply = Vec::new();
+        receiver.handle_request(now, &(SENDER as u32), frame, &mut reply).unwrap();
+        sender.handle_reply(now, id, &mut reply).unwrap();
+    };
+    let mut delayed = Vec::new();
+    sender.send(now, to, b"delayed", Delivery::Request).unwrap();
+    let first = sender.poll_request(now, &mut delayed).unwrap();
+    let mut frame = Vec::new();
+    for _ in 0..5_000 {
+        sender.send(now, to, b"prompt", Delivery::Request).unwrap();
+        let Some(request) = sender.poll_request(now, &mut frame) else { break };
+        exchange(sender, request.id, &mut frame);
+    }
+    exchange(sender, first.id, &mut delayed);
+    assert!(sender.poll_request(now, &mut frame).is_some());
+}

@@ -72,10 +72,7 @@ impl Queries {
             return Err(CommandError::TooLarge { limit });
         }
         let is_large = len > max_datagram_answer(cx.config);
-        if is_call
-            && is_large
-            && cx.transport.requests.bottleneck(cx.config, question.from).is_some()
-        {
+        if is_call && is_large && cx.transport.requests.slots.find(question.from).is_err() {
             let is_open = self.asked.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
@@ -103,7 +100,8 @@ impl Queries {
             self.on_answer(cx, to, answer);
             self.asked.finish(cx.now, question);
         } else if len > max_datagram_answer(cx.config) {
-            cx.request_once(to, RequestKind::Answer(question));
+            let end = self.asked.end(&question).unwrap_or(cx.now);
+            cx.request_once(to, RequestKind::Answer(question), end);
         } else {
             cx.send(to, QueryDraft::Answer(question));
         }

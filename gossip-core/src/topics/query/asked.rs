@@ -309,6 +309,11 @@ impl Questions {
         self.all.get(question).is_some_and(|entry| entry.is_open(now))
     }
 
+    /// Returns when the requester stops waiting.
+    pub(super) fn end(&self, question: &QuestionId) -> Option<Instant> {
+        self.all.get(question).map(|entry| entry.end)
+    }
+
     pub(super) fn is_call(&self, question: &QuestionId) -> bool {
         self.all.get(question).is_some_and(|entry| entry.slot.is_some())
     }

@@ -21,8 +21,8 @@ use crate::events::query::QueryId;
 use crate::journal::topic::Topic;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
-use crate::transport::requests::{Bottleneck, MAX_BYTES_PER_MEMBER, Requests};
-use crate::{Address, CommandError, Config, Instant, NodeId};
+use crate::transport::requests::{MAX_BYTES_PER_MEMBER, Requests};
+use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId};
 
 /// Number of open calls in all, and on one topic of one member. A slow topic leaves slots to the others.
 const MAX_CALLS: usize = 1_024;
@@ -95,6 +95,9 @@ impl Queries {
         len: usize,
     ) -> Result<u8, Bottleneck> {
         let is_large = |len| len > max_question(config);
+        if is_large(len) {
+            requests.slots.find(to)?;
+        }
         let (mut all, mut slots, mut in_flight, mut on_topic, mut topic_bytes) =
             (0, 0_u128, 0, 0, 0);
         for (open, call) in self.open.iter().filter_map(|open| Some((open, open.call()?))) {
@@ -109,9 +112,6 @@ impl Queries {
         }
         if all >= MAX_CALLS {
             return Err(Bottleneck::Node);
-        }
-        if let Some(bottleneck) = requests.bottleneck(config, to).filter(|_| is_large(len)) {
-            return Err(bottleneck);
         }
         if slots == u128::MAX
             || is_large(len) && in_flight > 0 && in_flight + len > MAX_BYTES_PER_MEMBER

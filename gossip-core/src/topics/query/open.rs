@@ -162,7 +162,7 @@ impl OpenQuery {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
             {
                 if self.plan.payload.len() > max_question(cx.config) {
-                    cx.request_once(to, RequestKind::Question(self.id));
+                    cx.request_once(to, RequestKind::Question(self.id), self.deadline());
                 } else {
                     cx.send(to, QueryDraft::Question { id: self.id });
                 }
