@@ -19,7 +19,7 @@ use crate::host::keys_file::KeysFile;
 use crate::host::leases::HostedLeases;
 use crate::host::protocols::Protocols;
 use crate::host::wall_clock::WallClock;
-use crate::network::connection::ConnectionId;
+use crate::network::connection::{ConnectionId, IdleConnections};
 use crate::network::packets::Slot;
 use crate::network::traffic::Traffic;
 
@@ -71,6 +71,7 @@ pub(crate) struct Host {
     /// The earliest entry in the timeline that wakes the node. Entries for other times are out of
     /// date.
     pub(crate) wake_at: u64,
+    pub(crate) idle: IdleConnections,
     /// Number of pauses of this generation.
     pub(crate) pauses: u64,
     /// The address of the host, which the node may not know.
@@ -108,6 +109,7 @@ impl Host {
             state: State::Down,
             generation: 0,
             wake_at: NEVER,
+            idle: IdleConnections::default(),
             pauses: 0,
             address: local.address,
             source: None,

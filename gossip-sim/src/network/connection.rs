@@ -6,10 +6,15 @@
 //! are never lost. A host that is down or cut off does not answer until the deadline. A host
 //! without the process refuses after one RTT, and that of a paused process accepts.
 //!
+//! As in the adapters, a connection stays open for 5 s after a reply, and any request except a probe can reuse it. That
+//! saves the handshake, but each frame begins with the initial window.
+//!
 //! Segments share limited links with datagrams. A window that overflows a queue loses one segment,
 //! and continues when its earlier segments have left. Acknowledgements take no bandwidth.
 
+use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
+use std::time::Duration;
 
 use gossip_core::{Instant, RequestId};
 
@@ -24,6 +29,8 @@ const MSS: usize = 1_400;
 const INITIAL_WINDOW: usize = 10;
 /// Time before the first retransmission, in microseconds.
 const INITIAL_RTO: u64 = 200_000;
+/// Time for which a client keeps an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of the length in front of a frame.
 pub(crate) const LENGTH_PREFIX: usize = 4;
 /// Capacity up to which buffers are kept.
@@ -136,10 +143,38 @@ pub(crate) struct Connection {
     pub(crate) arriving: bool,
     /// Whether the client has its outcome.
     pub(crate) finished: bool,
+    /// Whether the connection stays open after the reply.
+    pub(crate) is_kept: bool,
     pub(crate) request: Vec<u8>,
     pub(crate) reply: Vec<u8>,
     /// Number of references from the timeline and from inboxes. The connection ends with the last.
     references: u8,
+}
+
+/// The idle connections of one client process, oldest first.
+#[derive(Default)]
+pub(crate) struct IdleConnections(VecDeque<Idle>);
+
+struct Idle {
+    server: usize,
+    server_generation: u32,
+    until: Instant,
+}
+
+impl IdleConnections {
+    pub(crate) fn push(&mut self, now: Instant, server: usize, server_generation: u32) {
+        self.0.push_back(Idle { server, server_generation, until: now + IDLE_TIMEOUT });
+    }
+
+    /// Takes the latest connection to this generation of a server. Returns whether there was one.
+    pub(crate) fn take(&mut self, now: Instant, server: usize, generation: u32) -> bool {
+        self.0.retain(|idle| now < idle.until);
+        let index = self
+            .0
+            .iter()
+            .rposition(|idle| idle.server == server && idle.server_generation == generation);
+        index.and_then(|index| self.0.remove(index)).is_some()
+    }
 }
 
 /// All connections.
@@ -172,6 +207,7 @@ impl Connections {
             transfer: Transfer::control(),
             arriving: false,
             finished: false,
+            is_kept: false,
             request: std::mem::replace(request, buffer),
             reply: self.buffers.pop().unwrap_or_default(),
             references: 0,

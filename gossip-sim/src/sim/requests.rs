@@ -8,7 +8,7 @@ use crate::network::connection::{ConnectionId, Progress, Stage, Transfer};
 use crate::network::traffic::Traffic;
 
 impl Sim {
-    /// Opens a connection for the request in `self.frame`.
+    /// Opens or reuses a connection for the request in `self.frame`.
     pub(super) fn connect(&mut self, client: usize, request: &Request<u32>) {
         let server = self.resolve(request.to);
         let generation = self.hosts[client].generation;
@@ -23,7 +23,27 @@ impl Sim {
         let deadline = self.connections[id].deadline.as_micros();
         self.timeline.push(deadline, Entry::Deadline(id));
         self.connections.retain(id);
+        let info = self.hosts[client].node.as_ref().and_then(|node| node.request_info(request.id));
+        if info.is_some_and(|info| !info.is_probe) {
+            self.connections[id].is_kept = true;
+            self.reuse_idle(id);
+        }
         self.advance_connection(id);
+    }
+
+    /// Skips the handshake if the client has an idle connection to the server's current process.
+    fn reuse_idle(&mut self, id: ConnectionId) {
+        let connection = &mut self.connections[id];
+        let Some(server) = connection.server else { return };
+        let generation = self.hosts[server].generation;
+        if self.hosts[server].state.has_process()
+            && !self.links.rejects(connection.client, server)
+            && self.hosts[connection.client].idle.take(self.now, server, generation)
+        {
+            connection.server_generation = generation;
+            connection.stage = Stage::Request;
+            connection.transfer = Transfer::frame(connection.request.len());
+        }
     }
 
     /// Continues a connection, and drops one reference to it.
@@ -143,6 +163,7 @@ impl Sim {
         {
             let (request, reply) = (&mut connection.request, &mut connection.reply);
             self.log.record_delivery(self.now, from, index, request);
+            connection.is_kept &= node.frame_sender(request).is_some();
             if node.handle_request(now, &from, request, reply).is_ok() {
                 let (len, limit) = (reply.len(), self.hosts[index].config.requests.max_frame);
                 self.check(index, len <= limit, || format!("reply too large: {len} bytes"));
@@ -162,6 +183,11 @@ impl Sim {
         let host = &mut self.hosts[index];
         if let Some(node) = &mut host.node {
             self.log.record_delivery(self.now, from, index, &connection.reply);
+            if connection.is_kept
+                && let Some(server) = connection.server
+            {
+                host.idle.push(self.now, server, connection.server_generation);
+            }
             let now = host.clock.read(self.now);
             _ = node.handle_reply(now, connection.id, &mut connection.reply);
         }
