@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use async_io::Async;
 use futures_lite::future::yield_now;
-use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
+use gossip_driver::adapter::{Datagrams, Dialer, Driven, DriverGuard, Engine};
 
-use crate::stream;
+use crate::requests;
 use crate::tasks::Tasks;
 use crate::timer::DeadlineTimer;
 
@@ -34,10 +34,11 @@ pub(crate) async fn drive<E: Driven>(
         udp: Arc::new(udp),
         timer,
         last_received: Instant::now(),
+        dialer: engine.as_node().map(Dialer::new),
         tasks: Tasks::default(),
     };
     if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
-        driver.tasks.add(stream::accept(Arc::clone(node), tcp));
+        driver.tasks.add(requests::accept(Arc::clone(node), tcp));
     }
     driver.run().await;
 }
@@ -48,6 +49,7 @@ struct Driver<E: Driven> {
     timer: DeadlineTimer,
     datagrams: Datagrams<E>,
     last_received: Instant,
+    dialer: Option<Dialer>,
     /// Requests of this node, and the listener for those of other nodes. They end with the driver.
     tasks: Tasks,
 }
@@ -122,10 +124,8 @@ impl<E: Driven> Driver<E> {
     fn flush(&mut self) -> bool {
         let has_more = self.datagrams.send(&*self.udp);
         let Some(node) = self.engine.as_node() else { return has_more };
-        let mut frame = Vec::new();
-        while let Some(request) = node.poll_request(&mut frame) {
-            let frame = std::mem::take(&mut frame);
-            self.tasks.add(stream::exchange(Arc::clone(node), request, frame));
+        while let Some(dial) = self.dialer.as_mut().and_then(Dialer::poll_dial) {
+            self.tasks.add(requests::dial(Arc::clone(node), dial));
         }
         has_more
     }

@@ -52,7 +52,7 @@
 //! - `signed`: signed mode, in which members sign their updates and messages.
 
 mod driver;
-mod stream;
+mod requests;
 mod tasks;
 mod timer;
 

@@ -16,11 +16,6 @@ impl Tasks {
         self.0.push(Box::pin(task));
     }
 
-    /// Waits until one of the futures completes, if there are any.
-    pub(crate) async fn next(&mut self) {
-        self.0.next().await;
-    }
-
     /// Awaits `future` and returns its output. The others make progress while it waits.
     pub(crate) async fn run_while<T>(&mut self, future: impl Future<Output = T>) -> T {
         let others = async {

@@ -1,8 +1,9 @@
-//! The thread that drives a node: its datagrams, its timer, and its streams.
+//! The thread that drives a node: its datagrams, its timer, and its requests.
 
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,31 +12,37 @@ use gossip_driver::adapter::{Backoff, Datagrams, Driven, DriverGuard, Engine};
 use mio::net::{TcpListener, UdpSocket};
 use mio::{Events, Interest, Poll, Token};
 
-use crate::streams::Streams;
+use crate::requests::Requests;
 
 const UDP: Token = Token(usize::MAX);
 const LISTENER: Token = Token(usize::MAX - 1);
 const WAKE: Token = Token(usize::MAX - 2);
 
 /// Wakes the driver from waiting for events.
-struct DriverWaker(mio::Waker);
+struct DriverWaker {
+    waker: mio::Waker,
+    /// Set before the driver checks for work, and cleared after it has waited. Otherwise waking it is free.
+    may_block: AtomicBool,
+}
 
 impl Wake for DriverWaker {
     fn wake(self: Arc<Self>) {
-        // If that fails, the driver wakes at its next deadline.
-        let _ = self.0.wake();
+        if self.may_block.swap(false, Ordering::SeqCst) {
+            // If that fails, the driver wakes at its next deadline.
+            let _ = self.waker.wake();
+        }
     }
 }
 
 pub(crate) struct Driver<E: Driven> {
     poll: Poll,
-    waker: Waker,
+    waker: Arc<DriverWaker>,
     udp: UdpSocket,
     /// Whether the socket may have datagrams. The system reports it once.
     is_readable: bool,
     datagrams: Datagrams<E>,
-    /// Only a node has streams.
-    streams: Option<Streams>,
+    /// Only a node has requests.
+    requests: Option<Requests>,
     /// Dropped last, so that waiting for the end completes after all sockets are closed.
     guard: DriverGuard<E>,
 }
@@ -52,18 +59,23 @@ impl<E: Driven> Driver<E> {
         let mut udp = UdpSocket::from_std(udp);
         poll.registry().register(&mut udp, UDP, Interest::READABLE)?;
         let listener = tcp.map(|tcp| listener(&poll, tcp)).transpose()?;
-        let streams = match engine.as_node() {
-            Some(node) => {
-                Some(Streams::new(listener, poll.registry().try_clone()?, Arc::clone(node)))
-            }
+        let waker = mio::Waker::new(poll.registry(), WAKE)?;
+        let waker = Arc::new(DriverWaker { waker, may_block: AtomicBool::new(false) });
+        let requests = match engine.as_node() {
+            Some(node) => Some(Requests::new(
+                node,
+                listener,
+                poll.registry().try_clone()?,
+                Arc::clone(&waker).into(),
+            )),
             None => None,
         };
         Ok(Self {
-            waker: Waker::from(Arc::new(DriverWaker(mio::Waker::new(poll.registry(), WAKE)?))),
+            waker,
             datagrams: Datagrams::new(&engine, &udp),
             udp,
             is_readable: false,
-            streams,
+            requests,
             poll,
             guard,
         })
@@ -72,7 +84,7 @@ impl<E: Driven> Driver<E> {
     /// Drives the node until it stops. Errors of sockets do not end it.
     pub(crate) fn run(mut self) {
         let engine = Arc::clone(self.guard.engine());
-        let waker = self.waker.clone();
+        let waker = Waker::from(Arc::clone(&self.waker));
         let mut woken = engine.link().woken();
         let mut events = Events::with_capacity(Engine::BATCH);
         loop {
@@ -84,16 +96,18 @@ impl<E: Driven> Driver<E> {
                 }
             }
             let deadline = engine.poll_timeout();
+            self.waker.may_block.store(true, Ordering::SeqCst);
             let mut limit = if has_more { Duration::ZERO } else { self.idle_until(deadline) };
             if Pin::new(&mut woken).poll(&mut Context::from_waker(&waker)).is_ready() {
                 woken = engine.link().woken();
                 limit = Duration::ZERO;
             }
             self.wait(&mut events, limit);
+            self.waker.may_block.store(false, Ordering::SeqCst);
             // The order matters: an ack that has arrived comes before its deadline.
             self.receive();
-            if let Some(streams) = &mut self.streams {
-                streams.advance_ready(&events);
+            if let Some(requests) = &mut self.requests {
+                requests.handle_events(&events);
             }
             if Instant::now() >= deadline {
                 engine.handle_timeout();
@@ -107,8 +121,8 @@ impl<E: Driven> Driver<E> {
         // In this order: the rest of the socket may end between the two.
         let datagrams = self.datagrams.deadline();
         let readable = (self.is_readable && self.datagrams.is_reading()).then_some(now);
-        let streams = self.streams.as_ref().and_then(|streams| streams.next_deadline(now));
-        let deadlines = [readable, datagrams, streams];
+        let requests = self.requests.as_ref().and_then(|requests| requests.next_deadline(now));
+        let deadlines = [readable, datagrams, requests];
         let next = deadlines.into_iter().flatten().fold(deadline, Instant::min);
         next.saturating_duration_since(now)
     }
@@ -123,9 +137,9 @@ impl<E: Driven> Driver<E> {
             }
         }
         for event in &*events {
-            match (event.token(), &mut self.streams) {
+            match (event.token(), &mut self.requests) {
                 (UDP, _) if event.is_readable() => self.is_readable = true,
-                (LISTENER, Some(streams)) => streams.acceptable.set(),
+                (LISTENER, Some(requests)) => requests.acceptable.set(),
                 _ => {}
             }
         }
@@ -141,10 +155,10 @@ impl<E: Driven> Driver<E> {
 
     /// Sends datagrams, and makes all queued requests. Returns whether there are more datagrams.
     fn flush(&mut self) -> bool {
-        let Self { udp, datagrams, streams, .. } = self;
+        let Self { udp, datagrams, requests, .. } = self;
         let has_more = datagrams.send(&*udp);
-        if let Some(streams) = streams {
-            streams.make_requests();
+        if let Some(requests) = requests {
+            requests.flush();
         }
         has_more
     }

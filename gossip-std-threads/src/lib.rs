@@ -54,8 +54,8 @@
 
 mod driver;
 mod readiness;
-mod stream;
-mod streams;
+mod requests;
+mod tasks;
 
 use std::sync::Arc;
 use std::thread;

@@ -13,7 +13,7 @@ use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::requests::{self, Guarded};
+use crate::requests::{self, Guarded, Outgoing};
 
 /// Number of hops that a datagram and the answer to it may take while simulated time stands still.
 const MAX_SIMULATED_HOPS: usize = 8;
@@ -33,9 +33,10 @@ pub(crate) async fn drive<E: Driven>(udp: Udp<E>, tcp: Option<TcpListener>, guar
     if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
         tasks.spawn(requests::listen(Arc::clone(node), Guarded::new(tcp, &guard)));
     }
+    let mut outgoing = engine.as_node().map(Outgoing::new);
     let spawn_tasks = || {
-        if let Some(node) = engine.as_node() {
-            requests::spawn_all(node, &mut tasks, requests::connect_observed);
+        if let Some(outgoing) = &mut outgoing {
+            outgoing.flush_tcp(&mut tasks);
         }
         false
     };

@@ -1,27 +1,29 @@
-//! Requests: one connection each, with one frame there and one back.
+//! The sockets and tasks of request connections.
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::task::{Context, Poll};
+use std::time::Instant;
 
 use gossip_core::Request;
-use gossip_driver::adapter::frame::{Incoming, Outgoing};
-use gossip_driver::adapter::{Backoff, Closed, Driven, DriverGuard, Engine, Served};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
-use tokio::time::{sleep, sleep_until, timeout, timeout_at};
+use gossip_driver::adapter::{Backoff, Connection, Dialer, Driven, DriverGuard, Engine};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Sleep, sleep};
 
 /// A listener or a transport, which is dropped before its node counts as stopped.
 pub(crate) struct Guarded<T, E: Driven = Engine> {
     pub(crate) inner: T,
-    _guard: Arc<DriverGuard<E>>,
+    /// The tasks of accepted connections share it, so that they also close first.
+    pub(crate) guard: Arc<DriverGuard<E>>,
 }
 
 impl<T, E: Driven> Guarded<T, E> {
     pub(crate) fn new(inner: T, guard: &Arc<DriverGuard<E>>) -> Self {
-        Self { inner, _guard: Arc::clone(guard) }
+        Self { inner, guard: Arc::clone(guard) }
     }
 }
 
@@ -47,19 +49,17 @@ pub(crate) fn listener(listener: std::net::TcpListener) -> io::Result<TcpListene
     TcpListener::from_std(listener)
 }
 
-/// Opens a plain TCP connection for a request.
-pub(crate) async fn connect(to: SocketAddr) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(to).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
+/// Opens a plain TCP connection for requests.
+pub(crate) async fn connect(engine: &Engine, to: SocketAddr) -> io::Result<TcpStream> {
+    TcpSocket::from_std_stream(engine.request_socket(to)?).connect(to).await
 }
 
-/// Opens a plain TCP connection for a request, and reports the result.
+/// Opens a plain TCP connection for requests, and reports the result.
 pub(crate) async fn connect_observed(
     to: SocketAddr,
     observer: ConnectObserver,
 ) -> io::Result<TcpStream> {
-    let result = connect(to).await;
+    let result = connect(&observer.engine, to).await;
     observer.report(&result);
     result
 }
@@ -72,14 +72,18 @@ pub(crate) async fn accept(listener: &TcpListener) -> io::Result<(TcpStream, Soc
     Ok((stream, from))
 }
 
+pub(crate) fn sleep_until(deadline: Instant) -> Sleep {
+    tokio::time::sleep_until(deadline.into())
+}
+
 /// Serves the requests of other nodes on plain TCP.
 pub(crate) async fn listen<E: Driven>(engine: Arc<Engine>, listener: Guarded<TcpListener, E>) {
-    let admit = |mut stream, from| {
-        let (served, engine) = (engine.admit(from)?, Arc::clone(&engine));
+    let admit = |stream, from| {
+        let served = engine.admit(from)?;
+        let guard = Arc::clone(&listener.guard);
         Some(async move {
-            let serving = serve(&engine, &[], &mut stream, &served);
-            if let Err(error) = while_admitted(&served, serving).await {
-                engine.socket_error("serve", &error);
+            if let Err(error) = served.serve(Io::new(stream, |_| true), &[], sleep_until).await {
+                guard.engine().link().socket_error("serve", &error);
             }
         })
     };
@@ -99,15 +103,12 @@ pub(crate) async fn accept_all<S, A, F>(
     let mut backoff = Backoff::new();
     loop {
         while serving.try_join_next().is_some() {}
-        if let Some(until) = engine.waiting_until() {
-            // Fails if the time comes first, which ends the waiting too.
-            let _ = timeout_at(until.into(), serving.join_next()).await;
-            continue;
-        }
+        engine.accepting(sleep_until).await;
         match accept().await {
             Ok((stream, from)) => {
                 backoff.worked();
                 admit(stream, from).map(|task| serving.spawn(task));
+                yield_now().await;
             }
             Err(error) => {
                 engine.socket_error("accept", &error);
@@ -117,103 +118,76 @@ pub(crate) async fn accept_all<S, A, F>(
     }
 }
 
-/// Runs `serving` until the engine closes its connection, and logs why. The result is the default then.
-pub(crate) async fn while_admitted<T: Default>(
-    served: &Served,
-    serving: impl Future<Output = io::Result<T>>,
-) -> io::Result<T> {
-    tokio::select! {
-        // Bytes that have arrived come before the deadline.
-        biased;
-        result = serving => result,
-        _ = served.closed(|deadline| sleep_until(deadline.into())) => Ok(T::default()),
-    }
+/// The outgoing request connections of a node.
+pub(crate) struct Outgoing {
+    engine: Arc<Engine>,
+    dialer: Dialer,
 }
 
-/// Serves a request of another node. The bytes of its `start` have been read already.
-pub(crate) async fn serve(
-    engine: &Engine,
-    start: &[u8],
-    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    served: &Served,
-) -> io::Result<()> {
-    let max = engine.config().requests.frame_limit();
-    let request = start.chain(&mut *stream);
-    let frame = read(request, max, |bytes, frame| served.received(bytes, frame)).await?;
-    if let Some(reply) = served.handle_request(frame) {
-        write(stream, reply, |bytes| served.sent(bytes)).await?;
+impl Outgoing {
+    pub(crate) fn new(engine: &Arc<Engine>) -> Self {
+        Self { engine: Arc::clone(engine), dialer: Dialer::new(engine) }
     }
-    Ok(())
-}
 
-/// Spawns a task for each request that the node has queued, and forgets the tasks that have ended.
-pub(crate) fn spawn_all<S, C>(
-    engine: &Arc<Engine>,
-    tasks: &mut JoinSet<()>,
-    connect: impl Fn(SocketAddr, ConnectObserver) -> C,
-) where
-    S: AsyncRead + AsyncWrite + Send + Unpin,
-    C: Future<Output = io::Result<S>> + Send + 'static,
-{
-    while tasks.try_join_next().is_some() {}
-    let mut frame = Vec::new();
-    while let Some(request) = engine.poll_request(&mut frame) {
-        let (engine, frame) = (Arc::clone(engine), std::mem::take(&mut frame));
-        let observer = ConnectObserver { engine: Arc::clone(&engine), request: request.clone() };
-        let connecting = connect(request.to, observer);
-        tasks.spawn(async move {
-            match exchange(&engine, connecting, frame, engine.time_left(request.deadline)).await {
-                Ok(mut reply) => engine.handle_reply(&request, &mut reply),
-                Err(error) => engine.handle_request_failed(&request, &error),
-            }
+    /// Makes the queued requests over plain TCP.
+    pub(crate) fn flush_tcp(&mut self, tasks: &mut JoinSet<()>) {
+        self.flush(tasks, |to, observer| async move {
+            Ok(Io::new(connect_observed(to, observer).await?, |_| true))
         });
     }
-}
 
-/// Sends a frame on a new connection, and returns the reply.
-pub(crate) async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
-    engine: &Engine,
-    connecting: impl Future<Output = io::Result<S>>,
-    frame: Vec<u8>,
-    limit: Duration,
-) -> io::Result<Vec<u8>> {
-    let exchanged = async {
-        let mut stream = connecting.await?;
-        write(&mut stream, frame, |_| Ok(())).await?;
-        read(stream, engine.config().requests.frame_limit(), |_, _| Ok(())).await
-    };
-    timeout(limit, exchanged).await?
-}
-
-/// Writes a frame. Calls `on_progress` with the number of bytes of each step.
-async fn write(
-    stream: &mut (impl AsyncWrite + Unpin),
-    frame: Vec<u8>,
-    on_progress: impl Fn(usize) -> Result<(), Closed>,
-) -> io::Result<()> {
-    let mut outgoing = Outgoing::new(frame);
-    while !outgoing.rest().is_empty() {
-        let written = stream.write(outgoing.rest()).await?;
-        outgoing.advance(written)?;
-        on_progress(written)?;
-    }
-    stream.flush().await
-}
-
-/// Reads a frame of at most `max` bytes. Calls `on_progress` with the number of bytes of each step, and the
-/// frame so far.
-async fn read(
-    mut stream: impl AsyncRead + Unpin,
-    max: usize,
-    on_progress: impl Fn(usize, &[u8]) -> Result<(), Closed>,
-) -> io::Result<Vec<u8>> {
-    let mut incoming = Incoming::new(max);
-    loop {
-        let read = stream.read(incoming.space()).await?;
-        incoming.advance(read)?;
-        on_progress(read, incoming.frame())?;
-        if let Some(frame) = incoming.take() {
-            return Ok(frame);
+    /// Makes the queued requests, with a task for each new connection, and forgets the tasks that have ended.
+    pub(crate) fn flush<C, F>(
+        &mut self,
+        tasks: &mut JoinSet<()>,
+        connect: impl Fn(SocketAddr, ConnectObserver) -> F,
+    ) where
+        C: Connection + Send + 'static,
+        F: Future<Output = io::Result<C>> + Send + 'static,
+    {
+        while tasks.try_join_next().is_some() {}
+        while let Some(dial) = self.dialer.poll_dial() {
+            let observer = ConnectObserver {
+                engine: Arc::clone(&self.engine),
+                request: dial.request().clone(),
+            };
+            let connecting = connect(dial.request().to, observer);
+            tasks.spawn(dial.run(connecting, sleep_until));
         }
+    }
+}
+
+/// A tokio stream as the driver's [`Connection`].
+pub(crate) struct Io<S> {
+    stream: S,
+    is_reusable: fn(&S) -> bool,
+}
+
+impl<S> Io<S> {
+    pub(crate) fn new(stream: S, is_reusable: fn(&S) -> bool) -> Self {
+        Self { stream, is_reusable }
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection for Io<S> {
+    fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<usize>> {
+        let mut buf = ReadBuf::new(buf);
+        Pin::new(&mut self.stream).poll_read(cx, &mut buf).map_ok(|()| buf.filled().len())
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, buf)
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+
+    fn is_reusable(&self) -> bool {
+        (self.is_reusable)(&self.stream)
     }
 }

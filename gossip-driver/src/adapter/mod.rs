@@ -12,9 +12,8 @@
 //!
 //! # The driver loop
 //!
-//! 1. Send datagrams with [`Datagrams::send`]. For each request from [`Engine::poll_request`], open a connection
-//!    and pass the result to [`Engine::handle_connection`]. Exchange one [`frame`] in each direction, and call
-//!    [`Engine::handle_reply`] or [`Engine::handle_request_failed`].
+//! 1. Send datagrams with [`Datagrams::send`]. For each [`Dial`] from [`Dialer::poll_dial`], spawn [`Dial::run`] with a
+//!    future that opens a [`Connection`] and passes the result to [`Engine::handle_connection`].
 //! 2. Stop if [`Driven::is_ending`] returns `true` and no datagrams are left to send.
 //! 3. Wait for whichever comes first: a datagram, [`Link::woken`], [`Driven::poll_timeout`] or [`Datagrams::deadline`].
 //! 4. Call [`Datagrams::receive`], and then [`Driven::handle_timeout`] if the deadline has passed. The order matters,
@@ -30,12 +29,22 @@
 //!
 //! # Serving requests
 //!
-//! 1. While [`Engine::waiting_until`] returns `None`, accept a connection and pass its address to [`Engine::admit`].
-//!    Close the connection if that returns `None`.
-//! 2. Report all bytes to [`Served::received`] and [`Served::sent`], and pass the frame to [`Served::handle_request`].
-//! 3. Close the connection when [`Served::closed`] resolves or one of these methods returns an error.
+//! 1. Await [`Engine::accepting`], accept a connection and pass its address to [`Engine::admit`]. Close the connection
+//!    if that returns `None`.
+//! 2. Spawn [`Served::serve`], and yield so that it can read before the next connection competes for its slot.
 //!
 //! This gives every adapter the same connection limits.
+//!
+//! # One connection per request
+//!
+//! An adapter that cannot run futures can exchange one [`frame`] in each direction per connection, without pooling or
+//! backpressure:
+//!
+//! - For each request from [`Engine::poll_request`], call [`Engine::handle_connection`], and then
+//!   [`Engine::handle_reply`] or [`Engine::handle_request_failed`].
+//! - Accept while [`Engine::waiting_until`] returns `None`. Report all bytes to [`Served::received`] and
+//!   [`Served::sent`], and pass the frame to [`Served::handle_request`]. Close the connection at [`Served::deadline`],
+//!   or when a method returns an error.
 //!
 //! # Stream transports
 //!
@@ -59,6 +68,8 @@ pub use crate::node::options::Options;
 pub use crate::node::prepare::{Prepared, PreparedStreams};
 pub use crate::node::start::StartOver;
 pub use crate::requests::admission::Closed;
+pub use crate::requests::client::{Dial, Dialer};
+pub use crate::requests::io::Connection;
 pub use crate::requests::{Served, frame};
 pub use crate::sockets::backoff::Backoff;
 pub use crate::sockets::datagrams::Datagrams;

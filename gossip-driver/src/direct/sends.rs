@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Instant, MessageEvent, NodeId, SendId};
+use gossip_core::{CommandError, Instant, MessageEvent, NodeId, SendId};
 
 use super::SendError;
 use super::backlog::{Backlog, Blocked, Started, Ticket};
@@ -34,7 +34,7 @@ struct InFlight {
     ticket: Ticket<NodeId>,
     deadline: Instant,
     payload: Vec<u8>,
-    /// `None` once the caller has stopped waiting. The request continues until its own timeout.
+    /// `None` once the caller has stopped waiting. The request continues until the deadline.
     outcome: Option<SendOutcome>,
     is_refused: bool,
 }
@@ -85,7 +85,7 @@ impl Sends {
         due: &mut Notifiers,
     ) -> bool {
         let Self { waiting, in_flight, backoffs } = self;
-        let next = waiting.start_next(|to, _, (payload, _)| {
+        let next = waiting.start_next(|to, deadline, (payload, _)| {
             let backoff = backoffs.get(&to);
             if backoff.is_some_and(|backoff| backoff.until.is_some()) {
                 return Err(Blocked::UpTo(to));
@@ -97,7 +97,7 @@ impl Sends {
             if lens.reduce(|sum, len| sum + len).is_some_and(is_full) {
                 return Err(Blocked::UpTo(to));
             }
-            Ok(node.send(now, to, payload, Delivery::Request))
+            Ok(node.send_with_timeout(now, to, payload, deadline.saturating_duration_since(now)))
         });
         let Some(Started { ticket, deadline, operation: (payload, outcome), outcome: sent }) = next
         else {

@@ -80,6 +80,8 @@ impl State {
     fn track_event(&mut self, event: &Event, now: Instant) {
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
             self.addresses.changed();
+            // A death ends the requests to that member.
+            self.direct.may_have_room = true;
         }
         match event {
             Event::Key(event) => self.key_watchers.handle_event(&self.node, event),

@@ -1,15 +1,14 @@
-//! The policy for connections on which other nodes make requests. It knows no sockets.
+//! The policy for incoming connections until they [name a member](super::members). It knows no sockets.
 //!
-//! Each connection has a *source*. The source is a *member's* if a live member, this node excepted,
-//! is at its IP address. Otherwise it is a *non-member*: an IPv4 address, or an IPv6 network of 64
-//! bits. No address is exempt, loopback included.
+//! Each connection has a *source*. The source is a *member's* if a live peer advertises its IP address or is connected
+//! from it. Otherwise it is a *non-member*: an IPv4 address, or an IPv6 /64 prefix. No address is exempt, loopback
+//! included.
 //!
-//! - **Slots.** A node serves [`MAX_CONNECTIONS`] connections at a time. Non-members together take at most half
-//!   of them, so the other half stays free for members.
-//! - **Shares.** A non-member has at most [`MAX_PER_SOURCE`] connections. Its next one displaces the one that
-//!   has been silent longest. Members of one host share an address, so their source has that share
-//!   per member. It may take more while slots are free, because one member may send
-//!   `requests.max_in_flight` requests at once.
+//! - **Slots.** There are [`MAX_PER_SOURCE`] slots per peer, within [`MIN_SLOTS`] and [`MAX_SLOTS`]. Non-members
+//!   together take at most [`MAX_NON_MEMBERS`].
+//! - **Shares.** A non-member has [`MAX_PER_SOURCE`] connections. Its next one displaces the one that has been silent
+//!   longest. While slots are free, that happens after [`BACKLOG_WAIT`], because the source may be a sidecar whose
+//!   connections are about to name members. A member's source has that share per member, and more while slots are free.
 //! - **Displacement.** If all slots are taken, a newcomer displaces a non-member, or else a member's
 //!   source above its share, or else one within it. A non-member displaces no member within its share.
 //!   In each class the source with the most connections per member loses the connection that has
@@ -19,7 +18,8 @@
 //!   for that time ends the waiting.
 //! - **Speed.** A connection has [`FIRST_BYTE_TIMEOUT`] for its first bytes. Then its bytes must arrive at
 //!   [`MIN_RATE`] on average, and its reply must leave at that rate. The request and its reply together
-//!   last at most `requests.timeout`.
+//!   last at most `requests.timeout`. Only that limit applies to a member's address, because congestion can stall
+//!   TCP for seconds.
 //! - **Transports.** A handshake looks like silence, so an authenticated transport adds [`HANDSHAKE_TIME`] to the
 //!   waiting and to the time for the first bytes. Behind a proxy, every source counts as that of all members.
 //! - **Memory.** All frames that are arriving hold at most [`MEMORY_BUDGET`] bytes, or one frame of
@@ -32,11 +32,12 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
-/// Number of connections to serve at the same time.
-pub(super) const MAX_CONNECTIONS: usize = 64;
+/// The range of the number of slots.
+const MIN_SLOTS: usize = 64;
+const MAX_SLOTS: usize = 256;
 
-/// Number of connections of non-members among them.
-const MAX_NON_MEMBERS: usize = MAX_CONNECTIONS / 2;
+/// Number of connections of all non-members.
+const MAX_NON_MEMBERS: usize = MIN_SLOTS / 2;
 
 /// Number of connections of one non-member, or per member at an address.
 const MAX_PER_SOURCE: usize = 4;
@@ -110,6 +111,12 @@ pub enum Closed {
     /// The frame's header shows that this node cannot decrypt it.
     #[error("the frame cannot be decrypted with this node's keyring")]
     Unreadable,
+    /// A member has sent no further request.
+    #[error("the connection was idle")]
+    Idle,
+    /// The member has died.
+    #[error("the member is dead")]
+    MemberDead,
 }
 
 impl From<Closed> for io::Error {
@@ -127,12 +134,15 @@ pub(crate) struct Admitted {
     pub(crate) id: ConnectionId,
     /// The connection to close, which had the slot before.
     pub(crate) displaced: Option<ConnectionId>,
+    /// The connection that now exceeds its source's share, and has an earlier deadline.
+    pub(crate) surplus: Option<ConnectionId>,
 }
 
 /// The connections that have slots.
 #[derive(Debug)]
 pub(crate) struct Admission {
     connections: BTreeMap<ConnectionId, Connection>,
+    slots: usize,
     next: ConnectionId,
     last_admitted: Option<Instant>,
     /// Time limit for a request and its reply.
@@ -146,6 +156,7 @@ impl Admission {
     pub(crate) fn new(timeout: Duration, max_frame: usize) -> Self {
         Self {
             connections: BTreeMap::new(),
+            slots: MIN_SLOTS,
             next: 0,
             last_admitted: None,
             timeout,
@@ -161,7 +172,7 @@ impl Admission {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(crate) fn waiting_until(&self) -> Option<Instant> {
-        if self.connections.len() < MAX_CONNECTIONS {
+        if self.connections.len() < self.slots {
             return None;
         }
         let silences = self.connections.values().map(|connection| connection.progress);
@@ -182,8 +193,7 @@ impl Admission {
         let displaced = if self.has_slot_for(source) {
             None
         } else if let Some(victim) = self.victim(source) {
-            self.connections.remove(&victim);
-            self.stats.displaced += 1;
+            self.close(victim, Closed::Displaced);
             Some(victim)
         } else {
             self.stats.refused += 1;
@@ -192,8 +202,38 @@ impl Admission {
         let id = self.next;
         self.next += 1;
         self.last_admitted = Some(now);
-        self.connections.insert(id, Connection::new(now, source, members));
-        Some(Admitted { id, displaced })
+        self.connections.insert(id, Connection::new(now, ip, members));
+        Some(Admitted { id, displaced, surplus: self.mark_surplus(now, source) })
+    }
+
+    /// Schedules the displacement of a connection if a non-member exceeds its share, and returns it.
+    fn mark_surplus(&mut self, now: Instant, source: Source) -> Option<ConnectionId> {
+        let is_in_share = |it: &Connection| it.source == source && it.displaced_at.is_none();
+        if source.is_member()
+            || self.connections.values().filter(|it| is_in_share(it)).count() <= MAX_PER_SOURCE
+        {
+            return None;
+        }
+        let displaced_at = now + BACKLOG_WAIT + self.handshake_time();
+        let share = self.connections.iter_mut().filter(|(_, it)| is_in_share(it));
+        let (&id, surplus) = share.min_by_key(|(_, it)| it.progress)?;
+        surplus.displaced_at = Some(displaced_at);
+        Some(id)
+    }
+
+    /// Sets the number of slots for a node with this many peers and free sockets.
+    pub(crate) fn resize(&mut self, peers: usize, free: usize) {
+        self.slots = (MAX_PER_SOURCE * peers).min(free).clamp(MIN_SLOTS, MAX_SLOTS);
+    }
+
+    /// Notes that the current connections from `ip` come from an address with this many members.
+    pub(crate) fn recognize(&mut self, ip: IpAddr, members: usize) {
+        for connection in self.connections.values_mut().filter(|it| it.ip == ip) {
+            connection.source = Source::new(ip, members);
+            connection.members = connection.members.max(members);
+            connection.has_min_rate = false;
+            connection.displaced_at = None;
+        }
     }
 
     /// Notes bytes of a request that arrived. Returns the connections to close, which may include this
@@ -210,23 +250,30 @@ impl Admission {
         connection.held += bytes;
         while self.held() > self.budget {
             let Some(victim) = self.holder_to_close(id) else { break };
-            self.connections.remove(&victim);
-            self.stats.over_budget += 1;
+            self.close(victim, Closed::OverBudget);
             closed.push(victim);
         }
         closed
     }
 
-    /// Notes that the frame of a connection cannot be read. The connection must be closed.
-    pub(crate) fn unreadable(&mut self, id: ConnectionId) {
-        self.connections.remove(&id);
-        self.stats.unreadable += 1;
+    /// Counts a connection that must be closed, and frees its slot if it has one.
+    pub(crate) fn close(&mut self, id: ConnectionId, reason: Closed) {
+        self.release(id);
+        match reason {
+            Closed::Displaced => self.stats.displaced += 1,
+            Closed::TooSlow => self.stats.too_slow += 1,
+            Closed::OverBudget => self.stats.over_budget += 1,
+            Closed::Unreadable => self.stats.unreadable += 1,
+            Closed::Idle | Closed::MemberDead => {}
+        }
     }
 
     /// Notes that the request is complete and its bytes are no longer held. The reply begins.
     pub(crate) fn request_complete(&mut self, now: Instant, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
-            (connection.began, connection.transferred, connection.held) = (now, 0, 0);
+            connection.began = now;
+            connection.transferred = 0;
+            connection.held = 0;
             connection.progress = now;
         }
     }
@@ -238,16 +285,19 @@ impl Admission {
         }
     }
 
-    /// Returns the time at which the connection will be too slow without further bytes. Returns `None`
-    /// if that time has come; the connection must be closed.
-    pub(crate) fn deadline(&mut self, now: Instant, id: ConnectionId) -> Option<Instant> {
-        let deadline = self.connections.get(&id)?.deadline(self.handshake_time(), self.timeout);
+    /// Returns when the connection closes without further bytes, or the reason if that time has come.
+    pub(crate) fn deadline(&mut self, now: Instant, id: ConnectionId) -> Result<Instant, Closed> {
+        let connection = self.connections.get(&id).ok_or(Closed::Displaced)?;
+        let too_slow_at = connection.deadline(self.handshake_time(), self.timeout);
+        let (deadline, reason) = match connection.displaced_at {
+            Some(displaced_at) if displaced_at < too_slow_at => (displaced_at, Closed::Displaced),
+            _ => (too_slow_at, Closed::TooSlow),
+        };
         if deadline <= now {
-            self.connections.remove(&id);
-            self.stats.too_slow += 1;
-            return None;
+            self.close(id, reason);
+            return Err(reason);
         }
-        Some(deadline)
+        Ok(deadline)
     }
 
     /// Frees the slot of a connection that has ended.
@@ -264,20 +314,24 @@ impl Admission {
     }
 
     fn has_slot_for(&self, source: Source) -> bool {
-        let free = self.connections.len() < MAX_CONNECTIONS;
+        let free = self.connections.len() < self.slots;
         if source.is_member() {
             return free;
         }
         let is_non_member = |connection: &&Connection| !connection.source.is_member();
         let non_members = self.connections.values().filter(is_non_member).count();
-        free && non_members < MAX_NON_MEMBERS && self.count(source) < MAX_PER_SOURCE
+        free && non_members < MAX_NON_MEMBERS
     }
 
     /// Returns the connection that a newcomer displaces, if it may displace one.
     fn victim(&self, newcomer: Source) -> Option<ConnectionId> {
         let replaces_own = !newcomer.is_member() && self.count(newcomer) >= MAX_PER_SOURCE;
+        let mut counts = BTreeMap::<Source, usize>::new();
+        for connection in self.connections.values() {
+            *counts.entry(connection.source).or_default() += 1;
+        }
         let ranked = self.connections.iter().filter_map(|(&id, connection)| {
-            let count = self.count(connection.source);
+            let count = counts[&connection.source];
             let class = connection.class(count);
             let eligible = if replaces_own {
                 connection.source == newcomer
@@ -303,7 +357,7 @@ impl Admission {
 }
 
 /// The place from which a connection comes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
     /// An address of members.
     Member(IpAddr),
@@ -338,6 +392,7 @@ enum Class {
 
 #[derive(Debug)]
 struct Connection {
+    ip: IpAddr,
     source: Source,
     /// Number of members at the source, at least one.
     members: usize,
@@ -350,12 +405,25 @@ struct Connection {
     held: usize,
     /// The time since which the connection is silent.
     progress: Instant,
+    has_min_rate: bool,
+    /// When it closes for exceeding its source's share.
+    displaced_at: Option<Instant>,
 }
 
 impl Connection {
-    fn new(now: Instant, source: Source, members: usize) -> Self {
-        let members = members.max(1);
-        Self { source, members, admitted: now, began: now, transferred: 0, held: 0, progress: now }
+    fn new(now: Instant, ip: IpAddr, members: usize) -> Self {
+        Self {
+            ip,
+            source: Source::new(ip, members),
+            members: members.max(1),
+            admitted: now,
+            began: now,
+            transferred: 0,
+            held: 0,
+            progress: now,
+            has_min_rate: true,
+            displaced_at: None,
+        }
     }
 
     fn record_progress(&mut self, now: Instant, bytes: usize) {
@@ -364,6 +432,9 @@ impl Connection {
     }
 
     fn deadline(&self, handshake: Duration, timeout: Duration) -> Instant {
+        if !self.has_min_rate {
+            return self.admitted + timeout;
+        }
         let at_rate = Duration::from_secs_f64(self.transferred as f64 / MIN_RATE as f64);
         (self.began + handshake + FIRST_BYTE_TIMEOUT + at_rate).min(self.admitted + timeout)
     }

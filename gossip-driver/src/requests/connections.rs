@@ -1,48 +1,139 @@
-//! The connections on which this node serves requests.
+//! All incoming connections: those in admission, and those of members.
 
 use std::collections::BTreeMap;
+use std::mem::take;
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId, MAX_CONNECTIONS};
-use crate::wait::notifier::Notifier;
+use gossip_core::RequestsConfig;
 
-/// The admitted connections, and how to tell their owners.
+use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
+use super::members::{MemberConnections, Sender};
+use crate::wait::notifier::{Notifier, Notifiers};
+
+/// Number of connections that the adapter has yet to close, at which the listener pauses. An adapter that accepts faster
+/// than it closes would run out of file descriptors.
+const MAX_CLOSING: usize = 64;
+
+/// The admitted connections, and how to wake their tasks.
 #[derive(Debug)]
 pub(crate) struct Connections {
-    pub(crate) admission: Admission,
-    pub(crate) close_signals: BTreeMap<ConnectionId, Arc<CloseSignal>>,
-    /// Number of open sockets, including those that have lost their slots and that the adapter has yet to close.
-    pub(crate) open: usize,
+    pub(super) admission: Admission,
+    pub(super) members: MemberConnections,
+    /// The signals of the connections that are not closing.
+    signals: BTreeMap<ConnectionId, Arc<Signal>>,
+    closing: usize,
+    /// Notified when the listener may be able to resume.
+    pub(super) slot_freed: Notifier,
+    due: Notifiers,
 }
 
 impl Connections {
-    pub(crate) fn new(admission: Admission) -> Self {
-        Self { admission, close_signals: BTreeMap::new(), open: 0 }
+    pub(crate) fn new(config: &RequestsConfig) -> Self {
+        Self {
+            admission: Admission::new(config.timeout, config.frame_limit()),
+            members: MemberConnections::new(config),
+            signals: BTreeMap::new(),
+            closing: 0,
+            slot_freed: Notifier::default(),
+            due: Notifiers::new(),
+        }
     }
 
-    /// Returns until when newcomers should wait in the backlog, unless a connection ends before. An adapter that
-    /// accepts faster than it closes would run out of files.
-    pub(crate) fn waiting_until(&self, now: Instant) -> Option<Instant> {
-        if self.open >= 2 * MAX_CONNECTIONS {
+    /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
+    pub(super) fn waiting_until(&self, now: Instant) -> Option<Instant> {
+        if self.closing >= MAX_CLOSING || self.members.free() == 0 {
             return Some(now + BACKLOG_WAIT);
         }
         self.admission.waiting_until().filter(|&until| until > now)
     }
 
-    /// Closes a connection. Returns the notifier for its owner, to call once this is unlocked.
-    #[must_use]
-    pub(crate) fn close(&mut self, id: ConnectionId, closed: Closed) -> Option<Notifier> {
-        let close_signal = self.close_signals.remove(&id)?;
-        // The first reason stays.
-        let _ = close_signal.closed.set(closed);
-        Some(close_signal.changed.clone())
+    /// Admits a connection from an address that `listed` of the node's `peers` advertise.
+    pub(super) fn admit(
+        &mut self,
+        now: Instant,
+        ip: IpAddr,
+        listed: usize,
+        peers: usize,
+    ) -> Option<(ConnectionId, Arc<Signal>)> {
+        let known = listed.max(self.members.members_at(ip));
+        let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
+        self.admission.resize(peers, self.members.free());
+        let admitted = self.admission.admit(now, ip, members)?;
+        if known > 0 {
+            self.admission.recognize(ip, members);
+        }
+        if let Some(displaced) = admitted.displaced {
+            self.close(displaced, Closed::Displaced);
+        }
+        if let Some(surplus) = admitted.surplus {
+            self.wake(surplus);
+        }
+        let signal = Arc::<Signal>::default();
+        self.signals.insert(admitted.id, Arc::clone(&signal));
+        Some((admitted.id, signal))
+    }
+
+    /// Moves a connection from admission to the members' connections. Returns `false` if it stays.
+    pub(super) fn promote(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
+        if !self.signals.contains_key(&id) || !self.members.insert(now, id, sender) {
+            return false;
+        }
+        self.admission.release(id);
+        self.admission.recognize(sender.ip, self.members.members_at(sender.ip));
+        self.due.push(self.slot_freed.clone());
+        true
+    }
+
+    /// Returns when a connection times out, or closes it if that time has come.
+    pub(super) fn deadline(&mut self, now: Instant, id: ConnectionId) -> Result<Instant, Closed> {
+        let deadline = match self.members.deadline(id) {
+            Some((deadline, _)) if now < deadline => Ok(deadline),
+            Some((_, reason)) => {
+                self.admission.close(id, reason);
+                Err(reason)
+            }
+            None => self.admission.deadline(now, id),
+        };
+        deadline.inspect_err(|&reason| self.close(id, reason))
+    }
+
+    /// Tells a connection's task to close it.
+    pub(super) fn close(&mut self, id: ConnectionId, reason: Closed) {
+        self.wake(id);
+        if let Some(signal) = self.signals.remove(&id) {
+            signal.closed.get_or_init(|| reason);
+            self.closing += 1;
+        }
+    }
+
+    /// Forgets a connection that the adapter has closed.
+    pub(super) fn remove(&mut self, id: ConnectionId) {
+        if self.signals.remove(&id).is_none() {
+            self.closing -= 1;
+        }
+        self.admission.release(id);
+        self.members.remove(id);
+        self.due.push(self.slot_freed.clone());
+    }
+
+    /// Hands out any memory that was freed, and returns the tasks to wake once this is unlocked.
+    pub(super) fn take_due(&mut self) -> Notifiers {
+        while let Some(id) = self.members.grant_next() {
+            self.wake(id);
+        }
+        take(&mut self.due)
+    }
+
+    fn wake(&mut self, id: ConnectionId) {
+        self.due.extend(self.signals.get(&id).map(|signal| signal.changed.clone()));
     }
 }
 
-/// The node's signal to close a connection.
+/// Wakes a connection's task when it must close, has an earlier deadline or has memory for its request.
 #[derive(Debug, Default)]
-pub(crate) struct CloseSignal {
-    pub(crate) closed: OnceLock<Closed>,
-    pub(crate) changed: Notifier,
+pub(super) struct Signal {
+    pub(super) closed: OnceLock<Closed>,
+    pub(super) changed: Notifier,
 }

@@ -1,4 +1,4 @@
-//! Framing for requests: one length-prefixed frame in each direction of a connection.
+//! Framing for requests: one length-prefixed frame in each direction.
 //!
 //! The prefix is a big-endian `u32`. A reply of length 0 means that the peer rejected the request. An adapter copies
 //! bytes between the socket and an [`Outgoing`] or [`Incoming`] frame.
@@ -13,6 +13,21 @@ pub const REFUSAL: [u8; PREFIX] = [0; PREFIX];
 
 /// Number of bytes by which the buffer of an incoming frame grows before a read.
 const STEP: usize = 16 << 10;
+
+/// The byte after a reply. A server that sends none closes the connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trailer {
+    /// The server accepts another request on this connection.
+    KeepAlive = 1,
+    /// The server closes this connection, and the client should use fewer.
+    Busy = 2,
+}
+
+impl Trailer {
+    pub(super) fn parse(byte: u8) -> Option<Self> {
+        [Self::KeepAlive, Self::Busy].into_iter().find(|trailer| *trailer as u8 == byte)
+    }
+}
 
 /// Prepends the length prefix to `frame`, so that a single write sends both.
 pub fn wrap(frame: &mut Vec<u8>) {
@@ -34,6 +49,11 @@ impl Outgoing {
     pub fn new(mut frame: Vec<u8>) -> Self {
         wrap(&mut frame);
         Self { bytes: frame, written: 0 }
+    }
+
+    /// Appends a byte that follows the frame.
+    pub(super) fn push_trailer(&mut self, trailer: Trailer) {
+        self.bytes.push(trailer as u8);
     }
 
     /// Returns the bytes that remain to be written.
@@ -81,8 +101,13 @@ impl Incoming {
         let Some(start) = self.arrived.checked_sub(PREFIX) else {
             return &mut self.prefix[self.arrived..];
         };
-        self.buffer.resize(self.length().min(start + STEP), 0);
+        self.buffer.resize(self.length().min(start + STEP).max(self.buffer.len()), 0);
         &mut self.buffer[start..]
+    }
+
+    /// Allocates the whole frame, which saves reads. Its length must have arrived.
+    pub(super) fn allocate(&mut self) {
+        self.buffer.resize(self.length(), 0);
     }
 
     /// Records that `read` bytes were read into [`space`](Self::space).
@@ -122,7 +147,7 @@ impl Incoming {
     }
 
     /// Returns the length that the peer announces, once it has arrived.
-    fn length(&self) -> usize {
+    pub(super) fn length(&self) -> usize {
         u32::from_be_bytes(self.prefix) as usize
     }
 }

@@ -14,27 +14,36 @@ const RECOUNT_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
 #[derive(Debug)]
 pub(crate) struct MemberAddresses {
     counts: HashMap<IpAddr, usize>,
-    /// Whether a member has changed since the last count.
-    changed: bool,
+    /// Number of member changes so far, and at the last count.
+    version: u64,
+    counted_version: u64,
     counted: Option<Instant>,
 }
 
 impl MemberAddresses {
     pub(crate) fn new() -> Self {
-        Self { counts: HashMap::new(), changed: true, counted: None }
+        Self { counts: HashMap::new(), version: 1, counted_version: 0, counted: None }
     }
 
     /// Notes that a member has changed.
     pub(crate) fn changed(&mut self) {
-        self.changed = true;
+        self.version += 1;
+    }
+
+    /// Returns a number that grows with each member change.
+    pub(crate) fn version(&self) -> u64 {
+        self.version
     }
 
     /// Returns the number of members at an address.
     pub(crate) fn members_at(&mut self, now: Instant, ip: IpAddr, node: &Node) -> usize {
         let period =
             RECOUNT_INTERVAL_PER_MEMBER * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
-        if self.changed && self.counted.is_none_or(|counted| now >= counted + period) {
-            (self.changed, self.counted) = (false, Some(now));
+        if self.version != self.counted_version
+            && self.counted.is_none_or(|counted| now >= counted + period)
+        {
+            self.counted_version = self.version;
+            self.counted = Some(now);
             self.count(node);
         }
         self.counts.get(&ip).copied().unwrap_or(0)
@@ -53,7 +62,11 @@ impl MemberAddresses {
 
 /// Iterates over the live members, and those that this node only presumes dead: it may just be cut off from them.
 pub(crate) fn possibly_live_members(node: &Node) -> impl Iterator<Item = &Member> {
-    node.members().filter(|member| member.status().is_live() || member.is_presumed_dead())
+    node.members().filter(|member| is_possibly_live(member))
+}
+
+pub(super) fn is_possibly_live(member: &Member) -> bool {
+    member.status().is_live() || member.is_presumed_dead()
 }
 
 #[cfg(test)]

@@ -1,23 +1,33 @@
-//! Incoming connections, on which other nodes make requests.
+//! Requests over connections, for every runtime.
+//!
+//! | Direction | Policy, without sockets | Task |
+//! | --- | --- | --- |
+//! | Outgoing | [`pool`] | [`client`] |
+//! | Incoming | [`admission`], then [`members`] | [`server`] |
 
 pub(crate) mod admission;
+pub(crate) mod client;
 pub(crate) mod connections;
 pub mod frame;
+pub(crate) mod io;
 pub(crate) mod member_addresses;
+mod members;
+mod pool;
+mod server;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use gossip_core::Address;
+use gossip_core::{Address, Status};
 
 use self::admission::{Closed, ConnectionId, ConnectionStats, Peers};
-use self::connections::{CloseSignal, Connections};
+use self::connections::{Connections, Signal};
 use crate::node::engine::{Engine, State};
-use crate::trace;
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
+use crate::{Member, trace};
 
 /// Number of bytes that a connection may send before its frame must look readable. A shorter frame is
 /// complete, and gets an answer.
@@ -25,36 +35,46 @@ const HEADER_CHECK_BYTES: usize = 64;
 
 /// An admitted incoming connection. Dropping it frees its slot.
 ///
-/// The adapter reports all bytes read and written, and closes the connection when a method tells it to.
+/// Pass the connection to [`serve`](Self::serve). Alternatively, an adapter can serve a single request itself. It then
+/// reports all bytes read and written, and closes the connection when a method tells it to.
 ///
 /// # Limits
 ///
-/// Any host can connect to the TCP port. If connections were served in arrival order, one idle host could block a
-/// member's request for ten seconds, so half of the slots are reserved for members.
+/// Any host can connect to the TCP port, so new connections are limited by source address. An address is a member's if
+/// a peer that is live or only presumed dead advertises it or is connected from it. Non-members are grouped by IPv4
+/// address or IPv6 /64 prefix.
 ///
-/// A connection counts as a member's if its IP address belongs to a member that is live or only presumed dead.
-/// Non-members are grouped by IPv4 address or IPv6 /64 prefix.
-///
-/// | Resource | Limit |
+/// | Resource | Limit for new connections |
 /// | --- | --- |
-/// | Concurrent connections | 64, plus up to 64 that are closing |
+/// | Slots | 4 per peer, at least 64 and at most 256 |
 /// | Connections from all non-members | 32 |
-/// | Connections from one non-member | 4 |
-/// | Connections from a member's address | 4 per live member at that address, or more while slots are free |
-/// | Time to the first bytes | 1 s, or 1.5 s with a handshake |
-/// | Minimum rate of a request or reply | 16 KiB/s on average, after the first second |
+/// | Connections from one non-member | 4; surplus ones close within 100 ms, or 600 ms with a handshake |
+/// | Connections from a member's address | 4 per member at that address, or more while slots are free |
+/// | A non-member's time to the first bytes | 1 s, or 1.5 s with a handshake |
+/// | A non-member's minimum rate | 16 KiB/s on average, after the first second |
 /// | Total time for a request and its reply | `requests.timeout` |
 /// | Memory for all incoming frames | 16 MiB, or `requests.max_frame` if that is larger |
 ///
 /// When no slot is free, a new connection evicts the one that has been idle longest. Non-members are evicted first,
 /// then members above their share. A non-member never evicts a member within its share.
+///
+/// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
+/// room.
+///
+/// | Resource | Limit for members' connections |
+/// | --- | --- |
+/// | Connections | 64 per member; the listener pauses at 448, which keeps all incoming connections within 576 |
+/// | Connections that are kept alive | 256, for 10 s of idleness and 10 min in total |
+/// | Total time for a request and its reply | 6 × `requests.timeout` |
+/// | Memory at which a member's requests wait | 2 MiB, or 2 × `requests.max_frame` if that is larger |
+/// | Memory at which all requests wait | 32 MiB, or 8 × `requests.max_frame` if that is larger |
 #[derive(Debug)]
 #[must_use = "dropping it frees the slot"]
 pub struct Served {
     pub(crate) engine: Arc<Engine>,
     pub(crate) from: SocketAddr,
     id: ConnectionId,
-    close_signal: Arc<CloseSignal>,
+    signal: Arc<Signal>,
 }
 
 impl Served {
@@ -67,17 +87,15 @@ impl Served {
         let is_long = frame.len() > HEADER_CHECK_BYTES
             && frame.len().saturating_sub(bytes) <= HEADER_CHECK_BYTES;
         let is_refused = is_long && self.engine.read(|node| node.check_frame(frame).is_err());
-        let mut connections = self.engine.connections();
-        let mut closed = Vec::new();
-        if is_refused {
-            connections.admission.unreadable(self.id);
-            closed.extend(connections.close(self.id, Closed::Unreadable));
-        }
-        for id in connections.admission.received(self.engine.instant(), self.id, bytes) {
-            closed.extend(connections.close(id, Closed::OverBudget));
-        }
-        drop(connections);
-        closed.iter().for_each(Notifier::notify);
+        self.engine.with_connections(|connections, now| {
+            if is_refused {
+                connections.admission.close(self.id, Closed::Unreadable);
+                connections.close(self.id, Closed::Unreadable);
+            }
+            for id in connections.admission.received(now, self.id, bytes) {
+                connections.close(id, Closed::OverBudget);
+            }
+        });
         self.check_open()
     }
 
@@ -108,15 +126,10 @@ impl Served {
     ///
     /// Returns the reason if the adapter must close the connection.
     pub fn deadline(&self) -> Result<Instant, Closed> {
-        let mut connections = self.engine.connections();
-        self.check_open()?;
-        if let Some(deadline) = connections.admission.deadline(self.engine.instant(), self.id) {
-            return Ok(deadline);
-        }
-        let closed = connections.close(self.id, Closed::TooSlow);
-        drop(connections);
-        closed.iter().for_each(Notifier::notify);
-        Err(Closed::TooSlow)
+        self.engine.with_connections(|connections, now| {
+            self.check_open()?;
+            connections.deadline(now, self.id)
+        })
     }
 
     /// Waits until the adapter must close the connection.
@@ -124,21 +137,17 @@ impl Served {
     /// `sleep` is the runtime's function for sleeping until an instant.
     pub async fn closed<S: Future>(&self, sleep: impl Fn(Instant) -> S) -> Closed {
         let poll = || self.deadline().map_or_else(Break, Continue);
-        until_with_timer(&self.close_signal.changed, sleep, poll).await
+        until_with_timer(&self.signal.changed, sleep, poll).await
     }
 
     fn check_open(&self) -> Result<(), Closed> {
-        self.close_signal.closed.get().map_or(Ok(()), |&closed| Err(closed))
+        self.signal.closed.get().map_or(Ok(()), |&closed| Err(closed))
     }
 }
 
 impl Drop for Served {
     fn drop(&mut self) {
-        let mut connections = self.engine.connections();
-        connections.open -= 1;
-        connections.admission.release(self.id);
-        connections.close_signals.remove(&self.id);
-        drop(connections);
+        self.engine.with_connections(|connections, _| connections.remove(self.id));
         if let Err(closed) = self.check_open() {
             trace::connection_closed(self.engine.id(), self.from, closed);
         }
@@ -154,29 +163,27 @@ impl Engine {
         self.connections().waiting_until(self.instant())
     }
 
+    /// Waits until the adapter may accept a connection.
+    ///
+    /// `sleep` is the runtime's function for sleeping until an instant.
+    pub async fn accepting<S: Future>(&self, sleep: impl Fn(Instant) -> S) {
+        let slot_freed = self.connections().slot_freed.clone();
+        until_with_timer(&slot_freed, sleep, || self.waiting_until().map_or(Break(()), Continue))
+            .await;
+    }
+
     /// Assigns a slot to an accepted connection, or returns `None` if the adapter must close it.
     pub fn admit(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
         let from = from.canonical();
-        let now = self.instant();
-        let members = if self.peers().are_proxied {
-            self.read(|node| node.live_peer_count()).max(1)
-        } else {
-            let State { node, addresses, .. } = &mut *self.shared.lock();
-            addresses.members_at(now, from.ip(), node)
-        };
-        let mut connections = self.connections();
-        let Some(admitted) = connections.admission.admit(now, from.ip(), members) else {
-            drop(connections);
+        let listed = self.members_at(from.ip());
+        let peers = self.read(|node| node.live_peer_count());
+        let Some((id, signal)) =
+            self.with_connections(|it, now| it.admit(now, from.ip(), listed, peers))
+        else {
             trace::connection_refused(self.id(), from);
             return None;
         };
-        let displaced = admitted.displaced.and_then(|id| connections.close(id, Closed::Displaced));
-        connections.open += 1;
-        let close_signal = Arc::<CloseSignal>::default();
-        connections.close_signals.insert(admitted.id, Arc::clone(&close_signal));
-        drop(connections);
-        displaced.iter().for_each(Notifier::notify);
-        Some(Served { engine: Arc::clone(self), from, id: admitted.id, close_signal })
+        Some(Served { engine: Arc::clone(self), from, id, signal })
     }
 
     /// Describes the transport's peers. Call this before accepting connections.
@@ -190,6 +197,33 @@ impl Engine {
 
     pub(crate) fn connection_stats(&self) -> ConnectionStats {
         self.connections().admission.stats()
+    }
+
+    /// Frees the sockets and memory of dead members, whose hosts may never close their connections.
+    fn close_connections_of_dead_members(&self) {
+        let is_dead =
+            |member: &Member| member.status() == Status::Dead && !member.is_presumed_dead();
+        let mut dead: Vec<_> = self.connections().members.iter().collect();
+        self.read(|node| dead.retain(|(_, member)| node.member(member).is_none_or(is_dead)));
+        for (id, _) in dead {
+            self.with_connections(|connections, _| connections.close(id, Closed::MemberDead));
+        }
+    }
+
+    /// Returns the number of peers that advertise an address.
+    fn members_at(&self, ip: IpAddr) -> usize {
+        let State { node, addresses, .. } = &mut *self.shared.lock();
+        addresses.members_at(self.instant(), ip, node)
+    }
+
+    /// Changes the incoming connections. Once they are unlocked, wakes the affected tasks.
+    fn with_connections<R>(&self, change: impl FnOnce(&mut Connections, Instant) -> R) -> R {
+        let mut connections = self.connections();
+        let result = change(&mut connections, self.instant());
+        let due = connections.take_due();
+        drop(connections);
+        due.iter().for_each(Notifier::notify);
+        result
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {

@@ -274,7 +274,7 @@ pub struct SeedProbe {
     pub frame: Vec<u8>,
     /// The timeout for the request and its reply.
     pub timeout: Duration,
-    engine: Arc<Engine>,
+    pub(crate) engine: Arc<Engine>,
 }
 
 impl SeedProbe {

@@ -23,7 +23,7 @@ use crate::{ConnectObserver, Starting};
 ///
 /// Any bidirectional byte stream works, such as a QUIC stream, an upgraded HTTP request or [`tokio::io::duplex`].
 ///
-/// The node keeps one long-lived stream to each member for datagrams, and opens a new stream for each request. It
+/// The node keeps one long-lived stream to each member for datagrams, and a pool of streams for requests. It
 /// applies its own timeouts, and drops futures and streams that it no longer needs.
 ///
 /// # Error reporting
@@ -123,6 +123,13 @@ pub trait Transport: Send + Sync + 'static {
         to: SocketAddr,
     ) -> impl Future<Output = io::Result<Self::Stream>> + Send {
         self.connect(to)
+    }
+
+    /// Returns `true` if `stream` may carry another request. The default is `true`.
+    ///
+    /// Return `false` for a stream whose credentials are outdated, or for all streams to open one per request.
+    fn is_reusable(_stream: &Self::Stream) -> bool {
+        true
     }
 
     /// Returns `true` if a handshake admits only members of the cluster. The default is `false`.

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::{Transport, streams};
 use crate::driver::{self, Udp};
-use crate::requests::{self, Guarded};
+use crate::requests::{self, Guarded, Io, Outgoing};
 use crate::{Error, Gossip};
 
 /// Prepares a node, lets `open` make its transport, and spawns its driver.
@@ -37,8 +37,9 @@ async fn drive<T: Transport>(mode: UdpMode, udp: Option<Udp>, transport: T, guar
     let mut tasks = JoinSet::new();
     tasks.spawn(listen(Arc::clone(engine), Arc::clone(&transport)));
     if mode == UdpMode::Send {
+        let mut outgoing = Outgoing::new(engine);
         let spawn_tasks = || {
-            requests::spawn_all(engine, &mut tasks, requests::connect_observed);
+            outgoing.flush_tcp(&mut tasks);
             false
         };
         driver::run(engine, udp, spawn_tasks).await;
@@ -55,19 +56,23 @@ async fn send_over<T: Transport>(
     transport: &Arc<Guarded<T>>,
     mut tasks: JoinSet<()>,
 ) {
-    let (mut streams, mut writers) = (Streams::new(engine), JoinSet::new());
+    let mut streams = Streams::new(engine);
+    let mut writers = JoinSet::new();
+    let mut outgoing = Outgoing::new(engine);
     let connect = |to: SocketAddr, observer| {
         let transport = Arc::clone(transport);
-        async move { transport.inner.connect_observed(to, observer).await }
+        async move { Ok(Io::new(transport.inner.connect_observed(to, observer).await?, T::is_reusable)) }
     };
     let flush = || {
-        requests::spawn_all(engine, &mut tasks, connect);
-        while let Some(mut probe) = streams.poll_seed_probe() {
-            let (engine, transport) = (Arc::clone(engine), Arc::clone(transport));
+        outgoing.flush(&mut tasks, connect);
+        while let Some(probe) = streams.poll_seed_probe() {
+            let transport = Arc::clone(transport);
             tasks.spawn(async move {
-                let connecting = transport.inner.connect(probe.to);
-                let frame = std::mem::take(&mut probe.frame);
-                let reply = requests::exchange(&engine, connecting, frame, probe.timeout).await;
+                let exchange = async {
+                    let stream = transport.inner.connect(probe.to).await?;
+                    probe.exchange(Io::new(stream, T::is_reusable)).await
+                };
+                let reply = async { timeout(probe.timeout, exchange).await? }.await;
                 probe.finish(reply);
             });
         }
@@ -87,16 +92,17 @@ async fn send_over<T: Transport>(
 
 /// Serves the connections of other nodes.
 async fn listen<T: Transport>(engine: Arc<Engine>, transport: Arc<Guarded<T>>) {
-    let transport = &transport.inner;
+    let Guarded { inner: transport, guard } = &*transport;
     engine.set_peers(Peers {
         are_authenticated: transport.is_authenticated(),
         are_proxied: transport.is_behind_proxy(),
     });
     let admit = |stream, from| {
         let served = engine.admit(from)?;
-        let engine = Arc::clone(&engine);
+        let guard = Arc::clone(guard);
         Some(async move {
-            if let Err(error) = streams::serve(&engine, stream, served).await {
+            let engine = guard.engine();
+            if let Err(error) = streams::serve::<T>(engine, stream, served).await {
                 engine.connection_failed(from, &error);
             }
         })

@@ -1,23 +1,18 @@
 //! The tasks of datagram streams: a writer for each address, and a reader for each accepted stream.
 
 use std::io::{self, ErrorKind};
-use std::time::Instant;
 
 use gossip_driver::adapter::{Engine, Served};
 use gossip_driver::streams::{ACK, Decoder, HELLO, Reader, STALL_TIMEOUT, Writer};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::task::yield_now;
-use tokio::time::{Sleep, timeout};
+use tokio::time::timeout;
 
 use super::Transport;
-use crate::requests::{self, while_admitted};
+use crate::requests::{Io, sleep_until};
 
 /// The first byte of a TLS handshake.
 pub(super) const TLS_HANDSHAKE: u8 = 0x16;
-
-fn sleep_until(deadline: Instant) -> Sleep {
-    tokio::time::sleep_until(deadline.into())
-}
 
 /// Writes the datagrams for one address, on one connection after the other.
 pub(super) async fn write(transport: &impl Transport, writer: Writer) {
@@ -61,31 +56,44 @@ async fn unless_stalled<T>(step: impl Future<Output = io::Result<T>>) -> io::Res
     timeout(STALL_TIMEOUT, step).await?
 }
 
-/// Serves an accepted connection, which is a request or a datagram stream.
-pub(super) async fn serve(
+/// Serves an accepted connection, which carries requests or is a datagram stream.
+pub(super) async fn serve<T: Transport>(
     engine: &Engine,
+    mut stream: T::Stream,
+    served: Served,
+) -> io::Result<()> {
+    match while_admitted(&served, stream.read_u8()).await? {
+        Some(HELLO) => read_datagrams(stream, served).await,
+        Some(TLS_HANDSHAKE) => {
+            Err(io::Error::new(ErrorKind::InvalidData, "the peer uses TLS, and this node does not"))
+        }
+        Some(first) if engine.config().requests.enabled => {
+            // Boxed, so that datagram streams do not pay for its size.
+            Box::pin(served.serve(Io::new(stream, T::is_reusable), &[first], sleep_until)).await
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Runs `step`. Returns `None` if the engine closes the connection first.
+async fn while_admitted<T>(
+    served: &Served,
+    step: impl Future<Output = io::Result<T>>,
+) -> io::Result<Option<T>> {
+    tokio::select! {
+        // Bytes that have arrived come before the deadline.
+        biased;
+        result = step => result.map(Some),
+        _ = served.closed(sleep_until) => Ok(None),
+    }
+}
+
+async fn read_datagrams(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     served: Served,
 ) -> io::Result<()> {
     let mut decoder = Decoder::default();
-    let opening = async {
-        match stream.read_u8().await? {
-            HELLO => {
-                let stream = [HELLO].chain(&mut stream);
-                read_first(stream, &mut decoder, &served).await.map(Some)
-            }
-            TLS_HANDSHAKE => Err(io::Error::new(
-                ErrorKind::InvalidData,
-                "the peer uses TLS, and this node does not",
-            )),
-            first if engine.config().requests.enabled => {
-                requests::serve(engine, &[first], &mut stream, &served).await?;
-                // Some streams discard their last bytes if they are only dropped.
-                stream.shutdown().await.map(|()| None)
-            }
-            _ => Ok(None),
-        }
-    };
+    let opening = read_first([HELLO].chain(&mut stream), &mut decoder, &served);
     let Some(reader) = while_admitted(&served, opening).await? else { return Ok(()) };
     drop(served);
     tokio::select! {

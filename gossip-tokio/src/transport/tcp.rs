@@ -45,8 +45,7 @@ impl Tcp {
 
     /// Declares that a sidecar, proxy or NAT hides the source addresses of connections.
     ///
-    /// Without this, all peers appear to be one non-member, which is limited to four new connections at a time. With
-    /// it, the node applies no per-source limit and trusts the address that each peer advertises.
+    /// The node then applies no per-source limit and trusts the address that each peer advertises.
     ///
     /// Anyone who can connect and knows the cluster name can then make the node dial any address. Have the proxy
     /// authenticate peers, or enable [encryption](gossip_driver::Builder::key_ring).
@@ -86,7 +85,7 @@ impl Transport for BoundTcp {
     type Stream = TcpStream;
 
     async fn connect(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        requests::connect(to).await
+        requests::connect(&self.engine, to).await
     }
 
     async fn connect_observed(

@@ -4,6 +4,7 @@ mod stream;
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip_driver::adapter::{Options, StartOver};
@@ -16,7 +17,7 @@ use rustls::{ClientConfig, HandshakeKind, ServerConfig, ServerConnection};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use self::stream::{Connection, Stream, explain};
+use self::stream::{Connection, State, Stream, explain};
 use super::streams::TLS_HANDSHAKE;
 use super::tcp::BoundTcp;
 use super::{Tcp, Tokio, Transport, node};
@@ -103,14 +104,17 @@ impl Tls {
     /// Replaces the TLS configurations in this transport and all its clones.
     ///
     /// Keep a clone to rotate the certificates of a running node. New connections use the new configurations
-    /// immediately, and existing connections are replaced within about an hour.
+    /// immediately. A pooled connection serves at most one more incoming request, and datagram streams are replaced
+    /// within about an hour.
     pub fn reload(
         &self,
         client: impl Into<Arc<ClientConfig>>,
         server: impl Into<Arc<ServerConfig>>,
     ) {
         let configs = Configs::new(client.into(), server.into());
-        *self.configs.lock().unwrap_or_else(PoisonError::into_inner) = configs;
+        let mut current = self.configs.lock().unwrap_or_else(PoisonError::into_inner);
+        current.is_outdated.store(true, Ordering::Relaxed);
+        *current = configs;
     }
 
     fn configs(&self) -> Configs {
@@ -122,13 +126,15 @@ impl Tls {
 struct Configs {
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
+    /// Set by the next reload.
+    is_outdated: Arc<AtomicBool>,
 }
 
 impl Configs {
     fn new(mut client: Arc<ClientConfig>, mut server: Arc<ServerConfig>) -> Self {
         Arc::make_mut(&mut client).resumption = Resumption::disabled();
         Arc::make_mut(&mut server).send_tls13_tickets = 0;
-        Self { client, server }
+        Self { client, server, is_outdated: Arc::default() }
     }
 }
 
@@ -157,9 +163,10 @@ struct BoundTls {
 
 impl BoundTls {
     async fn connect_on(&self, tcp: TcpStream) -> io::Result<Stream> {
-        let connector = TlsConnector::from(self.tls.configs().client);
+        let Configs { client, is_outdated, .. } = self.tls.configs();
+        let connector = TlsConnector::from(client);
         let stream = connector.connect(self.name.clone(), tcp).await.map_err(explain)?;
-        Ok(Stream::Open(Box::new(stream)))
+        Ok(Stream { state: State::Open(Box::new(stream)), is_outdated })
     }
 }
 
@@ -180,13 +187,18 @@ impl Transport for BoundTls {
 
     async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
         let (tcp, from) = self.tcp.accept().await?;
-        let acceptor = TlsAcceptor::from(self.tls.configs().server);
+        let Configs { server, is_outdated, .. } = self.tls.configs();
+        let acceptor = TlsAcceptor::from(server);
         let handshake = accept_on(tcp, acceptor, self.name.clone(), self.accepts_plain);
-        Ok((Stream::Handshake(Box::pin(handshake)), from))
+        Ok((Stream { state: State::Handshake(Box::pin(handshake)), is_outdated }, from))
     }
 
     async fn connect_datagrams(&self, to: SocketAddr) -> io::Result<Stream> {
         self.connect_on(self.tcp.connect_datagrams(to).await?).await
+    }
+
+    fn is_reusable(stream: &Stream) -> bool {
+        !stream.is_outdated.load(Ordering::Relaxed)
     }
 
     /// No datagram stream is ever accepted in plain.

@@ -6,6 +6,7 @@ mod evidence;
 mod faults;
 mod memory;
 mod options;
+mod pooling;
 #[cfg(feature = "tls")]
 mod resumption;
 mod tcp;

@@ -62,6 +62,12 @@ impl Network {
         self.isolated.send_replace(node);
     }
 
+    pub(crate) fn open_connections(&self) -> usize {
+        let mut connections = self.connections.lock().unwrap();
+        while connections.try_join_next().is_some() {}
+        connections.len()
+    }
+
     /// Closes all connections.
     pub(crate) fn reset(&self) {
         self.connections.lock().unwrap().abort_all();

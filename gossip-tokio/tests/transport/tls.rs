@@ -106,6 +106,25 @@ async fn reload_takes_effect_in_a_running_node() {
     converge(&[first, second]).await;
 }
 
+#[tokio::test]
+async fn reload_closes_pooled_connections() {
+    let old = Authority::new("old");
+    let rotating = valid(&old);
+    let first = bind().over(rotating.clone()).start().await.unwrap();
+    let second = bind().seeds([first.local_addr()]).over(valid(&old)).start().await.unwrap();
+    let nodes = [first, second];
+    converge(&nodes).await;
+    let _inboxes = nodes.each_ref().map(Gossip::events);
+    let send = |from: usize| nodes[from].send_reliable(nodes[1 - from].id(), "entry", TIMEOUT);
+    send(0).await.unwrap();
+    send(1).await.unwrap();
+    let new = Authority::new("new");
+    let (client, server) = new.configs(&new.issue(NAME, |_| {}));
+    rotating.reload(client, server);
+    assert!(send(0).await.is_err());
+    assert!(send(1).await.is_err() || send(1).await.is_err());
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_moves_from_udp_to_tls_node_by_node() {
     let authority = Authority::new("orders");

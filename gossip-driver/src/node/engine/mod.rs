@@ -22,7 +22,6 @@ use crate::adapter::link::Link;
 use crate::clock::Clock;
 #[cfg(feature = "metrics")]
 use crate::metrics::exporter::Exporter;
-use crate::requests::admission::Admission;
 use crate::requests::connections::Connections;
 use crate::shared::{DriverState, Shared};
 use crate::streams::pools::Pools;
@@ -72,14 +71,11 @@ impl Engine {
         let link = Link::new(id, state.local_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
-        let requests = &config.requests;
-        let connections =
-            Connections::new(Admission::new(requests.timeout, requests.frame_limit()));
         let engine = Self {
             delivered: state.delivered.clone(),
             shared: Shared::new(&link, state, move |entry| entry.log(id)),
             link,
-            connections: Mutex::new(connections),
+            connections: Mutex::new(Connections::new(&config.requests)),
             streams: Pools::default(),
             #[cfg(feature = "metrics")]
             exporter,

@@ -41,7 +41,7 @@ impl Test {
 
     /// Returns the milliseconds until the connection is too slow.
     fn left(&mut self, id: ConnectionId) -> Option<u128> {
-        let deadline = self.admission.deadline(self.now, id)?;
+        let deadline = self.admission.deadline(self.now, id).ok()?;
         Some((deadline - self.now).as_millis())
     }
 
@@ -64,10 +64,13 @@ fn non_member_at_share_displaces_its_own() {
     let ids: Vec<_> = (0..MAX_PER_SOURCE).map(|_| test.admit(non_member(1), 0).0).collect();
     assert_eq!(test.admit(non_member(2), 0).1, None);
     test.received(ids[0], 1);
-    let (_, displaced) = test.admit(non_member(1), 0);
-    assert_eq!(displaced, Some(ids[1]), "it has been silent longest");
+    let surplus = test.connect(non_member(1), 0).unwrap().surplus;
+    assert_eq!(surplus, Some(ids[1]), "it has been silent longest");
+    assert_eq!(test.left(ids[1]), Some(100));
+    test.pass(100);
+    assert_eq!(test.left(ids[1]), None);
     test.admission.release(ids[0]);
-    assert_eq!(test.admit(non_member(1), 0).1, None);
+    assert_eq!(test.connect(non_member(1), 0).unwrap().surplus, None);
     assert_eq!(test.admission.stats(), ConnectionStats { displaced: 1, ..Default::default() });
 }
 
@@ -93,10 +96,10 @@ fn non_members_leave_half_to_members() {
         assert!(displaced.is_some());
         assert_eq!(test.len(), MAX_NON_MEMBERS);
     }
-    for number in 0..MAX_CONNECTIONS - MAX_NON_MEMBERS {
+    for number in 0..MIN_SLOTS - MAX_NON_MEMBERS {
         assert_eq!(test.admit(member(number), 1).1, None);
     }
-    assert_eq!(test.len(), MAX_CONNECTIONS);
+    assert_eq!(test.len(), MIN_SLOTS);
     assert!(test.admission.waiting_until().is_some());
     let (_, displaced) = test.admit(member(1), 1);
     assert!(displaced > ids.last().copied(), "it is the oldest non-member that is left");
@@ -117,7 +120,7 @@ fn non_member_with_most_connections_makes_room() {
 #[test]
 fn members_displace_non_members_before_members() {
     let mut test = Test::new();
-    let flooded: Vec<_> = (0..MAX_CONNECTIONS - 1).map(|_| test.admit(member(1), 1).0).collect();
+    let flooded: Vec<_> = (0..MIN_SLOTS - 1).map(|_| test.admit(member(1), 1).0).collect();
     let last = test.admit(non_member(1), 0).0;
     assert_eq!(test.admit(member(2), 1).1, Some(last));
     assert_eq!(test.admit(member(2), 1).1, Some(flooded[0]));
@@ -127,7 +130,7 @@ fn members_displace_non_members_before_members() {
 #[test]
 fn non_member_displaces_no_member_within_share() {
     let mut test = Test::new();
-    for number in 0..MAX_CONNECTIONS / MAX_PER_SOURCE {
+    for number in 0..MIN_SLOTS / MAX_PER_SOURCE {
         for _ in 0..MAX_PER_SOURCE {
             test.admit(member(number), 1);
         }
@@ -151,7 +154,7 @@ fn members_of_one_host_have_share_each() {
     for _ in 0..40 {
         test.admit(member(1), 10);
     }
-    let single: Vec<_> = (0..MAX_CONNECTIONS - 40).map(|_| test.admit(member(2), 1).0).collect();
+    let single: Vec<_> = (0..MIN_SLOTS - 40).map(|_| test.admit(member(2), 1).0).collect();
     assert_eq!(test.admit(member(3), 1).1, Some(single[0]));
     assert_eq!(test.connect(non_member(1), 0).unwrap().displaced, Some(single[1]));
 }
@@ -159,7 +162,7 @@ fn members_of_one_host_have_share_each() {
 #[test]
 fn full_slots_let_newcomers_wait_briefly() {
     let mut test = Test::new();
-    let ids: Vec<_> = (0..MAX_CONNECTIONS).map(|_| test.admit(member(1), 1).0).collect();
+    let ids: Vec<_> = (0..MIN_SLOTS).map(|_| test.admit(member(1), 1).0).collect();
     let full = test.now;
     for &id in &ids {
         test.admission.received(full, id, 1);
@@ -176,7 +179,7 @@ fn full_slots_let_newcomers_wait_briefly() {
     // A silent one shortens it.
     let mut test = Test::new();
     let silent = test.now + Duration::from_millis(1);
-    for _ in 0..MAX_CONNECTIONS {
+    for _ in 0..MIN_SLOTS {
         test.admit(member(1), 1);
     }
     assert_eq!(test.admission.waiting_until(), Some(silent + BACKLOG_WAIT));
@@ -288,16 +291,19 @@ fn limits_hold_for_any_sequence() {
             _ => {
                 let id = test.admission.next.saturating_sub(1 + draw(100));
                 test.pass(draw(50));
-                test.admission.deadline(test.now, id);
+                test.left(id);
             }
         }
         let admission = &test.admission;
-        assert!(admission.connections.len() <= MAX_CONNECTIONS);
+        assert!(admission.connections.len() <= MIN_SLOTS);
         assert!(admission.held() <= MEMORY_BUDGET);
         let non_members = admission.connections.values().filter(|it| !it.source.is_member());
         let sources: Vec<_> = non_members.map(|connection| connection.source).collect();
         assert!(sources.len() <= MAX_NON_MEMBERS);
-        assert!(sources.iter().all(|&source| admission.count(source) <= MAX_PER_SOURCE));
+        for source in sources {
+            let staying = admission.connections.values().filter(|it| it.displaced_at.is_none());
+            assert!(staying.filter(|it| it.source == source).count() <= MAX_PER_SOURCE);
+        }
     }
     let stats = test.admission.stats();
     assert!(stats.displaced > 0 && stats.too_slow > 0 && stats.over_budget > 0, "{stats:?}");
@@ -310,8 +316,19 @@ fn handshake_gets_more_time() {
     let (first, _) = test.admit(member(1), 1);
     let began = test.now;
     assert_eq!(test.left(first), Some(1_500));
-    for _ in 1..MAX_CONNECTIONS {
+    for _ in 1..MIN_SLOTS {
         test.admit(member(1), 1);
     }
     assert_eq!(test.admission.waiting_until(), Some(began + Duration::from_millis(600)));
+}
+
+#[test]
+fn recognized_sidecar_keeps_its_connections() {
+    let mut test = Test::new();
+    let ids: Vec<_> = (0..16).map(|_| test.admit(non_member(1), 0).0).collect();
+    let stranger = test.admit(non_member(2), 0).0;
+    test.admission.recognize(non_member(1).into(), 1);
+    test.pass(5_000);
+    assert!(ids.iter().all(|&id| test.left(id).is_some()));
+    assert_eq!(test.left(stranger), None);
 }

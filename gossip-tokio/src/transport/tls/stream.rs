@@ -2,6 +2,8 @@
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, ready};
 
 use rustls::{AlertDescription, CertificateError, Error};
@@ -14,13 +16,19 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 type Handshake = Pin<Box<dyn Future<Output = io::Result<Box<dyn Connection>>> + Send>>;
 
-pub(super) enum Stream {
+pub(super) struct Stream {
+    pub(super) state: State,
+    /// Whether the configuration of its handshake has been replaced.
+    pub(super) is_outdated: Arc<AtomicBool>,
+}
+
+pub(super) enum State {
     Handshake(Handshake),
     Open(Box<dyn Connection>),
     Failed,
 }
 
-impl Stream {
+impl State {
     /// Completes the handshake, and then polls the connection.
     fn poll_open<T>(
         &mut self,
@@ -45,7 +53,7 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.poll_open(cx, |connection, cx| connection.poll_read(cx, buf))
+        self.state.poll_open(cx, |connection, cx| connection.poll_read(cx, buf))
     }
 }
 
@@ -55,15 +63,15 @@ impl AsyncWrite for Stream {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.poll_open(cx, |connection, cx| connection.poll_write(cx, buf))
+        self.state.poll_open(cx, |connection, cx| connection.poll_write(cx, buf))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_open(cx, |connection, cx| connection.poll_flush(cx))
+        self.state.poll_open(cx, |connection, cx| connection.poll_flush(cx))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_open(cx, |connection, cx| connection.poll_shutdown(cx))
+        self.state.poll_open(cx, |connection, cx| connection.poll_shutdown(cx))
     }
 }
 

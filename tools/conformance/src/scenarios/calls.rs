@@ -12,7 +12,7 @@ use crate::wait::{TIMEOUT, done};
 const MIB: usize = 1 << 20;
 
 /// Responds to each call with its payload, until the node stops. Returns the number of calls.
-fn echo(node: &Gossip) -> JoinHandle<usize> {
+pub(super) fn echo(node: &Gossip) -> JoinHandle<usize> {
     let mut questions = node.questions("echo");
     let answer = |question: Question| {
         let answer = question.payload.clone();
@@ -22,7 +22,7 @@ fn echo(node: &Gossip) -> JoinHandle<usize> {
 }
 
 /// Returns a payload that no other number has.
-fn payload(number: usize, len: usize) -> Vec<u8> {
+pub(super) fn payload(number: usize, len: usize) -> Vec<u8> {
     number.to_le_bytes().into_iter().cycle().take(len).collect()
 }
 

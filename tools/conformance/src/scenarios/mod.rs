@@ -108,6 +108,13 @@ scenarios! {
     pages {
         large_state_comes_in_pages
     }
+    pooling {
+        dead_hosts_delay_no_healthy_member
+        fan_in_loses_nothing
+        fan_in_through_a_sidecar_loses_nothing
+        restarted_member_is_dialed_again
+        sequential_calls_reuse_connections
+    }
     queries {
         query_names_silent_member
     }
