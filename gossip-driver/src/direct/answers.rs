@@ -2,8 +2,8 @@
 
 use gossip_core::{CommandError, Instant, NodeId, QuestionId};
 
-use super::backlog::{Backlog, Blocked};
 use crate::Node;
+use crate::wait::backlog::{Backlog, Blocked};
 
 /// Queued response bytes at which further queries from their recipients are held back from the application.
 const MAX_BYTES: usize = 16 << 20;

@@ -7,10 +7,10 @@ use std::mem::take;
 use gossip_core::{Bottleneck, CommandError, Instant, NodeId, QueryEvent, QueryId, Topic};
 
 use super::CallError;
-use super::backlog::{Backlog, Blocked, Started, Ticket};
-use super::outcome::Outcome;
 use crate::Node;
+use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
 use crate::wait::notifier::Notifiers;
+use crate::wait::outcome::Outcome;
 
 pub(super) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 

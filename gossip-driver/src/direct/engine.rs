@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, QuestionId, Topic};
 
-use super::outcome::Outcome;
 use super::queues::Direct;
 use super::{CallError, SendError};
 use crate::node::engine::{Engine, State};
 use crate::wait::Pending;
+use crate::wait::outcome::Outcome;
 
 /// The longest timeout that the core gives a call. The deadline here must agree, to tell a timeout from a lost member.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);

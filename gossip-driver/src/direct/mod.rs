@@ -16,10 +16,8 @@
 //! causing a duplicate.
 
 mod answers;
-mod backlog;
 mod calls;
 mod engine;
-mod outcome;
 pub(crate) mod queues;
 mod sends;
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use gossip_core::{CommandError, Instant, MessageEvent, NodeId, SendId};
 
 use super::SendError;
-use super::backlog::{Backlog, Blocked, Started, Ticket};
-use super::outcome::Outcome;
 use crate::Node;
+use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
 use crate::wait::notifier::Notifiers;
+use crate::wait::outcome::Outcome;
 
 /// Bytes in flight to one member. One payload may be larger. More would share a slow link, and time out together.
 const MAX_BYTES_PER_MEMBER: usize = 1 << 20;

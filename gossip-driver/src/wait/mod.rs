@@ -1,6 +1,8 @@
 //! Waiting for a condition, in async code and on plain threads alike.
 
+pub(crate) mod backlog;
 pub(crate) mod notifier;
+pub(crate) mod outcome;
 pub(crate) mod reader;
 
 use std::fmt;

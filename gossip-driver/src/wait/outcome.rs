@@ -7,29 +7,29 @@ use crate::wait::notifier::{Notifier, Notifiers};
 
 /// The place for one outcome. The caller takes it without the lock of the node.
 #[derive(Debug)]
-pub(super) struct Outcome<T> {
+pub(crate) struct Outcome<T> {
     value: Arc<Mutex<Option<T>>>,
     done: Notifier,
 }
 
 impl<T: Send + 'static> Outcome<T> {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { value: Arc::default(), done: Notifier::default() }
     }
 
     /// Returns a second handle of the same place.
-    pub(super) fn share(&self) -> Self {
+    pub(crate) fn share(&self) -> Self {
         Self { value: Arc::clone(&self.value), done: self.done.clone() }
     }
 
     /// Sets the outcome, and adds the caller to those that are woken once the node is unlocked.
-    pub(super) fn set(self, value: T, due: &mut Notifiers) {
+    pub(crate) fn set(self, value: T, due: &mut Notifiers) {
         *self.value.lock().unwrap_or_else(PoisonError::into_inner) = Some(value);
         due.push(self.done);
     }
 
     /// Waits for the outcome. Calls `withdraw` if the caller stops waiting before it has come.
-    pub(super) fn pending(self, withdraw: impl FnOnce() + Send + 'static) -> Pending<T> {
+    pub(crate) fn pending(self, withdraw: impl FnOnce() + Send + 'static) -> Pending<T> {
         let Self { value, done } = self;
         let mut on_drop = OnDrop(Some(withdraw));
         Pending::new(&done, move || {

@@ -8,12 +8,12 @@ use gossip_core::{Bottleneck, Instant, NodeId};
 use crate::Node;
 
 /// The lane of an operation, and its number.
-pub(super) type Ticket<L> = (L, u64);
+pub(crate) type Ticket<L> = (L, u64);
 
 /// Operations in lanes. Within a lane they start in the order of their calls. The lanes take turns, so a blocked one
 /// delays no other.
 #[derive(Debug)]
-pub(super) struct Backlog<L, T> {
+pub(crate) struct Backlog<L, T> {
     waiting: BTreeMap<Ticket<L>, (Instant, T)>,
     deadlines: BTreeSet<(Instant, Ticket<L>)>,
     /// The lane that started an operation last.
@@ -28,37 +28,37 @@ impl<L, T> Default for Backlog<L, T> {
 }
 
 impl<L: Copy + Ord, T> Backlog<L, T> {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    pub(super) fn has_waiting(&self, lane: L) -> bool {
+    pub(crate) fn has_waiting(&self, lane: L) -> bool {
         self.waiting.range((lane, 0)..=(lane, u64::MAX)).next().is_some()
     }
 
-    pub(super) fn push(&mut self, lane: L, deadline: Instant, operation: T) -> Ticket<L> {
+    pub(crate) fn push(&mut self, lane: L, deadline: Instant, operation: T) -> Ticket<L> {
         self.count += 1;
         self.insert((lane, self.count), deadline, operation);
         (lane, self.count)
     }
 
     /// Puts an operation back in its place.
-    pub(super) fn insert(&mut self, ticket: Ticket<L>, deadline: Instant, operation: T) {
+    pub(crate) fn insert(&mut self, ticket: Ticket<L>, deadline: Instant, operation: T) {
         self.waiting.insert(ticket, (deadline, operation));
         self.deadlines.insert((deadline, ticket));
     }
 
-    pub(super) fn remove(&mut self, ticket: Ticket<L>) -> Option<T> {
+    pub(crate) fn remove(&mut self, ticket: Ticket<L>) -> Option<T> {
         let (deadline, operation) = self.waiting.remove(&ticket)?;
         self.deadlines.remove(&(deadline, ticket));
         Some(operation)
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    pub(super) fn pop_expired(&mut self, now: Instant) -> Option<(L, T)> {
+    pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<(L, T)> {
         let &(_, ticket) = self.deadlines.first().filter(|(deadline, _)| *deadline <= now)?;
         Some((ticket.0, self.remove(ticket)?))
     }
@@ -67,7 +67,7 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
     ///
     /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the
     /// number of lanes that wait.
-    pub(super) fn start_next<R>(
+    pub(crate) fn start_next<R>(
         &mut self,
         mut start: impl FnMut(L, Instant, &T) -> Result<R, Blocked<L>>,
     ) -> Option<Started<L, T, R>> {
@@ -98,14 +98,14 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
 }
 
 /// The lanes that have to wait, from the one that was offered on.
-pub(super) enum Blocked<L> {
+pub(crate) enum Blocked<L> {
     UpTo(L),
     All,
 }
 
 impl Blocked<NodeId> {
     /// Checks that a request to a member need not wait.
-    pub(super) fn check_requests(node: &Node, to: NodeId) -> Result<(), Self> {
+    pub(crate) fn check_requests(node: &Node, to: NodeId) -> Result<(), Self> {
         match node.request_bottleneck(to) {
             None => Ok(()),
             Some(Bottleneck::Node) => Err(Self::All),
@@ -115,11 +115,11 @@ impl Blocked<NodeId> {
 }
 
 /// An operation that has left the backlog.
-pub(super) struct Started<L, T, R> {
-    pub(super) ticket: Ticket<L>,
-    pub(super) deadline: Instant,
-    pub(super) operation: T,
-    pub(super) outcome: R,
+pub(crate) struct Started<L, T, R> {
+    pub(crate) ticket: Ticket<L>,
+    pub(crate) deadline: Instant,
+    pub(crate) operation: T,
+    pub(crate) outcome: R,
 }
 
 #[cfg(test)]
