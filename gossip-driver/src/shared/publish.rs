@@ -7,10 +7,11 @@ use gossip_core::{Instant, Order};
 use super::{Protocol, Shared};
 use crate::topics::publishers::{Published, Publishers, Retryable};
 use crate::wait::Pending;
+use crate::wait::notifier::Notifiers;
 
 /// A protocol that publishes messages.
 pub(crate) trait Publish: Protocol {
-    type Topic: Copy + PartialEq + Send;
+    type Topic: Copy + Ord + Send;
     type Error: Retryable + Send;
 
     fn publishers(&mut self) -> &mut Publishers<Self::Topic, Self::Error>;
@@ -23,6 +24,28 @@ pub(crate) trait Publish: Protocol {
         order: Order,
         payload: &[u8],
     ) -> Published<Self::Error>;
+
+    /// Publishes the queued messages that fit. Returns the callers to wake.
+    ///
+    /// `drain_events` runs after each message, so that a burst cannot overflow the core's event queue.
+    fn serve_publishers(
+        &mut self,
+        now: Instant,
+        drain_events: fn(&mut Self, Instant),
+    ) -> Notifiers {
+        if self.publishers().is_empty() {
+            return Notifiers::new();
+        }
+        // With the backlog taken, `try_publish` sees no message ahead of this one.
+        let mut publishers = std::mem::take(self.publishers());
+        let served = publishers.serve(|topic, order, payload| {
+            let published = self.try_publish(now, topic, order, payload);
+            drain_events(self, now);
+            published
+        });
+        *self.publishers() = publishers;
+        served
+    }
 }
 
 impl<S: Publish> Shared<S> {
@@ -36,39 +59,19 @@ impl<S: Publish> Shared<S> {
         let published =
             self.command(|state, now| match state.try_publish(now, topic, order, payload) {
                 Err(error) if error.is_temporary() => {
-                    Err(state.publishers().enqueue(topic, order, payload.into()))
+                    Err(state.publishers().enqueue(topic, order, payload))
                 }
                 published => Ok(published),
             });
         match published {
             Ok(published) => Pending::ready(published),
-            Err((ticket, done)) => {
-                let guard = WithdrawOnDrop { shared: Arc::clone(self), topic, ticket };
-                Pending::new(&done, move || guard.take_outcome())
+            Err((ticket, outcome)) => {
+                let shared = Arc::clone(self);
+                // A command serves the backlog, whose next message may be small enough to fit.
+                outcome.pending(move || {
+                    shared.command(|state, _| state.publishers().remove(ticket));
+                })
             }
-        }
-    }
-}
-
-/// Withdraws a message when its caller stops waiting.
-struct WithdrawOnDrop<S: Publish> {
-    shared: Arc<Shared<S>>,
-    topic: S::Topic,
-    ticket: u64,
-}
-
-impl<S: Publish> WithdrawOnDrop<S> {
-    fn take_outcome(&self) -> Option<Published<S::Error>> {
-        self.shared.lock().publishers().take(self.ticket)
-    }
-}
-
-impl<S: Publish> Drop for WithdrawOnDrop<S> {
-    fn drop(&mut self) {
-        let was_waiting = self.shared.lock().publishers().withdraw(self.topic, self.ticket);
-        if was_waiting {
-            // The next message may be smaller, and fit.
-            self.shared.command(|_, _| ());
         }
     }
 }

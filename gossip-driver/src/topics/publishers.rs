@@ -1,10 +1,10 @@
 //! Messages that wait for capacity to be published.
 
-use std::collections::{BTreeMap, VecDeque};
+use gossip_core::{CommandError, Instant, Order, Topic};
 
-use gossip_core::{CommandError, Order, Topic};
-
-use crate::wait::notifier::Notifier;
+use crate::wait::backlog::{Backlog, Blocked, Ticket};
+use crate::wait::notifier::Notifiers;
+use crate::wait::outcome::Outcome;
 
 /// The outcome of publishing: the sequence number.
 pub(crate) type Published<E = CommandError> = Result<u64, E>;
@@ -23,98 +23,43 @@ impl Retryable for CommandError {
 
 /// A message that waits.
 #[derive(Debug)]
-struct QueuedMessage {
-    ticket: u64,
+pub(crate) struct QueuedMessage<E> {
     order: Order,
     payload: Box<[u8]>,
-    /// Notified when the outcome is there.
-    done: Notifier,
+    outcome: Outcome<Published<E>>,
 }
 
-/// The messages that wait, in the order of the calls on each topic. The topics take turns, so that a
-/// large payload delays only its own topic, and no topic starves.
-#[derive(Debug)]
-pub(crate) struct Publishers<T = Topic, E = CommandError> {
-    /// The topics on which messages wait, the next in turn first.
-    topics: VecDeque<(T, VecDeque<QueuedMessage>)>,
-    outcomes: BTreeMap<u64, Published<E>>,
-    next: u64,
-}
+/// The queued messages, with one lane per topic, so that a large payload delays only its own topic.
+pub(crate) type Publishers<T = Topic, E = CommandError> = Backlog<T, QueuedMessage<E>>;
 
-impl<T, E> Default for Publishers<T, E> {
-    fn default() -> Self {
-        Self { topics: VecDeque::new(), outcomes: BTreeMap::new(), next: 0 }
-    }
-}
-
-impl<T: Copy + PartialEq, E: Retryable> Publishers<T, E> {
-    /// Returns whether no message waits.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.topics.is_empty()
-    }
-
-    /// Returns whether messages wait on a topic.
-    pub(crate) fn has_queued(&self, topic: T) -> bool {
-        self.topics.iter().any(|(waiting, _)| *waiting == topic)
-    }
-
-    /// Lets a message wait. Returns its ticket, and the notifier of its outcome.
+impl<T: Copy + Ord, E: Retryable + Send + 'static> Publishers<T, E> {
+    /// Queues a message without a deadline.
     pub(crate) fn enqueue(
         &mut self,
         topic: T,
         order: Order,
-        payload: Box<[u8]>,
-    ) -> (u64, Notifier) {
-        let (ticket, done) = (self.next, Notifier::default());
-        self.next += 1;
-        let waiting = QueuedMessage { ticket, order, payload, done: done.clone() };
-        match self.topics.iter_mut().find(|(known, _)| *known == topic) {
-            Some((_, queue)) => queue.push_back(waiting),
-            None => self.topics.push_back((topic, VecDeque::from([waiting]))),
-        }
-        (ticket, done)
+        payload: &[u8],
+    ) -> (Ticket<T>, Outcome<Published<E>>) {
+        let outcome = Outcome::new();
+        let message = QueuedMessage { order, payload: payload.into(), outcome: outcome.share() };
+        (self.push(topic, Instant::from_micros(u64::MAX), message), outcome)
     }
 
-    /// Publishes what it can. Returns the notifiers to call.
+    /// Publishes messages until every topic is empty or blocked. Returns the callers to wake.
     pub(crate) fn serve(
         &mut self,
         mut publish: impl FnMut(T, Order, &[u8]) -> Published<E>,
-    ) -> Vec<Notifier> {
-        let (mut served, mut busy) = (Vec::new(), 0);
-        while busy < self.topics.len() {
-            let Some((topic, mut queue)) = self.topics.pop_front() else { break };
-            match queue.front().map(|first| publish(topic, first.order, &first.payload)) {
-                Some(Err(error)) if error.is_temporary() => busy += 1,
-                Some(outcome) => {
-                    busy = 0;
-                    served.extend(queue.pop_front().map(|first| {
-                        self.outcomes.insert(first.ticket, outcome);
-                        first.done
-                    }));
-                }
-                None => {}
+    ) -> Notifiers {
+        let mut due = Notifiers::new();
+        while let Some(started) = self.start_next(|topic, _, message| {
+            match publish(topic, message.order, &message.payload) {
+                Err(error) if error.is_temporary() => Err(Blocked::UpTo(topic)),
+                published => Ok(published),
             }
-            if !queue.is_empty() {
-                self.topics.push_back((topic, queue));
-            }
+        }) {
+            started.operation.outcome.set(started.outcome, &mut due);
         }
-        served
-    }
-
-    /// Takes the outcome, if it is there.
-    pub(crate) fn take(&mut self, ticket: u64) -> Option<Published<E>> {
-        self.outcomes.remove(&ticket)
-    }
-
-    /// Withdraws a message of a topic, or drops its outcome. Returns whether the message still waited.
-    pub(crate) fn withdraw(&mut self, topic: T, ticket: u64) -> bool {
-        self.outcomes.remove(&ticket);
-        let queue = self.topics.iter_mut().find(|(known, _)| *known == topic);
-        let withdrawn = queue.and_then(|(_, queue)| {
-            queue.remove(queue.iter().position(|waiting| waiting.ticket == ticket)?)
-        });
-        self.topics.retain(|(_, queue)| !queue.is_empty());
-        withdrawn.is_some()
+        due
     }
 }
 
@@ -125,13 +70,17 @@ mod tests {
     /// Publishers with messages that wait, and what they published.
     #[derive(Default)]
     struct Waiters {
-        publishers: Publishers,
+        publishers: Publishers<&'static str>,
         published: Vec<String>,
     }
 
     impl Waiters {
-        fn enqueue(&mut self, topic: &str, payload: &str) -> u64 {
-            self.publishers.enqueue(Topic::new(topic), Order::Fifo, payload.as_bytes().into()).0
+        fn enqueue(
+            &mut self,
+            topic: &'static str,
+            payload: &str,
+        ) -> (Ticket<&'static str>, Outcome<Published>) {
+            self.publishers.enqueue(topic, Order::Fifo, payload.as_bytes())
         }
 
         /// Publishes at most `room` messages, and none on a topic that is blocked. Returns the number
@@ -139,7 +88,7 @@ mod tests {
         fn serve(&mut self, room: usize, blocked: &str) -> usize {
             let (limit, published) = (self.published.len() + room, &mut self.published);
             let signals = self.publishers.serve(|topic, _, payload| {
-                if published.len() == limit || topic == Topic::new(blocked) {
+                if published.len() == limit || topic == blocked {
                     return Err(CommandError::Busy);
                 }
                 published.push(String::from_utf8(payload.to_vec()).unwrap());
@@ -169,21 +118,21 @@ mod tests {
         }
         assert_eq!(waiters.serve(9, "a"), 2);
         assert_eq!(waiters.published, ["b1", "b2"]);
-        assert!(waiters.publishers.has_queued(Topic::new("a")));
-        assert!(!waiters.publishers.has_queued(Topic::new("b")));
+        assert!(waiters.publishers.has_waiting("a"));
+        assert!(!waiters.publishers.has_waiting("b"));
     }
 
     #[test]
     fn outcome_is_taken_once() {
         let mut waiters = Waiters::default();
-        let tickets = [waiters.enqueue("a", "a1"), waiters.enqueue("a", "a2")];
-        assert_eq!(waiters.publishers.take(tickets[0]), None);
+        let [first, second] = ["a1", "a2"].map(|payload| waiters.enqueue("a", payload).1);
+        assert_eq!(first.take(), None);
         waiters.serve(1, "");
-        assert_eq!(waiters.publishers.take(tickets[0]), Some(Ok(1)));
-        assert_eq!(waiters.publishers.take(tickets[0]), None);
+        assert_eq!(first.take(), Some(Ok(1)));
+        assert_eq!(first.take(), None);
         let signals = waiters.publishers.serve(|_, _, _| Err(CommandError::Stopped));
         assert_eq!(signals.len(), 1);
-        assert_eq!(waiters.publishers.take(tickets[1]), Some(Err(CommandError::Stopped)));
+        assert_eq!(second.take(), Some(Err(CommandError::Stopped)));
     }
 
     #[test]
@@ -191,11 +140,11 @@ mod tests {
         let mut waiters = Waiters::default();
         let tickets =
             [waiters.enqueue("a", "a1"), waiters.enqueue("a", "a2"), waiters.enqueue("b", "b1")];
-        waiters.publishers.withdraw(Topic::new("a"), tickets[0]);
-        waiters.publishers.withdraw(Topic::new("b"), tickets[2]);
+        waiters.publishers.remove(tickets[0].0);
+        waiters.publishers.remove(tickets[2].0);
         waiters.serve(9, "");
         assert_eq!(waiters.published, ["a2"]);
-        waiters.publishers.withdraw(Topic::new("a"), tickets[1]);
-        assert!(waiters.publishers.is_empty() && waiters.publishers.outcomes.is_empty());
+        waiters.publishers.remove(tickets[1].0);
+        assert!(waiters.publishers.is_empty() && waiters.publishers.deadline().is_none());
     }
 }

@@ -28,12 +28,17 @@ impl<T: Send + 'static> Outcome<T> {
         due.push(self.done);
     }
 
+    /// Takes the outcome if it is set.
+    pub(crate) fn take(&self) -> Option<T> {
+        self.value.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     /// Waits for the outcome. Calls `withdraw` if the caller stops waiting before it has come.
     pub(crate) fn pending(self, withdraw: impl FnOnce() + Send + 'static) -> Pending<T> {
-        let Self { value, done } = self;
+        let done = self.done.clone();
         let mut on_drop = OnDrop(Some(withdraw));
         Pending::new(&done, move || {
-            let value = value.lock().unwrap_or_else(PoisonError::into_inner).take()?;
+            let value = self.take()?;
             on_drop.disarm();
             Some(value)
         })

@@ -23,6 +23,7 @@ use crate::requests::member_addresses::{MemberAddresses, possibly_live_members};
 use crate::seeds::Seeds;
 use crate::seeds::joins::Joins;
 use crate::seeds::probes::SeedProbes;
+use crate::shared::publish::Publish;
 use crate::shared::{DriverState, Effects, Protocol};
 use crate::topics::publishers::Publishers;
 use crate::topics::subscribers::TopicSubscribers;
@@ -206,7 +207,7 @@ impl Protocol for State {
 
     fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
         self.drain_events(now);
-        let served = self.serve_publishers(now);
+        let served = self.serve_publishers(now, Self::drain_events);
         let wakes_driver =
             self.serve_direct(now) | self.advance_readiness(now) | !served.is_empty();
         let mut notifiers = self.topic_subscribers.take_due();
@@ -216,7 +217,8 @@ impl Protocol for State {
         if take(&mut self.has_delivered) {
             notifiers.push(self.delivered.clone());
         }
-        let (has_published, log) = (take(&mut self.has_published), take(&mut self.log));
+        let has_published = take(&mut self.has_published);
+        let log = take(&mut self.log);
         Effects { has_published, wakes_driver, notifiers, log }
     }
 }
