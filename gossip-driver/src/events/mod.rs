@@ -33,8 +33,10 @@ pub use crate::node::{Event, JoinEvent, LocalEvent, MemberEvent};
 /// The buffer holds a fixed number of updates and at most 16 MiB of payloads. When it is full, new updates are dropped.
 /// After the buffered updates, the subscriber receives [`Update::Lagged`] and a fresh snapshot.
 ///
-/// [Reliable sends](crate::Gossip::send_reliable) are refused rather than dropped, so the sender retries them. A
-/// subscription that has not been read for `requests.timeout` no longer applies this backpressure.
+/// [Reliable payloads](crate::Gossip::send_reliable) may exceed that number, unless you have lowered it. Beyond it,
+/// each update counts as its payload plus 128 bytes. A payload that does not fit is refused rather than dropped, so the
+/// slowest subscriber limits sustained traffic. A subscription that has not been read for `requests.timeout` no longer
+/// applies this backpressure. To observe a node without slowing senders, use [`Gossip::watch`](crate::Gossip::watch).
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
 #[derive(Debug)]

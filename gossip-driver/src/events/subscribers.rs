@@ -8,8 +8,14 @@ use gossip_core::{Instant, MessageEvent};
 
 use crate::{Event, Member, Warning};
 
+/// The default capacity. An application chooses a lower one for backpressure, so reliable payloads do not exceed that.
+pub(crate) const DEFAULT_CAPACITY: usize = 1_024;
+
 /// Bytes of payloads that a subscriber may leave unread. One payload may be larger.
 const MAX_BYTES: usize = 16 << 20;
+
+/// Bytes that each update counts as, besides its payload, in a queue that reliable payloads fill beyond its capacity.
+const OVERHEAD: usize = 128;
 
 /// An item yielded by [`Events`](crate::Events).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,15 +53,26 @@ impl Display for Update {
     }
 }
 
-/// A queue of updates, which subscribers share. A full queue drops new updates and counts them. The
-/// subscriber learns the count after the updates that were kept.
+#[derive(Debug)]
+struct Entry<U> {
+    update: Arc<U>,
+    is_reliable: bool,
+}
+
+/// The unread updates of one subscriber. A full queue drops new updates, and reports their number at the position of the
+/// first one. Until then it accepts only reliable payloads.
 #[derive(Debug)]
 struct Queue<U> {
-    updates: VecDeque<Arc<U>>,
+    updates: VecDeque<Entry<U>>,
+    /// Maximum number of updates, excluding reliable payloads.
     capacity: usize,
+    /// Number of reliable payloads in the queue.
+    reliable: usize,
     /// Bytes of the payloads in the queue.
     bytes: usize,
     lost: u64,
+    /// Number of updates queued since the first unreported loss.
+    after_loss: usize,
     /// When the subscriber last asked for an update.
     read_at: Instant,
     /// Whether capacity is reserved for the next payload, because the node is about to acknowledge it.
@@ -63,15 +80,38 @@ struct Queue<U> {
 }
 
 impl<U: HasPayload> Queue<U> {
-    fn has_room(&self, bytes: usize) -> bool {
-        let fits = bytes == 0 || self.bytes == 0 || self.bytes + bytes <= MAX_BYTES;
-        self.lost == 0 && self.updates.len() < self.capacity && fits
+    fn fits(&self, bytes: usize) -> bool {
+        bytes == 0 || self.bytes == 0 || self.bytes + bytes <= MAX_BYTES
     }
 
-    fn pop(&mut self) -> Option<U> {
-        let update = self.updates.pop_front()?;
+    fn has_room(&self, bytes: usize) -> bool {
+        self.lost == 0 && self.updates.len() - self.reliable < self.capacity && self.fits(bytes)
+    }
+
+    fn has_room_for_reliable(&self, bytes: usize) -> bool {
+        if self.updates.len() < self.capacity {
+            return self.fits(bytes);
+        }
+        self.capacity >= DEFAULT_CAPACITY
+            && self.bytes + bytes + OVERHEAD * self.updates.len() <= MAX_BYTES
+    }
+
+    fn push(&mut self, update: Arc<U>, is_reliable: bool) {
+        self.bytes += update.payload_len().unwrap_or(0);
+        self.reliable += usize::from(is_reliable);
+        self.after_loss += usize::from(self.lost > 0);
+        self.updates.push_back(Entry { update, is_reliable });
+    }
+
+    fn pop(&mut self) -> Option<Result<U, u64>> {
+        if self.lost > 0 && self.updates.len() == self.after_loss {
+            self.after_loss = 0;
+            return Some(Err(std::mem::take(&mut self.lost)));
+        }
+        let Entry { update, is_reliable } = self.updates.pop_front()?;
         self.bytes -= update.payload_len().unwrap_or(0);
-        Some(Arc::unwrap_or_clone(update))
+        self.reliable -= usize::from(is_reliable);
+        Some(Ok(Arc::unwrap_or_clone(update)))
     }
 }
 
@@ -109,11 +149,17 @@ impl<U: HasPayload> Subscribers<U> {
     pub(crate) fn add(&mut self, capacity: usize) -> u64 {
         let key = self.next;
         self.next += 1;
-        let (updates, read_at) = (VecDeque::new(), Instant::ORIGIN);
-        self.queues.insert(
-            key,
-            Queue { updates, capacity, bytes: 0, lost: 0, read_at, is_reserved: false },
-        );
+        let queue = Queue {
+            updates: VecDeque::new(),
+            capacity,
+            reliable: 0,
+            bytes: 0,
+            lost: 0,
+            after_loss: 0,
+            read_at: Instant::ORIGIN,
+            is_reserved: false,
+        };
+        self.queues.insert(key, queue);
         key
     }
 
@@ -127,8 +173,7 @@ impl<U: HasPayload> Subscribers<U> {
         for queue in self.queues.values_mut() {
             let is_reserved = payload_len.is_some() && std::mem::take(&mut queue.is_reserved);
             if is_reserved || queue.has_room(bytes) {
-                queue.bytes += bytes;
-                queue.updates.push_back(Arc::clone(update));
+                queue.push(Arc::clone(update), is_reserved);
             } else {
                 queue.lost += 1;
             }
@@ -144,11 +189,7 @@ impl<U: HasPayload> Subscribers<U> {
 
     /// Takes the next update of a subscriber, or else the number of those that it has lost.
     pub(crate) fn take(&mut self, key: u64) -> Option<Result<U, u64>> {
-        let queue = self.queues.get_mut(&key)?;
-        queue
-            .pop()
-            .map(Ok)
-            .or_else(|| (queue.lost > 0).then(|| Err(std::mem::take(&mut queue.lost))))
+        self.queues.get_mut(&key)?.pop()
     }
 }
 
@@ -156,14 +197,16 @@ impl<U: HasPayload> Subscribers<U> {
 impl Subscribers {
     pub(crate) fn subscribe(&mut self, capacity: usize, members: Vec<Member>) -> u64 {
         let key = self.add(capacity);
-        self.push_snapshot(key, members);
+        self.prepend_snapshot(key, members);
         key
     }
 
     /// Queues warnings that were raised before the subscriber arrived.
     pub(crate) fn replay(&mut self, key: u64, warnings: &[Warning]) {
         if let Some(queue) = self.queues.get_mut(&key) {
-            queue.updates.extend(warnings.iter().cloned().map(Update::Warning).map(Arc::new));
+            for warning in warnings {
+                queue.push(Arc::new(Update::Warning(warning.clone())), false);
+            }
         }
     }
 
@@ -175,7 +218,7 @@ impl Subscribers {
         members: impl FnOnce() -> Vec<Member>,
     ) -> Option<Update> {
         Some(self.take(key)?.unwrap_or_else(|lost| {
-            self.push_snapshot(key, members());
+            self.prepend_snapshot(key, members());
             Update::Lagged { lost }
         }))
     }
@@ -188,11 +231,12 @@ impl Subscribers {
     /// one subscriber has capacity, and so does every subscriber that was read since `read_since`. Ignoring the rest
     /// keeps an abandoned subscription from blocking all payloads.
     pub(crate) fn reserve(&mut self, bytes: usize, read_since: Instant) -> bool {
-        let is_blocking =
-            |queue: &Queue<Update>| !queue.has_room(bytes) && queue.read_at >= read_since;
+        let is_blocking = |queue: &Queue<Update>| {
+            !queue.has_room_for_reliable(bytes) && queue.read_at >= read_since
+        };
         let is_blocked = self.queues.values().any(is_blocking);
         for queue in self.queues.values_mut() {
-            queue.is_reserved = !is_blocked && queue.has_room(bytes);
+            queue.is_reserved = !is_blocked && queue.has_room_for_reliable(bytes);
         }
         self.queues.values().any(|queue| queue.is_reserved)
     }
@@ -202,9 +246,10 @@ impl Subscribers {
         self.queues.values_mut().for_each(|queue| queue.is_reserved = false);
     }
 
-    fn push_snapshot(&mut self, key: u64, members: Vec<Member>) {
+    fn prepend_snapshot(&mut self, key: u64, members: Vec<Member>) {
         if let Some(queue) = self.queues.get_mut(&key) {
-            queue.updates.push_back(Arc::new(Update::Snapshot(members)));
+            let update = Arc::new(Update::Snapshot(members));
+            queue.updates.push_front(Entry { update, is_reliable: false });
         }
     }
 }
@@ -218,6 +263,20 @@ mod tests {
 
     fn forgotten(id: u128) -> Update {
         Update::Event(Event::Member(MemberEvent::Forgotten { id: NodeId::from_u128(id) }))
+    }
+
+    fn received(bytes: usize) -> Arc<Update> {
+        let event = MessageEvent::Received { from: NodeId::from_u128(7), payload: vec![7; bytes] };
+        Arc::new(Update::Event(Event::Message(event)))
+    }
+
+    /// Offers a reliable payload. Returns whether it is accepted.
+    fn offer(subscribers: &mut Subscribers, bytes: usize) -> bool {
+        let is_accepted = subscribers.reserve(bytes, Instant::ORIGIN);
+        if is_accepted {
+            subscribers.publish(&received(bytes));
+        }
+        is_accepted
     }
 
     fn drained(subscribers: &mut Subscribers, key: u64) -> Vec<Update> {
@@ -280,12 +339,39 @@ mod tests {
         assert!(subscribers.reserve(1, at(6)));
 
         // Another event of the same request takes the last place.
-        let (from, payload) = (NodeId::from_u128(7), Vec::new());
-        let received = Update::Event(Event::Message(MessageEvent::Received { from, payload }));
         subscribers.publish(&Arc::new(forgotten(1)));
-        subscribers.publish(&Arc::new(received.clone()));
+        subscribers.publish(&received(1));
         assert!(!subscribers.reserve(1, at(6)));
-        assert_eq!(drained(&mut subscribers, last_place)[1..], [forgotten(1), received]);
+        let payload = Arc::unwrap_or_clone(received(1));
+        assert_eq!(drained(&mut subscribers, last_place)[1..], [forgotten(1), payload]);
+    }
+
+    #[test]
+    fn reliable_payloads_are_bounded_in_bytes() {
+        // The snapshot counts as one update. There is no overhead within the capacity.
+        for (bytes, limit) in [(0, MAX_BYTES / OVERHEAD), (1 << 20, 16)] {
+            let mut subscribers = Subscribers::default();
+            subscribers.subscribe(1_024, Vec::new());
+            assert!((0..limit).all(|_| offer(&mut subscribers, bytes)));
+            assert!(!offer(&mut subscribers, bytes));
+        }
+    }
+
+    #[test]
+    fn lagging_subscriber_accepts_reliable_payloads_in_order() {
+        let mut subscribers = Subscribers::default();
+        let key = subscribers.subscribe(8, Vec::new());
+        for bytes in [1, 2] {
+            assert!(offer(&mut subscribers, bytes));
+            subscribers.lost(1);
+        }
+        let [first, second] = [1, 2].map(received).map(Arc::unwrap_or_clone);
+        assert_eq!(
+            drained(&mut subscribers, key)[1..],
+            [first, Update::Lagged { lost: 2 }, Update::Snapshot(Vec::new()), second]
+        );
+        subscribers.lost(1);
+        assert_eq!(subscribers.pop(key, Vec::new), Some(Update::Lagged { lost: 1 }));
     }
 
     #[test]
@@ -304,10 +390,6 @@ mod tests {
     }
     #[test]
     fn unread_payloads_are_bounded_in_bytes() {
-        let received = |bytes: usize| {
-            let (from, payload) = (NodeId::from_u128(7), vec![7; bytes]);
-            Arc::new(Update::Event(Event::Message(MessageEvent::Received { from, payload })))
-        };
         let mut subscribers = Subscribers::default();
         let key = subscribers.subscribe(1_000, Vec::new());
         let sizes = [MAX_BYTES + 1, 0, 1, 0].map(received);

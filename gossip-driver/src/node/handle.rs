@@ -282,7 +282,7 @@ impl Gossip {
 /// **Changes**: subscribing to events, and waiting for a condition or a value.
 impl Gossip {
     /// The number of updates that a subscription from [`events`](Self::events) buffers.
-    pub const EVENTS: usize = 1_024;
+    pub const EVENTS: usize = crate::events::subscribers::DEFAULT_CAPACITY;
 
     /// Subscribes to the node's events, starting with a snapshot of the member list.
     ///
@@ -310,6 +310,8 @@ impl Gossip {
     }
 
     /// Like [`events`](Self::events), but buffers up to `capacity` updates (at least one).
+    ///
+    /// A capacity below [`EVENTS`](Self::EVENTS) also limits the number of reliable payloads.
     #[must_use]
     pub fn events_with_capacity(&self, capacity: usize) -> Events {
         Events::new(self.engine(), capacity.max(1))

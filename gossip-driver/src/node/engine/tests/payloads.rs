@@ -1,0 +1,56 @@
+//! Reliable payloads and the subscribers to events.
+
+use std::iter::from_fn;
+use std::time::Duration;
+
+use gossip_core::Config;
+
+use super::{Nodes, STEP, cluster, gossip, run};
+use crate::{Event, Events, Gossip, MessageEvent, Pending, SendError, Update};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn send(nodes: &Nodes, payload: &[u8]) -> Pending<Result<(), SendError>> {
+    let sent = gossip(nodes, 0).send_reliable(gossip(nodes, 1).id(), payload, 10 * SECOND);
+    run(nodes, STEP);
+    sent
+}
+
+/// Empties a subscription that has not lagged, and counts its payloads.
+fn count_payloads(events: &mut Events) -> usize {
+    from_fn(|| events.try_next())
+        .inspect(|update| assert!(!matches!(update, Update::Lagged { .. })))
+        .filter(|update| {
+            matches!(update, Update::Event(Event::Message(MessageEvent::Received { .. })))
+        })
+        .count()
+}
+
+#[test]
+fn slow_subscriber_does_not_block_a_burst_of_payloads() {
+    let nodes = cluster(2, &Config::lan());
+    let receiver = gossip(&nodes, 1);
+    let mut worker = receiver.events();
+    let mut observer = receiver.events();
+    let batch = Gossip::EVENTS / 2;
+    for round in 0..4 {
+        let send = |_| gossip(&nodes, 0).send_reliable(receiver.id(), b"job", SECOND);
+        let _sends = Vec::from_iter((0..batch).map(send));
+        gossip(&nodes, 0).set_meta(&[round]).unwrap();
+        run(&nodes, STEP);
+        assert_eq!(count_payloads(&mut worker), batch);
+    }
+    assert_eq!(count_payloads(&mut observer), 4 * batch);
+}
+
+#[test]
+fn payload_is_retried_until_a_full_subscriber_reads() {
+    let nodes = cluster(2, &Config::lan());
+    let mut events = gossip(&nodes, 1).events();
+    let payload = vec![7; 1_048_000];
+    let sends = Vec::from_iter((0..17).map(|_| send(&nodes, &payload)));
+    assert_eq!(count_payloads(&mut events), 16);
+    run(&nodes, SECOND);
+    assert_eq!(count_payloads(&mut events), 1);
+    assert!(sends.into_iter().all(|sent| sent.wait_timeout(Duration::ZERO) == Some(Ok(()))));
+}
