@@ -172,7 +172,7 @@ impl Admission {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(crate) fn waiting_until(&self) -> Option<Instant> {
-        if self.connections.len() < self.slots {
+        if self.free_slots() > 0 {
             return None;
         }
         let silences = self.connections.values().map(|connection| connection.progress);
@@ -219,6 +219,10 @@ impl Admission {
         let (&id, surplus) = share.min_by_key(|(_, it)| it.progress)?;
         surplus.displaced_at = Some(displaced_at);
         Some(id)
+    }
+
+    pub(crate) fn free_slots(&self) -> usize {
+        self.slots.saturating_sub(self.connections.len())
     }
 
     /// Sets the number of slots for a node with this many peers and free sockets.
@@ -314,7 +318,7 @@ impl Admission {
     }
 
     fn has_slot_for(&self, source: Source) -> bool {
-        let free = self.connections.len() < self.slots;
+        let free = self.free_slots() > 0;
         if source.is_member() {
             return free;
         }
@@ -325,7 +329,10 @@ impl Admission {
 
     /// Returns the connection that a newcomer displaces, if it may displace one.
     fn victim(&self, newcomer: Source) -> Option<ConnectionId> {
-        let replaces_own = !newcomer.is_member() && self.count(newcomer) >= MAX_PER_SOURCE;
+        if !newcomer.is_member() && self.count(newcomer) >= MAX_PER_SOURCE {
+            let own = self.connections.iter().filter(|(_, it)| it.source == newcomer);
+            return own.min_by_key(|(_, it)| it.progress).map(|(&id, _)| id);
+        }
         let mut counts = BTreeMap::<Source, usize>::new();
         for connection in self.connections.values() {
             *counts.entry(connection.source).or_default() += 1;
@@ -333,11 +340,7 @@ impl Admission {
         let ranked = self.connections.iter().filter_map(|(&id, connection)| {
             let count = counts[&connection.source];
             let class = connection.class(count);
-            let eligible = if replaces_own {
-                connection.source == newcomer
-            } else {
-                newcomer.is_member() || class > Class::WithinShare
-            };
+            let eligible = newcomer.is_member() || class > Class::WithinShare;
             let rank = (class, count.div_ceil(connection.members), Reverse(connection.progress));
             eligible.then_some((rank, id))
         });

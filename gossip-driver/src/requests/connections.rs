@@ -12,7 +12,7 @@ use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
 use super::members::{MemberConnections, Sender};
 use crate::wait::notifier::{Notifier, Notifiers};
 
-/// Number of connections that the adapter has yet to close, at which the listener pauses. An adapter that accepts faster
+/// Number of closing connections beyond the free slots at which the listener pauses. An adapter that accepts faster
 /// than it closes would run out of file descriptors.
 const MAX_CLOSING: usize = 64;
 
@@ -43,7 +43,7 @@ impl Connections {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(super) fn waiting_until(&self, now: Instant) -> Option<Instant> {
-        if self.closing >= MAX_CLOSING || self.members.free() == 0 {
+        if self.closing >= self.admission.free_slots() + MAX_CLOSING || self.members.free() == 0 {
             return Some(now + BACKLOG_WAIT);
         }
         self.admission.waiting_until().filter(|&until| until > now)

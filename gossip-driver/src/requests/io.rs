@@ -48,8 +48,8 @@ pub(super) struct Buffered<C> {
 impl<C: Connection> Buffered<C> {
     /// Wraps a connection from which `start` has already been read.
     pub(super) fn new(connection: C, start: &[u8]) -> Self {
-        let mut buffer = start.to_vec();
-        buffer.resize(BUFFER_LEN.max(start.len()), 0);
+        let mut buffer = vec![0; BUFFER_LEN.max(start.len())];
+        buffer[..start.len()].copy_from_slice(start);
         Self { connection, buffer, unread: 0..start.len() }
     }
 
