@@ -7,7 +7,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// The soft limit where the hard one is infinite, as on macOS, which may refuse more than its `OPEN_MAX`.
 const OPEN_MAX: u64 = 10_240;
 
-/// The limit that an agent with streams needs: its node may hold 1,100 sockets, and the API may take half of the limit.
+/// The limit that an agent with streams needs: its node may hold 1,900 sockets, and the API may take half of the limit.
 const NEEDED_FOR_STREAMS: u64 = 4_096;
 
 /// The soft limit before it was raised.

@@ -425,7 +425,7 @@ impl Gossip {
     /// | Resource | Limit |
     /// | --- | --- |
     /// | Open calls | 32 per member and topic, 128 per member, 1,024 in total |
-    /// | Open calls above 1,050 bytes, which use one TCP connection each | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member, 75% of `requests.max_in_flight` in total |
+    /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member, [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
     /// | Calls that the member is handling | 512 per topic, 768 or 16 MiB in total |
     ///
     /// # Errors
@@ -479,7 +479,8 @@ impl Gossip {
     ///
     /// The member refuses the payload while it has no subscription, while an active subscription is full, or while it
     /// does not know this node yet. This node then retries with backoff until `timeout`. A send also waits while 16
-    /// requests or 1 MiB are in flight to that member, or 75% of `requests.max_in_flight` in total.
+    /// requests or 1 MiB are in flight to that member, or [fewer](gossip_core::Node::request_bottleneck) while many
+    /// members are busy. An attempt ends at `timeout`, after six times `requests.timeout`, or when the member dies.
     /// [`leave`](Self::leave) waits for sends in progress.
     ///
     /// # Errors

@@ -12,7 +12,7 @@
 //! - **Streams are unidirectional.** A node writes datagrams only to connections that it dialed. An ack therefore still
 //!   verifies an address, a forged hello cannot capture another node's traffic, and simultaneous dials need no
 //!   tie-breaker. The cost is two connections per pair of nodes.
-//! - **Each request has its own connection**, so bulk data never delays a ping.
+//! - **Requests have separate connections**, so bulk data never delays a ping.
 //! - **Under overload, streams behave like UDP.** The driver never waits for a stream. A full queue drops its oldest
 //!   datagrams, which the core's congestion control sees as loss. A limit on unsent bytes (on Linux) or a small send
 //!   buffer keeps the backlog out of the kernel, where it could not expire.
