@@ -233,7 +233,9 @@ impl Engine {
         for (seed, frame) in probes {
             let (engine, limit) = (Arc::clone(self), self.seed_probe_timeout());
             let asking = self.shared.resolver.run(move || {
-                let refused = is_other_cluster(engine.link.reachable(seed), frame, limit);
+                let socket = engine.request_socket(seed);
+                let refused =
+                    socket.and_then(|socket| is_other_cluster(socket, seed, frame, limit));
                 engine.finish_seed_probe(refused.is_ok_and(|refused| refused).then_some(seed));
             });
             if asking.is_err() {

@@ -8,6 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use gossip_core::{Instant, JoinId};
+use socket2::SockRef;
 
 use crate::frame;
 
@@ -104,17 +105,20 @@ impl SeedProbes {
     }
 }
 
-/// Sends a frame to a seed. Returns whether the seed refuses it. Each step blocks for at most `timeout`.
+/// Connects `stream` to a seed and sends a frame. Returns whether the seed refuses it. Each step blocks for at most
+/// `timeout`.
 ///
 /// # Errors
 ///
 /// The seed does not answer: there is no node, for instance.
 pub(crate) fn is_other_cluster(
+    mut stream: TcpStream,
     seed: SocketAddr,
     mut request: Vec<u8>,
     timeout: Duration,
 ) -> io::Result<bool> {
-    let mut stream = TcpStream::connect_timeout(&seed, timeout)?;
+    // This leaves the socket in blocking mode.
+    SockRef::from(&stream).connect_timeout(&seed.into(), timeout)?;
     stream.set_write_timeout(Some(timeout))?;
     stream.set_read_timeout(Some(timeout))?;
     frame::wrap(&mut request);
@@ -133,6 +137,7 @@ mod tests {
 
     use super::*;
     use crate::Node;
+    use crate::sockets::dial;
 
     const DELAY: Duration = Duration::from_secs(5);
     const LIMIT: Duration = Duration::from_secs(60);
@@ -199,7 +204,8 @@ mod tests {
             assert_eq!(&request, b"\0\0\0\x05frame");
             stream.write_all(answer).unwrap();
         });
-        let refused = is_other_cluster(seed, b"frame".to_vec(), LIMIT);
+        let stream = dial::open(&[], seed).unwrap().into();
+        let refused = is_other_cluster(stream, seed, b"frame".to_vec(), LIMIT);
         serving.join().unwrap();
         refused
     }

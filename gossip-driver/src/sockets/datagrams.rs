@@ -49,6 +49,11 @@ const COALESCE_WINDOW: Duration = Duration::from_millis(1);
 /// wildcard address therefore remembers the local address that each peer last used (`IP_PKTINFO`) and replies from it.
 /// It remembers up to 12,000 peers for two to four minutes. A cluster node does this only for its advertised address,
 /// because other nodes accept payloads from no other source.
+///
+/// For the same reason, a cluster node on Linux starts every exchange from its advertised address if the host has it.
+/// The exception is a route through another interface or subnet of the host, where a peer may have no route back: the
+/// system chooses the source of connections, and of datagrams until the peer has sent to the advertised address. An
+/// address on a loopback or dummy interface is used on every route.
 #[derive(Debug)]
 pub struct Datagrams<E = Engine> {
     engine: Arc<E>,

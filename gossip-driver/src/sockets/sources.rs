@@ -2,13 +2,15 @@
 //!
 //! The kernel picks a source by the route to the destination. A peer behind a NAT or stateful firewall only receives
 //! packets from the address it sent to, which may be a different one. The core knows no local addresses, so they are
-//! tracked here.
+//! tracked here. A cluster node also sends from its advertised address to those that have not sent to it.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use gossip_core::Address;
+
+use super::route::prefers_advertised;
 
 /// Number of peers at most. Beyond it only replies leave from the address that the request arrived at: an active peer
 /// is never evicted.
@@ -40,6 +42,8 @@ pub(super) struct Sources {
     advertised: Option<IpAddr>,
     /// The arrivals at other addresses of a node, such as one in a seed list. They hold for the next replies alone.
     unadvertised: Arrivals,
+    /// The results of [`prefers_advertised`] since the last sweep, because each takes several system calls.
+    routes: HashMap<IpAddr, bool>,
     next_sweep: Instant,
     default_source: DefaultSource,
 }
@@ -54,6 +58,7 @@ impl Sources {
             arrivals: Arrivals::default(),
             advertised: None,
             unadvertised: Arrivals::default(),
+            routes: HashMap::new(),
             next_sweep: now + SWEEP_INTERVAL,
             default_source,
         }
@@ -78,7 +83,7 @@ impl Sources {
             return peer.source();
         }
         let Some(destination) = self.arrivals.last(remote) else {
-            return self.unadvertised.last(remote);
+            return self.unadvertised.last(remote).or_else(|| self.advertised_source(remote));
         };
         if self.peers.len() >= MAX_PEERS {
             return Some(destination);
@@ -87,15 +92,27 @@ impl Sources {
         self.peers.entry(remote).or_insert(peer).source()
     }
 
+    /// Returns the advertised address, if it must replace the default source for `remote`.
+    fn advertised_source(&mut self, remote: SocketAddr) -> Option<Source> {
+        let ip = self.advertised?;
+        if self.routes.len() > MAX_PEERS {
+            self.routes.clear();
+        }
+        let route = self.routes.entry(remote.ip());
+        let is_preferred = *route.or_insert_with(|| prefers_advertised(ip, remote));
+        is_preferred.then_some(Source { ip, interface: 0 })
+    }
+
     /// Notes that the core has nothing more to send, so all arrivals have their replies.
     pub(super) fn drained(&mut self) {
         self.unadvertised.0.clear();
     }
 
-    /// Lets the system choose the source for `remote`, until that sends again.
+    /// Forgets the source for `remote`, which the system has refused.
     pub(super) fn forget(&mut self, remote: SocketAddr) {
         let remote = remote.canonical();
         self.peers.remove(&remote);
+        self.routes.remove(&remote.ip());
         self.arrivals.0.retain(|arrival| arrival.remote != remote);
     }
 
@@ -103,6 +120,7 @@ impl Sources {
     pub(super) fn advertise(&mut self, ip: IpAddr) {
         if self.advertised.replace(ip) != Some(ip) {
             self.peers.clear();
+            self.routes.clear();
             self.arrivals.0.clear();
         }
     }
@@ -111,6 +129,7 @@ impl Sources {
     pub(super) fn expire(&mut self, now: Instant) {
         if now >= self.next_sweep {
             self.next_sweep = now + SWEEP_INTERVAL;
+            self.routes.clear();
             self.peers.retain(|_, peer| std::mem::take(&mut peer.is_fresh));
             self.arrivals.0.retain_mut(|arrival| std::mem::take(&mut arrival.is_fresh));
         }

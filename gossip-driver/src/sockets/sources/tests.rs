@@ -101,3 +101,15 @@ fn node_keeps_to_its_advertised_address() {
     sources.advertise(FIRST.ip);
     assert_eq!(sources.choose(remote(1)), None);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn first_datagram_follows_the_advertised_address() {
+    let mut sources = sources();
+    let alias = source([127, 0, 0, 2]);
+    for (advertised, expected) in [(FIRST, None), (alias, Some(alias)), (FIRST, None)] {
+        sources.advertise(advertised.ip);
+        assert_eq!(sources.choose("127.0.0.9:7946".parse().unwrap()), expected);
+        assert_eq!(sources.choose("[::1]:7946".parse().unwrap()), None);
+    }
+}

@@ -28,9 +28,33 @@ pub(crate) struct Hosts {
 }
 
 /// A process in a namespace. Both end when this is dropped.
-struct Host {
-    process: Child,
+pub(crate) struct Host {
+    pub(crate) process: Child,
     input: ChildStdin,
+}
+
+impl Host {
+    /// Returns a host without interfaces, and its output.
+    pub(crate) fn spawn(number: usize) -> (Self, BufReader<ChildStdout>) {
+        let this = env::current_exe().expect("this program has a path");
+        let mut command = Command::new("unshare");
+        command.arg("--net").arg(this).env(HOST, number.to_string());
+        let mut process =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
+        let input = process.stdin.take().expect("it is piped");
+        let mut output = BufReader::new(process.stdout.take().expect("it is piped"));
+        let host = Self { process, input };
+
+        let mut line = String::new();
+        output.read_line(&mut line).expect("the host runs");
+        assert_eq!(line.trim_end(), HERE, "host {number} is in its namespace");
+        (host, output)
+    }
+
+    /// Sends lines for [`node::run`].
+    pub(crate) fn send_command(&mut self, line: &str) {
+        writeln!(self.input, "{line}").expect("the host runs");
+    }
 }
 
 impl Drop for Host {
@@ -54,40 +78,22 @@ impl Hosts {
         for number in 0..NODES {
             hosts.add(number, tell.clone());
         }
-        for number in 0..NODES {
-            hosts.send_command(
-                number,
-                &format!("ip address add {}/24 dev eth0", node::address(number)),
-            );
-            hosts.send_command(number, "ip link set eth0 up");
-            hosts.send_command(number, START);
+        for (number, host) in hosts.hosts.iter_mut().enumerate() {
+            host.send_command(&format!("ip address add {}/24 dev eth0", node::address(number)));
+            host.send_command("ip link set eth0 up");
+            host.send_command(START);
         }
         hosts
     }
 
     fn add(&mut self, number: usize, tell: Sender<StatusReport>) {
-        let this = env::current_exe().expect("this program has a path");
-        let mut command = Command::new("unshare");
-        command.arg("--net").arg(this).env(HOST, number.to_string());
-        let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
-        let input = process.stdin.take().expect("it is piped");
-        let mut output = BufReader::new(process.stdout.take().expect("it is piped"));
-        let id = process.id();
-        self.hosts.push(Host { process, input });
-
-        let mut line = String::new();
-        output.read_line(&mut line).expect("the host runs");
-        assert_eq!(line.trim_end(), HERE, "host {number} is in its namespace");
+        let (host, output) = Host::spawn(number);
+        let id = host.process.id();
+        self.hosts.push(host);
         let port = self.port(number);
         shell::run(&format!("ip link add name {port} type veth peer name eth0 netns {id}"));
         shell::run(&format!("ip link set {port} master bridge{} up", self.network));
         thread::spawn(move || listen(number, output, &tell));
-    }
-
-    /// Sends a host a command line, or [`START`].
-    fn send_command(&mut self, number: usize, line: &str) {
-        writeln!(self.hosts[number].input, "{line}").expect("the host runs");
     }
 
     /// Returns the name of the host's interface at the bridge.
@@ -141,7 +147,7 @@ impl World for Hosts {
 
     fn set_link(&mut self, node: usize, up: bool) {
         let state = if up { "up" } else { "down" };
-        self.send_command(node, &format!("ip link set eth0 {state}"));
+        self.hosts[node].send_command(&format!("ip link set eth0 {state}"));
     }
 
     fn sees(&self, observer: usize, subject: usize) -> Option<Status> {

@@ -13,6 +13,7 @@ mod node;
 mod scenarios;
 mod shell;
 mod simulated;
+mod sources;
 mod world;
 
 use std::env;
@@ -40,7 +41,7 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     if arguments.list || env::var_os(INSIDE).is_some() {
         // The scenarios mostly wait.
-        arguments.test_threads.get_or_insert(scenarios::ALL.len());
+        arguments.test_threads.get_or_insert(scenarios::ALL.len() + 1);
         return libtest_mimic::run(&arguments, trials()).exit_code();
     }
     match shell::namespace() {
@@ -67,7 +68,11 @@ fn trials() -> Vec<Trial> {
             Ok(())
         })
     };
-    scenarios::ALL.iter().map(trial).collect()
+    let sources = Trial::test("source_is_advertised_within_its_network", || {
+        sources::source_is_advertised_within_its_network();
+        Ok(())
+    });
+    scenarios::ALL.iter().map(trial).chain([sources]).collect()
 }
 
 fn compare(name: &str, scenario: Scenario) {

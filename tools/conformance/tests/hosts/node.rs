@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::{env, io, thread};
 
-use gossip_core::NodeId;
+use gossip_core::{Config, NodeId};
 use gossip_driver::{Builder, Event, Gossip, Member, MemberEvent, Update};
 
 use crate::adapters;
@@ -18,23 +18,32 @@ pub(crate) const HERE: &str = "here";
 /// The line on which the process starts its node.
 pub(crate) const START: &str = "start";
 
+/// The command that starts a node on all addresses. Its arguments are the advertised address and a seed.
+pub(crate) const JOIN: &str = "join";
+
 /// Returns the number of this host, if the process is one.
 pub(crate) fn number() -> Option<usize> {
     env::var(HOST).ok()?.parse().ok()
 }
 
-/// Runs command lines, and the node after [`START`], until the input ends.
+/// Runs command lines, and the node after [`START`] or [`JOIN`], until the input ends.
 pub(crate) fn run(number: usize) -> ExitCode {
     println!("{HERE}");
     let mut node = None;
     for line in io::stdin().lines().map_while(Result::ok) {
-        match line.as_str() {
-            START => node = Some(start(number)),
-            command => shell::run(command),
+        match Vec::from_iter(line.split(' '))[..] {
+            [START] => node = Some(start(number)),
+            [JOIN, advertised, seed] => node = Some(join(advertised, seed)),
+            _ => shell::run(&line),
         }
     }
     drop(node);
     ExitCode::SUCCESS
+}
+
+fn join(advertised: &str, seed: &str) -> Gossip {
+    let builder = Builder::new("0.0.0.0:0", adapters::ALL[0]).config(Config::local());
+    builder.advertise(advertised).seeds([seed]).start().expect("the node starts")
 }
 
 fn start(number: usize) -> Gossip {

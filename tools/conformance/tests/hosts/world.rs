@@ -9,7 +9,7 @@ use gossip_core::Status;
 pub(crate) const NODES: usize = 5;
 
 /// Time limit, far longer than any stage takes.
-const TIMEOUT: Duration = Duration::from_secs(90);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cut: whether packets of the first node do not reach the second.
 pub(crate) type Cut = fn(usize, usize) -> bool;
