@@ -1,4 +1,4 @@
-//! The source addresses of replies. Only Linux has all of 127.0.0.0/8, and only there do adapters choose a source.
+//! The source addresses of datagrams. Only Linux has all of 127.0.0.0/8, and only there do adapters choose a source.
 
 use std::net::{SocketAddr, UdpSocket};
 
@@ -28,7 +28,8 @@ pub(crate) fn replies_from_called_address(port: u16, datagram: &[u8]) {
     }
 }
 
-fn receive(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
+/// Waits for a datagram, and returns it with its source.
+pub(crate) fn receive(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
     let mut buf = vec![0; 1 << 16];
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let (len, from) = socket.recv_from(&mut buf).unwrap();

@@ -1,12 +1,14 @@
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
 use gossip_core::{CommandError, Delivery};
-use gossip_driver::{AddressError, Error, SeedError, SetAddressError};
+use gossip_driver::{AddressError, Error, Gossip, SeedError, SetAddressError};
+use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
 use crate::{Adapter, Builder};
-use crate::sources::{first_datagram, replies_from_called_address, wildcards};
-use crate::peer::Network;
-use crate::wait::{done, joins, message, until};
+use crate::sources::{first_datagram, receive, replies_from_called_address, wildcards};
+use crate::adapter::{own_address, probeless_config};
+use crate::peer::{Network, silent};
+use crate::wait::{TIMEOUT, done, joins, message, until};
 
 pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
     if !has_ipv6() {
@@ -89,6 +91,55 @@ pub(super) fn nodes_join_at_unadvertised_addresses(adapter: Adapter) {
             from.send(to.id(), b"by UDP", Delivery::Datagram).unwrap();
             assert_eq!(message(&mut events), (from.id(), b"by UDP".to_vec()));
         }
+    }
+}
+
+/// An address of this host that the system never chooses as a source.
+const SECOND: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+
+/// Starts a node that advertises [`SECOND`] for each way to bind it.
+fn on_second_address(adapter: Adapter) -> impl Iterator<Item = Gossip> {
+    let specific = cfg!(target_os = "linux").then_some("127.0.0.2:0");
+    wildcards().chain(specific).map(move |bind| {
+        adapter.bind(bind).advertise(SECOND).config(probeless_config()).start().unwrap()
+    })
+}
+
+pub(super) fn second_address_is_source_of_datagrams(adapter: Adapter) {
+    for node in on_second_address(adapter) {
+        let (seed, address) = silent();
+        let _join = node.join([address]);
+        assert_eq!(receive(&seed.udp).1, *node.local().address());
+    }
+}
+
+pub(super) fn second_address_is_source_of_connections(adapter: Adapter) {
+    for node in on_second_address(adapter) {
+        let member = adapter.bind(own_address()).config(probeless_config()).start().unwrap();
+        joins(&node, &member);
+        assert!(done(node.settled()));
+        done(member.shutdown());
+        let listener = TcpListener::bind(member.local_addr()).unwrap();
+        set_socket_timeout(&listener, Timeout::Recv, Some(TIMEOUT)).unwrap();
+        // The first sends may take connections that the member has closed.
+        let _sends = [(); 8].map(|()| node.send_reliable(member.id(), b"by TCP", TIMEOUT));
+        assert_eq!(listener.accept().unwrap().1.ip(), SECOND);
+    }
+}
+
+pub(super) fn second_address_loses_no_reliable_send(adapter: Adapter) {
+    for node in on_second_address(adapter) {
+        let member = adapter.node(1).start().unwrap();
+        joins(&node, &member);
+        until(&member, |node| node.live_peer_count() == 1);
+        let mut events = member.events();
+        let payloads = Vec::from_iter((0..200).map(|number| vec![number; 100]));
+        let send = |payload| node.send_reliable(member.id(), payload, TIMEOUT);
+        let sends = Vec::from_iter(payloads.iter().map(send));
+        sends.into_iter().for_each(|send| done(send).unwrap());
+        let mut received = Vec::from_iter(payloads.iter().map(|_| message(&mut events).1));
+        received.sort();
+        assert_eq!(received, payloads);
     }
 }
 

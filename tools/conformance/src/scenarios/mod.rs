@@ -6,8 +6,12 @@ pub use one_cluster_of_all_adapters::one_cluster_of_all_adapters;
 
 use crate::{Network, Scenario};
 
-/// The scenarios in which a node replies to the source of a datagram. Over streams it dials the advertised address.
-const NEED_UDP: &[&str] = &["accused_node_is_warned_once", "node_replies_from_called_address"];
+/// The scenarios that depend on the source of a UDP datagram. Over streams a node dials the advertised address.
+const NEED_UDP: &[&str] = &[
+    "accused_node_is_warned_once",
+    "node_replies_from_called_address",
+    "second_address_is_source_of_datagrams",
+];
 
 /// The scenarios that write or read plain bytes on a connection.
 const NEED_PLAIN_TCP: &[&str] = &[
@@ -46,6 +50,9 @@ scenarios! {
         node_on_all_addresses_is_reached
         node_replies_from_called_address
         nodes_join_at_unadvertised_addresses
+        second_address_is_source_of_connections
+        second_address_is_source_of_datagrams
+        second_address_loses_no_reliable_send
         taken_port_is_named_in_error
         unreachable_address_is_refused
         wrong_port_is_named_in_error
