@@ -104,7 +104,7 @@ impl<A: Address> Node<A> {
     /// The query finishes as soon as every target has responded, declined, left or died, or when `timeout` expires. The
     /// timeout is capped at 49 days. A member declines automatically if it does not [accept](Self::accept_queries) the
     /// topic. Each member's application receives the query at most once, and its response is retransmitted until it
-    /// arrives.
+    /// arrives, within the member's [limits](Self::accept_queries).
     ///
     /// # Errors
     ///
@@ -130,8 +130,8 @@ impl<A: Address> Node<A> {
     /// response may each be up to [`max_frame`](crate::RequestsConfig::max_frame) bytes.
     ///
     /// The member's application receives the call at most once, even if it restarts. The member keeps its response
-    /// until the caller has it, and recognises a late duplicate for one minute, within its last 4,096 calls. Concurrent
-    /// calls are not ordered.
+    /// until the caller has it, and recognises duplicates within its [limits](Self::accept_queries). Concurrent calls
+    /// are not ordered.
     ///
     /// A call finishes without a response if the member declines, dies, leaves or restarts, or if `timeout` expires. It
     /// may still have been handled in that case. Calls in progress delay [`leave`](Self::leave) on both sides.
@@ -205,9 +205,12 @@ impl<A: Address> Node<A> {
     ///
     /// The application must [`answer`](Self::answer) or [`decline`](Self::decline) each one.
     ///
-    /// A node tracks up to 1,024 incoming queries and calls, plus the ids of the last 4,096 finished ones. Calls
+    /// A node tracks up to 1,024 incoming queries and calls. Calls
     /// awaiting a response are limited to 512 per topic, and to 768 or 16 MiB in total. At these limits the node
     /// rejects new ones, and their senders retry.
+    ///
+    /// A duplicate is recognised while its sender waits and for a minute afterwards, among the last 4,096 finished
+    /// calls and as many queries. A lost response to a query is retransmitted if it is among the last 1,024.
     pub fn accept_queries(&mut self, topic: Topic) {
         if let Some(topics) = self.attached.topics.get_mut() {
             topics.queries.accept(topic);

@@ -94,6 +94,11 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         self.heap.peek().map(|Reverse((at, _))| *at)
     }
 
+    /// Returns the key with the earliest deadline.
+    pub(crate) fn first(&self) -> Option<K> {
+        self.heap.peek().map(|Reverse((_, key))| *key)
+    }
+
     /// Extends all deadlines by `pause`. `also` extends those inside a value.
     pub(crate) fn postpone(&mut self, pause: Duration, also: impl Fn(&mut V)) {
         for (at, value) in self.values.values_mut() {

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::MAX_ANSWER;
+use super::finished::Finished;
 use super::message::Question;
 use crate::events::query::QuestionId;
 use crate::transport::requests::MAX_BYTES_PER_MEMBER;
@@ -20,9 +21,6 @@ const MAX_CALLS_PER_TOPIC: usize = 512;
 
 /// Numbers of open queries and of open calls of one member. Members never have more open.
 const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
-
-/// Number of questions that a node remembers after their requesters have said that they are over.
-const MAX_FINISHED: usize = 4_096;
 
 /// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that
 /// fit into a datagram always have space, and the last one may exceed it.
@@ -88,8 +86,9 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
-    /// The questions that are over, until no copy of them can arrive any more.
-    finished: Deadlines<QuestionId>,
+    /// These are separate, so that a flood of one kind does not evict the other.
+    finished_calls: Finished,
+    finished_queries: Finished,
 }
 
 /// The outcome of a question that arrived.
@@ -117,11 +116,15 @@ pub(super) enum AnswerError {
 
 impl Questions {
     pub(super) fn new(secret: HashKey) -> Self {
-        Self { all: Deadlines::new(secret), finished: Deadlines::new(secret) }
+        Self {
+            all: Deadlines::new(secret),
+            finished_calls: Finished::new(secret),
+            finished_queries: Finished::new(secret),
+        }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        crate::time::earliest([self.all.next(), self.finished.next()])
+        self.all.next()
     }
 
     /// Handles a question. Its answer may leave from `due` on. A zero timeout says that the query is over, perhaps
@@ -133,7 +136,10 @@ impl Questions {
         due: Instant,
         question: &Question<'_>,
     ) -> Outcome {
-        if question.timeout == 0 || self.finished.get(&id).is_some() {
+        if question.timeout == 0
+            || self.finished_calls.contains(now, &id)
+            || self.finished_queries.contains(now, &id)
+        {
             self.finish(now, id);
             return Outcome::Over;
         }
@@ -164,10 +170,23 @@ impl Questions {
 
     /// Remembers of a question only that it is over: the requester has the answer, or waits no longer.
     pub(super) fn finish(&mut self, now: Instant, question: QuestionId) {
-        self.all.remove(&question);
-        self.finished.set(question, now + QUESTION_RETENTION, ());
-        if self.finished.len() > MAX_FINISHED {
-            self.finished.pop(now + QUESTION_RETENTION);
+        self.retire(now, question, now + QUESTION_RETENTION);
+    }
+
+    /// Keeps only the id of a question, until `expiry`.
+    fn retire(&mut self, now: Instant, question: QuestionId, expiry: Instant) {
+        let is_query = match self.all.remove(&question) {
+            Some(entry) => entry.slot.is_none(),
+            None => self.finished_queries.contains(now, &question),
+        };
+        let finished = if is_query { &mut self.finished_queries } else { &mut self.finished_calls };
+        finished.insert(now, question, expiry);
+    }
+
+    /// Drops an entry whose requester may still retry: it lacks the answer, or was marked as dead in error.
+    fn evict(&mut self, now: Instant, question: QuestionId) {
+        if let Some((deadline, entry)) = self.all.entry(&question) {
+            self.retire(now, question, deadline.max(entry.end + QUESTION_RETENTION));
         }
     }
 
@@ -225,10 +244,7 @@ impl Questions {
         if self.all.len() >= MAX_QUESTIONS {
             let first = self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due));
             let Some(first) = first else { return false };
-            if self.all.remove(&first).is_some_and(|entry| entry.slot.is_some()) {
-                // Its caller may have been marked as dead in error, and retry.
-                self.finish(now, first);
-            }
+            self.evict(now, first);
         }
         true
     }
@@ -334,7 +350,6 @@ impl Questions {
 
     /// Returns the next question whose answer is due, and forgets those that have been over for long enough.
     pub(super) fn pop_due(&mut self, now: Instant) -> Option<QuestionId> {
-        while self.finished.pop(now).is_some() {}
         loop {
             let (question, entry) = self.all.pop(now)?;
             if now < entry.end + QUESTION_RETENTION {

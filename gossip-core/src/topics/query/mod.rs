@@ -12,6 +12,7 @@ mod answer;
 mod asked;
 pub(crate) mod call;
 pub(crate) mod encode;
+mod finished;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod open;

@@ -269,3 +269,23 @@ fn flood_of_cancellations_displaces_only_older_ones() {
     });
     assert_eq!(is_new, [true, false]);
 }
+
+#[test]
+fn evicted_query_is_not_delivered_again() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
+    for number in 0..5_000 {
+        let query = ask(&mut world, &mut queries, 1, number);
+        queries.answer(&mut world.cx(), query, Some(b"!")).unwrap();
+        let call = call(&mut world, &mut queries, (2, number), 0, b"?");
+        queries.answer(&mut world.cx(), call, Some(b"!")).unwrap();
+        assert_eq!(received_questions(&mut world), 2);
+        world.wait(1);
+    }
+    for _ in 0..3 {
+        ask(&mut world, &mut queries, 1, 0);
+        assert_eq!(received_questions(&mut world), 0);
+        world.wait(600_000);
+        queries.on_timeout(&mut world.cx());
+    }
+}

@@ -1,0 +1,35 @@
+//! The ids of finished queries or calls, which are kept to recognise duplicates.
+
+use crate::Instant;
+use crate::events::query::QuestionId;
+use crate::util::deadline::Deadlines;
+use crate::util::hash::HashKey;
+
+const MAX_IDS: usize = 4_096;
+
+/// An LRU set whose ids also expire.
+#[derive(Clone, Debug)]
+pub(super) struct Finished {
+    /// The expiry of each id, ordered by when the id was last seen.
+    ids: Deadlines<QuestionId, Instant>,
+}
+
+impl Finished {
+    pub(super) fn new(secret: HashKey) -> Self {
+        Self { ids: Deadlines::new(secret) }
+    }
+
+    pub(super) fn contains(&self, now: Instant, id: &QuestionId) -> bool {
+        self.ids.get(id).is_some_and(|expiry| now < *expiry)
+    }
+
+    pub(super) fn insert(&mut self, now: Instant, id: QuestionId, expiry: Instant) {
+        let expiry = self.ids.get(&id).map_or(expiry, |known| expiry.max(*known));
+        self.ids.set(id, now, expiry);
+        while let Some(oldest) = self.ids.first()
+            && (self.ids.len() > MAX_IDS || !self.contains(now, &oldest))
+        {
+            self.ids.remove(&oldest);
+        }
+    }
+}
