@@ -205,9 +205,9 @@ impl<A: Address> Node<A> {
     ///
     /// The application must [`answer`](Self::answer) or [`decline`](Self::decline) each one.
     ///
-    /// A node tracks up to 1,024 incoming queries and calls. Calls
-    /// awaiting a response are limited to 512 per topic, and to 768 or 16 MiB in total. At these limits the node
-    /// rejects new ones, and their senders retry.
+    /// Up to 1,024 queries and calls may await a response. Calls are limited to 512 per topic and 768 in total, plus an
+    /// eighth for members that have none open. Their payloads are limited to 16 MiB per topic or member, and 32 MiB in
+    /// total. Beyond these limits, up to 8,192 wait and are admitted round-robin by sender. Senders retry the rest.
     ///
     /// A duplicate is recognised while its sender waits and for a minute afterwards, among the last 4,096 finished
     /// calls and as many queries. A lost response to a query is retransmitted if it is among the last 1,024.

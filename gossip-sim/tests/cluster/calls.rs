@@ -1,6 +1,6 @@
 //! A call reaches the application of its member at most once, and its answer comes back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Event, QueryEvent, Topic};
@@ -137,4 +137,58 @@ fn restarted_member_does_not_get_the_call_again() {
     sim.run_for(20 * SECOND);
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Asked { .. })), 1);
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Finished { answered: 0, .. })), 1);
+}
+
+/// Lets all other nodes call node 0 as fast as they may for 20 s, while it handles `rate` calls per second. Checks that
+/// each gets half of an equal share in the last 10 s. Returns the number of failed calls.
+fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize {
+    let mut sim = cluster(1 + callers, 7);
+    let to = sim.id(0);
+    let payload = vec![7; len];
+    let mut queue = VecDeque::new();
+    let mut served = vec![0; callers];
+    let mut failed = 0;
+    for tick in 0..1_000 {
+        for from in 1..=callers.min(4 * tick) {
+            sim.command(
+                from,
+                |node, now| while node.call(now, to, topic(), &payload, timeout).is_ok() {},
+            );
+        }
+        sim.run_for(20 * MILLI);
+        for logged in sim.take_log() {
+            match logged.event {
+                Event::Query(QueryEvent::Asked { question, .. }) => queue.push_back(question),
+                Event::Query(QueryEvent::Finished { answered: 0, .. }) => failed += 1,
+                Event::Query(QueryEvent::Answered { .. }) if tick >= 500 => {
+                    served[logged.node - 1] += 1
+                }
+                _ => {}
+            }
+        }
+        sim.command(0, |node, now| {
+            queue.retain(|question| node.is_question_open(now, question));
+            for question in queue.drain(..queue.len().min(rate / 50)) {
+                node.answer(now, question, b"").unwrap();
+            }
+        });
+    }
+    assert!(served.iter().all(|count| 2 * count * callers >= 10 * rate), "{served:?}");
+    failed
+}
+
+#[test]
+fn overloaded_callee_serves_its_callers_in_turn() {
+    assert_eq!(overload(24, 4, 300, 10 * SECOND), 0);
+    assert_eq!(overload(240, 4, 1_500, 10 * SECOND), 0);
+}
+
+#[test]
+fn overloaded_callee_serves_large_calls_in_turn() {
+    assert_eq!(overload(48, 600_000, 50, 10 * SECOND), 0);
+}
+
+#[test]
+fn callers_get_their_shares_when_most_calls_must_time_out() {
+    assert!(overload(300, 4, 500, 6 * SECOND) > 0);
 }

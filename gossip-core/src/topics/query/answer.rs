@@ -4,7 +4,9 @@ use core::time::Duration;
 
 use super::asked::{AnswerError, Outcome};
 use super::call::max_call;
+use super::load::{Flow, MAX_SMALL};
 use super::message::{Answer, Question};
+use super::waiting::Incoming;
 use super::{Queries, max_answer, max_datagram_answer};
 use crate::events::query::{QueryEvent, QuestionId};
 use crate::membership::context::Context;
@@ -33,7 +35,7 @@ impl Queries {
         } else {
             cx.now + self.rng.within(MAX_SPREAD.min(Duration::from_millis(spread.into())))
         };
-        match self.asked.on_question(cx.now, key, due, &question) {
+        match self.asked.on_question(cx.now, key, &question) {
             Outcome::New => {}
             Outcome::Known { answered } => {
                 cx.stats.query.repeated += 1;
@@ -43,20 +45,52 @@ impl Queries {
                 return true;
             }
             Outcome::Over => return true,
-            Outcome::Refused => {
-                cx.stats.query.refused += 1;
-                return false;
-            }
         }
+        let local = cx.table.local().member.id;
+        let flow =
+            Flow { from, topic, is_call: call.is_some(), is_large: payload.len() > MAX_SMALL };
+        let incoming = Incoming {
+            id: key,
+            flow,
+            slot: call.map(|call| call.slot),
+            payload: Some(payload.into()),
+            arrived: cx.now,
+            due,
+            end: cx.now + Duration::from_millis(question.timeout.into()),
+        };
+        // The waiting questions go first, and an earlier copy of this one may be among them.
+        self.serve_waiting(cx);
+        if self.asked.contains(cx.now, &key) {
+            return true;
+        }
+        let has_room = self.asked.make_room(cx.now, flow);
+        if has_room {
+            self.deliver(cx, incoming);
+        } else {
+            cx.stats.query.refused += 1;
+            self.asked.waiting.push(incoming, local);
+        }
+        has_room
+    }
+
+    /// Delivers the waiting questions for which there is room.
+    pub(super) fn serve_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        while let Some(incoming) = self.asked.pop_waiting(cx.now) {
+            self.deliver(cx, incoming);
+        }
+    }
+
+    fn deliver<A: Address>(&mut self, cx: &mut Context<'_, A>, incoming: Incoming) {
+        self.asked.admit(cx.now, &incoming);
         cx.stats.query.questions += 1;
+        let Incoming { id: question, flow: Flow { from, topic, .. }, payload, .. } = incoming;
         if self.topics.binary_search(&topic).is_ok() {
-            let payload = payload.into();
-            cx.emit(Event::Query(QueryEvent::Asked { question: key, topic, from, payload }));
+            let payload = payload.unwrap_or_default();
+            cx.emit(Event::Query(QueryEvent::Asked { question, topic, from, payload }));
         } else {
             // Nobody here answers on this topic.
-            let _ = self.answer(cx, key, None);
+            let _ = self.answer(cx, question, None);
         }
-        true
     }
 
     /// Sends an answer, or declines.

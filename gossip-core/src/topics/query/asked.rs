@@ -5,32 +5,28 @@ use core::time::Duration;
 
 use super::MAX_ANSWER;
 use super::finished::Finished;
+use super::load::{Flow, Load, MAX_SMALL, Usage};
 use super::message::Question;
+use super::waiting::{Incoming, Waiting};
 use crate::events::query::QuestionId;
 use crate::transport::requests::MAX_BYTES_PER_MEMBER;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId, Topic};
 
-/// Number of questions whose requesters may still wait.
-const MAX_QUESTIONS: usize = 1_024;
+/// Number of entries that are not [needed](Entry::is_needed), and are kept in case their requesters retry.
+const MAX_CACHED: usize = 1_024;
 
-/// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
-const MAX_CALLS: usize = 768;
-const MAX_CALLS_PER_TOPIC: usize = 512;
-
-/// Numbers of open queries and of open calls of one member. Members never have more open.
-const MAX_OPEN_PER_MEMBER: [usize; 2] = [super::MAX_QUERIES, 128];
+/// Number of calls that a member can have open.
+const SLOTS: usize = 128;
 
 /// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that
 /// fit into a datagram always have space, and the last one may exceed it.
-const MAX_BYTES: [usize; 2] = [4 << 20, 16 << 20];
+const MAX_QUERY_BYTES: usize = 4 << 20;
+const MAX_CALL_BYTES: usize = 16 << 20;
 
-/// Bytes of open questions from which on a node refuses further ones, unless they are small.
-const MAX_QUESTION_BYTES: usize = 16 << 20;
-
-/// Bytes up to which a question or an answer counts as small: about a datagram.
-const MAX_SMALL: usize = 1_500;
+/// Further bytes for the members whose answers take at most 1/64 of the limit, which stalled requesters must not block.
+const RESERVED_BYTES: usize = 4 << 20;
 
 /// Time after which an answer counts as delivered, and may be evicted to free space.
 const ANSWER_RETENTION: Duration = Duration::from_secs(300);
@@ -73,6 +69,16 @@ impl Entry {
         now < self.end && (self.slot.is_some() || self.is_open(now))
     }
 
+    fn usage(&self) -> Usage {
+        let calls = usize::from(self.slot.is_some());
+        match self.state {
+            State::Open(bytes) => {
+                Usage { open_queries: 1 - calls, open_calls: calls, calls, bytes }
+            }
+            State::Answered(_) | State::Closed => Usage { calls, ..Usage::default() },
+        }
+    }
+
     /// Returns the bytes of the answer.
     fn len(&self) -> usize {
         match &self.state {
@@ -86,6 +92,8 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
+    load: Load,
+    pub(super) waiting: Waiting,
     /// These are separate, so that a flood of one kind does not evict the other.
     finished_calls: Finished,
     finished_queries: Finished,
@@ -101,8 +109,6 @@ pub(super) enum Outcome {
     },
     /// The requester no longer waits.
     Over,
-    /// Too many questions are open.
-    Refused,
 }
 
 /// The reason why an answer is rejected.
@@ -118,48 +124,50 @@ impl Questions {
     pub(super) fn new(secret: HashKey) -> Self {
         Self {
             all: Deadlines::new(secret),
+            load: Load::new(secret),
+            waiting: Waiting::default(),
             finished_calls: Finished::new(secret),
             finished_queries: Finished::new(secret),
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        self.all.next()
+        let room_at = if self.waiting.is_empty() { None } else { self.load.next_expiry() };
+        crate::time::earliest([self.all.next(), self.waiting.next_timeout(), room_at])
     }
 
-    /// Handles a question. Its answer may leave from `due` on. A zero timeout says that the query is over, perhaps
-    /// before the question itself arrives.
+    /// Looks up a question that has arrived. A zero timeout says that the query is over, perhaps before the question
+    /// itself arrives.
     pub(super) fn on_question(
         &mut self,
         now: Instant,
         id: QuestionId,
-        due: Instant,
         question: &Question<'_>,
     ) -> Outcome {
-        if question.timeout == 0
-            || self.finished_calls.contains(now, &id)
-            || self.finished_queries.contains(now, &id)
-        {
+        if question.timeout == 0 || self.is_finished(now, &id) {
+            self.waiting.remove(id);
             self.finish(now, id);
             return Outcome::Over;
         }
-        let (known, slot) = (self.all.remove(&id), question.call.map(|call| call.slot));
-        if known.is_none() && !self.make_room(now, id.from, question) {
-            return Outcome::Refused;
+        let Some(mut entry) = self.all.remove(&id) else {
+            if let Some(call) = question.call {
+                self.acknowledge(now, id.from, call.slot);
+            }
+            return Outcome::New;
+        };
+        let answered = !matches!(entry.state, State::Open(_)) && entry.due <= now;
+        if answered && entry.len() <= MAX_SMALL {
+            // The answer was lost, so it should be the last to be evicted.
+            entry.due = now;
         }
-        let outcome = known.as_ref().map_or(Outcome::New, |entry| {
-            let answered = !matches!(entry.state, State::Open(_)) && entry.due <= now;
-            Outcome::Known { answered }
-        });
-        let end = now + Duration::from_millis(question.timeout.into());
-        let (state, topic) = (State::Open(question.payload.len()), question.topic);
-        let entry = known.unwrap_or(Entry { state, due, end, topic, slot });
-        self.keep(now, id, Entry { end, ..entry });
-        outcome
+        entry.end = now + Duration::from_millis(question.timeout.into());
+        self.keep(now, id, entry);
+        Outcome::Known { answered }
     }
 
     /// Keeps an entry until its answer is due, or else until it may be forgotten.
     fn keep(&mut self, now: Instant, question: QuestionId, entry: Entry) {
+        self.load.set(question, entry.topic, entry.usage(), entry.end);
         let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
         self.all.set(
             question,
@@ -175,6 +183,7 @@ impl Questions {
 
     /// Keeps only the id of a question, until `expiry`.
     fn retire(&mut self, now: Instant, question: QuestionId, expiry: Instant) {
+        self.load.remove(question);
         let is_query = match self.all.remove(&question) {
             Some(entry) => entry.slot.is_none(),
             None => self.finished_queries.contains(now, &question),
@@ -193,8 +202,10 @@ impl Questions {
     /// Handles the end of a requester. If it was declared dead in error, its next question says that it waits. An
     /// open call is declined then, because the application may have dropped it meanwhile.
     pub(super) fn on_gone(&mut self, now: Instant, asker: NodeId) {
+        self.waiting.retain(|flow| flow.from == asker, |_| false);
         for (question, entry) in self.all.iter_mut() {
             if question.from == asker {
+                self.load.remove(*question);
                 entry.end = entry.end.min(now);
                 if entry.slot.is_some() && matches!(entry.state, State::Open(_)) {
                     entry.state = State::Closed;
@@ -203,50 +214,64 @@ impl Questions {
         }
     }
 
-    /// Frees space for a question of a member. Returns `false` if too many are needed.
-    fn make_room(&mut self, now: Instant, from: NodeId, question: &Question<'_>) -> bool {
-        let slot = question.call.map(|call| call.slot);
-        let is_rival = |id: &QuestionId, entry: &Entry| {
-            id.from == from && entry.slot.is_some() == slot.is_some() && entry.is_open(now)
-        };
-        let (mut rivals, mut bytes, mut calls, mut on_topic, mut acked) = (0, 0, 0, 0, None);
-        for (id, _, entry) in self.all.iter_with_deadlines() {
-            rivals += usize::from(is_rival(id, entry));
-            match entry.state {
-                State::Open(len) if now < entry.end => bytes += len,
-                // An open call stays: the new one may be an earlier one that was delayed.
-                _ if slot.is_some() && (id.from, entry.slot) == (from, slot) => {
-                    acked = acked.max(Some(*id));
-                    continue;
-                }
-                _ => {}
-            }
-            if entry.slot.is_some() && entry.is_needed(now) {
-                calls += 1;
-                on_topic += usize::from(entry.topic == question.topic);
-            }
-        }
+    /// Finishes the previous call in a slot. An open call stays: the new one may be an earlier one that was delayed.
+    fn acknowledge(&mut self, now: Instant, from: NodeId, slot: u8) {
+        let acked = self.earliest_by(|id, entry| {
+            (entry.slot == Some(slot) && id.from == from && !entry.is_open(now))
+                .then_some(entry.due)
+        });
         if let Some(acked) = acked {
             self.finish(now, acked);
         }
-        if rivals >= MAX_OPEN_PER_MEMBER[usize::from(slot.is_some())]
-            && let Some(first) =
-                self.earliest_by(|id, entry| is_rival(id, entry).then_some(entry.end))
-        {
-            // The requester has given up one of them, and the cancellation got lost.
+    }
+
+    /// Closes a question of a member that cannot have another one open: it has given one up, and the cancellation got
+    /// lost.
+    fn close_abandoned(&mut self, now: Instant, flow: Flow) {
+        let member = self.load.of_member(flow.from);
+        let is_full = if flow.is_call {
+            member.open_calls >= SLOTS
+        } else {
+            member.open_queries >= super::MAX_QUERIES
+        };
+        let end = |id: &QuestionId, entry: &Entry| {
+            (id.from == flow.from && entry.slot.is_some() == flow.is_call && entry.is_open(now))
+                .then_some(entry.end)
+        };
+        if is_full && let Some(first) = self.earliest_by(end) {
             self.close(now, &first);
         }
-        if slot.is_some() && (calls >= MAX_CALLS || on_topic >= MAX_CALLS_PER_TOPIC)
-            || bytes >= MAX_QUESTION_BYTES && question.payload.len() > MAX_SMALL
-        {
-            return false;
+    }
+
+    /// Returns whether a new question can be admitted.
+    pub(super) fn make_room(&mut self, now: Instant, flow: Flow) -> bool {
+        self.close_abandoned(now, flow);
+        self.load.has_room(flow)
+    }
+
+    /// Takes the next waiting question that can be admitted.
+    pub(super) fn pop_waiting(&mut self, now: Instant) -> Option<Incoming> {
+        self.load.expire(now);
+        if !self.load.may_have_room {
+            return None;
         }
-        if self.all.len() >= MAX_QUESTIONS {
-            let first = self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due));
-            let Some(first) = first else { return false };
+        let next = self.waiting.pop(now, |flow| self.load.has_room(flow));
+        self.load.may_have_room = next.is_some();
+        next.inspect(|question| self.close_abandoned(now, question.flow))
+    }
+
+    /// Opens a question for which there is room.
+    pub(super) fn admit(&mut self, now: Instant, question: &Incoming) {
+        let &Incoming { id, flow, slot, due, end, .. } = question;
+        self.waiting.remove(id);
+        if self.all.len() >= self.load.len() + MAX_CACHED
+            && let Some(first) =
+                self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due))
+        {
             self.evict(now, first);
         }
-        true
+        let state = State::Open(question.len());
+        self.keep(now, id, Entry { state, due, end, topic: flow.topic, slot });
     }
 
     /// Returns the question for which `time` is the earliest, of those that have one.
@@ -262,7 +287,9 @@ impl Questions {
     /// Keeps no answer to a question, and takes none any more.
     fn close(&mut self, now: Instant, question: &QuestionId) {
         if let Some(entry) = self.all.get_mut(question) {
-            (entry.state, entry.due) = (State::Closed, now);
+            entry.state = State::Closed;
+            entry.due = now;
+            self.load.set(*question, entry.topic, entry.usage(), entry.end);
         }
     }
 
@@ -295,9 +322,11 @@ impl Questions {
         len: usize,
     ) -> Result<(), AnswerError> {
         let is_call = self.is_call(&question);
+        let limit = if is_call { MAX_CALL_BYTES } else { MAX_QUERY_BYTES };
         let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
         loop {
-            let (mut bytes, mut of_asker) = (0, 0);
+            let mut bytes = 0;
+            let mut of_asker = 0;
             for (id, _, entry) in self.all.iter_with_deadlines() {
                 if entry.slot.is_some() == is_call {
                     bytes += entry.len();
@@ -309,14 +338,20 @@ impl Questions {
             if is_call && of_asker > 0 && of_asker + len > MAX_BYTES_PER_MEMBER {
                 return Err(AnswerError::Full);
             }
-            if bytes + len.min(MAX_ANSWER) <= MAX_BYTES[usize::from(is_call)] {
+            if bytes + len.min(MAX_ANSWER) <= limit {
                 return Ok(());
             }
             let first = self.earliest_by(|_, entry| {
                 (entry.len() > 0 && entry.slot.is_some() == is_call && !is_of_use(entry))
                     .then_some(entry.due)
             });
-            self.close(now, &first.ok_or(AnswerError::Full)?);
+            match first {
+                Some(first) => self.close(now, &first),
+                None if of_asker + len <= limit / 64 && bytes + len <= limit + RESERVED_BYTES => {
+                    return Ok(());
+                }
+                None => return Err(AnswerError::Full),
+            }
         }
     }
 
@@ -328,6 +363,15 @@ impl Questions {
     /// Returns when the requester stops waiting.
     pub(super) fn end(&self, question: &QuestionId) -> Option<Instant> {
         self.all.get(question).map(|entry| entry.end)
+    }
+
+    fn is_finished(&self, now: Instant, question: &QuestionId) -> bool {
+        self.finished_calls.contains(now, question) || self.finished_queries.contains(now, question)
+    }
+
+    /// Returns whether a question has been admitted or cancelled.
+    pub(super) fn contains(&self, now: Instant, question: &QuestionId) -> bool {
+        self.all.get(question).is_some() || self.is_finished(now, question)
     }
 
     pub(super) fn is_call(&self, question: &QuestionId) -> bool {

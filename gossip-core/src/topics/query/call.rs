@@ -4,7 +4,7 @@
 //! exhaust ports. A larger call or response uses a stream. Once the callee has acknowledged a large call, retries only
 //! poll for the response.
 //!
-//! A retry must not reach the application again, so the callee keeps each response until the caller has it, and ignores
+//! A retry must not reach the application again, so the callee keeps each response until the caller has it, and queues
 //! new calls rather than evict one. A call occupies a *slot*, as in NFSv4.1 sessions, and the next call in that slot
 //! acknowledges the response. Acks therefore cost nothing under load, and a lost one pins at most one entry per slot.
 //! Only a slot that stays idle costs a datagram, which cancels its last call.

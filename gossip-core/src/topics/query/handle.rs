@@ -11,8 +11,9 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId, Order, Topic};
 
 impl Topics {
-    /// Publishes the questions for all members, and handles those that others have published.
+    /// Publishes the questions for all members, and handles those that are waiting or that others have published.
     pub(crate) fn exchange_questions<A: Address>(&mut self, base: &mut Membership<A>) {
+        self.queries.serve_waiting(&mut base.cx());
         while !self.queries.unpublished.is_empty() {
             let id = self.queries.unpublished.remove(0);
             self.publish_question(base, id);

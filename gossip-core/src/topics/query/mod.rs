@@ -14,10 +14,12 @@ pub(crate) mod call;
 pub(crate) mod encode;
 mod finished;
 pub(crate) mod handle;
+mod load;
 pub(crate) mod message;
 mod open;
 #[cfg(test)]
 mod tests;
+mod waiting;
 
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
@@ -308,6 +310,8 @@ impl Queries {
         while let Some(question) = self.asked.pop_due(cx.now) {
             self.send_answer(cx, question);
         }
+        self.asked.waiting.on_timeout(cx.now);
+        self.serve_waiting(cx);
         self.send_acks(cx);
         self.open.iter_mut().for_each(|open| open.retry(cx));
         self.finish(cx);

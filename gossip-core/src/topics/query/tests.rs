@@ -198,8 +198,18 @@ fn answers_to_calls_stay_until_their_slots_are_used_again() {
         queries.answer(&mut world.cx(), question, Some(b"!")).unwrap();
     }
     assert_eq!(received_questions(&mut world), 512);
-    call(&mut world, &mut queries, (9, 2_000), 0, b"?");
-    assert_eq!(received_questions(&mut world), 0, "no answer may be forgotten");
+    for number in 512..5_120 {
+        let slot = number as u8 % 128;
+        let question = call(&mut world, &mut queries, (1 + number / 128, number), slot, b"?");
+        let _ = queries.answer(&mut world.cx(), question, Some(b"!"));
+        // Beyond the limit, each member still gets one call.
+        assert_eq!(received_questions(&mut world), usize::from(number < 4_096 || slot == 0));
+    }
+    for number in 0..4_096 {
+        let question = QuestionId { from: id(1 + number / 128), id: number };
+        assert!(queries.kept_answer(&question).is_some(), "no answer may be forgotten");
+    }
+    (33..=40).for_each(|member| queries.on_gone(&mut world.cx(), id(member)));
     call(&mut world, &mut queries, (1, 2_001), 5, b"?");
     assert_eq!(received_questions(&mut world), 1);
     let duplicate = call(&mut world, &mut queries, (1, 5), 5, b"?");
@@ -220,7 +230,7 @@ fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
         }
         received_questions(&mut world)
     });
-    assert_eq!(taken, [512, 256]);
+    assert_eq!(taken, [512 + 4, 252 + 6], "beyond the limits, each member gets one call");
     ask(&mut world, &mut queries, 1, 0);
     assert_eq!(received_questions(&mut world), 1);
 }
@@ -288,4 +298,52 @@ fn evicted_query_is_not_delivered_again() {
         world.wait(600_000);
         queries.on_timeout(&mut world.cx());
     }
+}
+
+#[test]
+fn flood_of_large_calls_leaves_room_for_other_topics() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
+    let payload = &alloc::vec![7; 1 << 20];
+    for number in 0..40 {
+        call(&mut world, &mut queries, (1, number), number as u8, payload);
+    }
+    let call = Some(Call { target_tag: world.table.local_tag(), slot: 0 });
+    let question = Question { id: 0, topic: Topic(1), spread: 0, timeout: 9, payload, call };
+    assert!(queries.on_question(&mut world.cx(), id(2), question));
+}
+
+#[test]
+fn undelivered_answers_leave_room_for_other_members() {
+    let mut world = World::new(Config::lan(), 20);
+    let mut queries = queries();
+    let large = alloc::vec![7; 1 << 20];
+    for from in 1..20 {
+        let question = call(&mut world, &mut queries, (from, 0), 0, b"?");
+        assert_eq!(queries.answer(&mut world.cx(), question, Some(&large)).is_ok(), from <= 16);
+    }
+    let question = call(&mut world, &mut queries, (20, 0), 0, b"?");
+    assert_eq!(queries.answer(&mut world.cx(), question, Some(&large[..200_000])), Ok(()));
+}
+
+#[test]
+fn waiting_call_is_delivered_once_unless_it_has_ended() {
+    let mut world = World::new(Config::lan(), 20);
+    let mut queries = queries();
+    for number in 0..512 {
+        call(&mut world, &mut queries, (1 + number / 32, number), number as u8 % 32, b"?");
+    }
+    call(&mut world, &mut queries, (4, 600), 32, b"expires");
+    world.wait(30_000);
+    for from in [1, 1, 2, 3] {
+        call(&mut world, &mut queries, (from, 600), 32, b"?");
+    }
+    assert_eq!(received_questions(&mut world), 512);
+    queries.on_question(&mut world.cx(), id(2), Question::cancellation(600));
+    queries.on_gone(&mut world.cx(), id(3));
+    world.wait(30_000);
+    let retried = call(&mut world, &mut queries, (1, 600), 32, b"?");
+    queries.on_timeout(&mut world.cx());
+    assert_eq!(received_questions(&mut world), 1);
+    assert!(queries.is_open(world.now, &retried));
 }

@@ -1,0 +1,151 @@
+//! Admission control: what the incoming queries and calls occupy, and whether another one fits.
+
+use hashbrown::HashMap;
+
+use crate::events::query::QuestionId;
+use crate::util::deadline::Deadlines;
+use crate::util::hash::HashKey;
+use crate::{Instant, NodeId, Topic};
+
+/// Number of open questions.
+const MAX_OPEN: usize = 1_024;
+
+/// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
+const MAX_OPEN_CALLS: usize = 768;
+const MAX_OPEN_CALLS_PER_TOPIC: usize = 512;
+
+/// Number of calls that are open or whose answers are unacknowledged, in total and of one member.
+const MAX_CALLS: usize = 4_096;
+const MAX_CALLS_PER_MEMBER: usize = 256;
+
+/// Bytes of open questions at which further large ones wait. One member or one topic may use half.
+const MAX_BYTES: usize = 32 << 20;
+
+/// Bytes up to which a question or an answer counts as small: about a datagram.
+pub(super) const MAX_SMALL: usize = 1_500;
+
+/// The questions that are subject to the same limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Flow {
+    pub(super) from: NodeId,
+    pub(super) topic: Topic,
+    pub(super) is_call: bool,
+    pub(super) is_large: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Scope {
+    Node,
+    Topic(Topic),
+    Member(NodeId),
+}
+
+/// What one question occupies, or all of a scope.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Usage {
+    pub(super) open_queries: usize,
+    pub(super) open_calls: usize,
+    /// The calls that are open or whose answers are unacknowledged.
+    pub(super) calls: usize,
+    pub(super) bytes: usize,
+}
+
+/// The usage of the questions whose requesters still wait.
+#[derive(Clone, Debug)]
+pub(super) struct Load {
+    questions: Deadlines<QuestionId, (Topic, Usage)>,
+    totals: HashMap<Scope, Usage, HashKey>,
+    /// Whether a waiting question may have become admissible.
+    pub(super) may_have_room: bool,
+}
+
+impl Load {
+    pub(super) fn new(secret: HashKey) -> Self {
+        Self {
+            questions: Deadlines::new(secret),
+            totals: HashMap::with_hasher(secret),
+            may_have_room: false,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.questions.len()
+    }
+
+    pub(super) fn next_expiry(&self) -> Option<Instant> {
+        self.questions.next()
+    }
+
+    /// Sets what a question occupies until `end`.
+    pub(super) fn set(&mut self, id: QuestionId, topic: Topic, usage: Usage, end: Instant) {
+        if self.questions.get(&id) != Some(&(topic, usage)) {
+            self.remove(id);
+            if usage == Usage::default() {
+                return;
+            }
+            self.update_totals(id.from, topic, usage, usize::saturating_add);
+        }
+        self.questions.set(id, end, (topic, usage));
+    }
+
+    pub(super) fn remove(&mut self, id: QuestionId) {
+        if let Some((topic, usage)) = self.questions.remove(&id) {
+            self.update_totals(id.from, topic, usage, usize::saturating_sub);
+            self.may_have_room = true;
+        }
+    }
+
+    pub(super) fn expire(&mut self, now: Instant) {
+        while self.next_expiry().is_some_and(|end| end <= now)
+            && let Some(id) = self.questions.first()
+        {
+            self.remove(id);
+        }
+    }
+
+    fn update_totals(
+        &mut self,
+        from: NodeId,
+        topic: Topic,
+        usage: Usage,
+        apply: fn(usize, usize) -> usize,
+    ) {
+        for scope in [Scope::Node, Scope::Topic(topic), Scope::Member(from)] {
+            let total = self.totals.entry(scope).or_default();
+            total.open_queries = apply(total.open_queries, usage.open_queries);
+            total.open_calls = apply(total.open_calls, usage.open_calls);
+            total.calls = apply(total.calls, usage.calls);
+            total.bytes = apply(total.bytes, usage.bytes);
+            if *total == Usage::default() {
+                self.totals.remove(&scope);
+            }
+        }
+    }
+
+    fn total(&self, scope: Scope) -> Usage {
+        self.totals.get(&scope).copied().unwrap_or_default()
+    }
+
+    pub(super) fn of_member(&self, member: NodeId) -> Usage {
+        self.total(Scope::Member(member))
+    }
+
+    pub(super) fn has_room(&self, flow: Flow) -> bool {
+        let node = self.total(Scope::Node);
+        let topic = self.total(Scope::Topic(flow.topic));
+        let member = self.of_member(flow.from);
+        let fits_bytes = node.bytes < MAX_BYTES && topic.bytes.max(member.bytes) < MAX_BYTES / 2;
+        let fits_call = node.open_calls < with_reserve(MAX_OPEN_CALLS, member.open_calls)
+            && topic.open_calls < with_reserve(MAX_OPEN_CALLS_PER_TOPIC, member.open_calls)
+            && node.calls < with_reserve(MAX_CALLS, member.calls)
+            && member.calls < MAX_CALLS_PER_MEMBER;
+        node.open_queries + node.open_calls < MAX_OPEN
+            && (fits_bytes || !flow.is_large)
+            && (fits_call || !flow.is_call)
+    }
+}
+
+/// Raises a limit for a member that uses none of it, so that stalled callers do not lock that member out.
+fn with_reserve(limit: usize, used_by_member: usize) -> usize {
+    if used_by_member == 0 { limit + limit / 8 } else { limit }
+}

@@ -1,0 +1,178 @@
+//! Fair queueing of the incoming queries and calls that cannot be admitted yet.
+//!
+//! Flows are served round-robin, and the longest one loses its newest question on overflow. Leaving this to the senders'
+//! retries would starve those that have backed off furthest.
+//!
+//! A waiting question is not acknowledged, so its sender keeps retrying. A large one can therefore lose its payload and
+//! keep its place, until a retry restores the payload at the expense of a flow further back.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::load::Flow;
+use crate::events::query::QuestionId;
+use crate::{Instant, NodeId};
+
+const MAX_QUESTIONS: usize = 8_192;
+
+/// Bytes of large payloads.
+const MAX_BYTES: usize = 16 << 20;
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A question that has not reached the application.
+#[derive(Clone, Debug)]
+pub(super) struct Incoming {
+    pub(super) id: QuestionId,
+    pub(super) flow: Flow,
+    pub(super) slot: Option<u8>,
+    pub(super) payload: Option<Vec<u8>>,
+    pub(super) arrived: Instant,
+    /// When this node may send its answer.
+    pub(super) due: Instant,
+    /// When the requester no longer waits.
+    pub(super) end: Instant,
+}
+
+impl Incoming {
+    pub(super) fn len(&self) -> usize {
+        self.payload.as_ref().map_or(0, Vec::len)
+    }
+
+    /// Returns whether three quarters of the timeout have passed.
+    fn is_late(&self, now: Instant) -> bool {
+        3 * self.end.saturating_duration_since(now) < now.saturating_duration_since(self.arrived)
+    }
+}
+
+/// The waiting questions of one flow, oldest first.
+#[derive(Clone, Debug)]
+struct Queue {
+    flow: Flow,
+    questions: Vec<Incoming>,
+}
+
+impl Queue {
+    /// Iterates over the indices of the questions that have their payloads.
+    fn ready(&self) -> impl DoubleEndedIterator<Item = usize> {
+        (0..self.questions.len()).filter(|&index| self.questions[index].payload.is_some())
+    }
+
+    /// Returns the index of the next question. Late ones go last: under sustained overload, strict FIFO would admit
+    /// only questions that are about to expire.
+    fn next(&self, now: Instant) -> Option<usize> {
+        let timely = self.ready().find(|&index| !self.questions[index].is_late(now));
+        timely.or_else(|| self.ready().next_back())
+    }
+}
+
+/// The flows with waiting questions, in the order of their turns.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Waiting {
+    queues: VecDeque<Queue>,
+    /// When expired questions are next dropped.
+    sweep_at: Option<Instant>,
+}
+
+impl Waiting {
+    pub(super) fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+    }
+
+    pub(super) fn next_timeout(&self) -> Option<Instant> {
+        self.sweep_at
+    }
+
+    /// Queues a question, or restores its payload. Those of `local` are never evicted, because it does not retry.
+    pub(super) fn push(&mut self, question: Incoming, local: NodeId) {
+        let flow = question.flow;
+        self.sweep_at.get_or_insert(question.arrived + SWEEP_INTERVAL);
+        let turn = self.queues.iter().position(|queue| queue.flow == flow).unwrap_or_else(|| {
+            self.queues.push_back(Queue { flow, questions: Vec::new() });
+            self.queues.len() - 1
+        });
+        let questions = &mut self.queues[turn].questions;
+        if let Some(known) = questions.iter_mut().find(|known| known.id == question.id) {
+            known.payload = question.payload;
+            known.end = question.end;
+        } else {
+            questions.push(question);
+            self.limit_questions(local);
+        }
+        if flow.is_large {
+            self.limit_bytes(local);
+        }
+    }
+
+    fn limit_questions(&mut self, local: NodeId) {
+        if self.queues.iter().map(|queue| queue.questions.len()).sum::<usize>() > MAX_QUESTIONS {
+            let remote = self.queues.iter_mut().filter(|queue| queue.flow.from != local);
+            if let Some(longest) = remote.max_by_key(|queue| queue.questions.len()) {
+                longest.questions.pop();
+            }
+            self.queues.retain(|queue| !queue.questions.is_empty());
+        }
+    }
+
+    fn limit_bytes(&mut self, local: NodeId) {
+        let is_limited = |queue: &Queue| queue.flow.is_large && queue.flow.from != local;
+        let limited = self.queues.iter().filter(|queue| is_limited(queue));
+        let mut bytes: usize = limited.flat_map(|queue| &queue.questions).map(Incoming::len).sum();
+        while bytes > MAX_BYTES {
+            let limited = self.queues.iter_mut().filter(|queue| is_limited(queue));
+            // Among equals, this is the flow whose turn comes last.
+            let Some(longest) = limited.max_by_key(|queue| queue.ready().count()) else { return };
+            let Some(newest) = longest.ready().next_back() else { return };
+            bytes -= longest.questions[newest].len();
+            longest.questions[newest].payload = None;
+        }
+    }
+
+    /// Takes a question of the first flow that has room, and moves that flow to the back.
+    pub(super) fn pop(
+        &mut self,
+        now: Instant,
+        has_room: impl Fn(Flow) -> bool,
+    ) -> Option<Incoming> {
+        loop {
+            let mut admissible =
+                self.queues.iter().enumerate().filter(|(_, queue)| has_room(queue.flow));
+            let (turn, index) =
+                admissible.find_map(|(turn, queue)| Some((turn, queue.next(now)?)))?;
+            let mut queue = self.queues.remove(turn)?;
+            let question = queue.questions.remove(index);
+            if !queue.questions.is_empty() {
+                self.queues.push_back(queue);
+            }
+            if now < question.end {
+                return Some(question);
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: QuestionId) {
+        self.retain(|flow| flow.from == id.from, |question| question.id != id);
+    }
+
+    /// Drops the questions for which `keep` returns `false`, from the selected flows.
+    pub(super) fn retain(
+        &mut self,
+        is_selected: impl Fn(Flow) -> bool,
+        mut keep: impl FnMut(&Incoming) -> bool,
+    ) {
+        self.queues.retain_mut(|queue| {
+            if is_selected(queue.flow) {
+                queue.questions.retain(&mut keep);
+            }
+            !queue.questions.is_empty()
+        });
+    }
+
+    pub(super) fn on_timeout(&mut self, now: Instant) {
+        if self.sweep_at.is_some_and(|at| at <= now) {
+            self.retain(|_| true, |question| now < question.end);
+            self.sweep_at = (!self.is_empty()).then_some(now + SWEEP_INTERVAL);
+        }
+    }
+}
