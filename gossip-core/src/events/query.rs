@@ -58,6 +58,15 @@ pub enum QueryEvent {
         /// The members that neither responded nor declined.
         silent: Vec<NodeId>,
     },
+    /// A member refused a call from this node because it is leaving. Its application has not received the call and
+    /// never will, so it is safe to retry on another member. [`Finished`](Self::Finished) follows, and counts the
+    /// member as having declined.
+    Refused {
+        /// The id of the call.
+        id: QueryId,
+        /// The member that is leaving.
+        from: NodeId,
+    },
 }
 
 /// Writes one line, with at most 64 bytes of a payload.
@@ -70,6 +79,7 @@ impl Display for QueryEvent {
             Self::Answered { from, payload, .. } => {
                 write!(f, "{from:.8} responded with {}", Bytes(payload))
             }
+            Self::Refused { from, .. } => write!(f, "{from:.8} is leaving and refused a call"),
             Self::Finished { answered, declined, silent, .. } => {
                 let silent = silent.len();
                 write!(
@@ -98,6 +108,9 @@ impl Debug for QueryEvent {
                 .field("from", from)
                 .field("payload", &Bytes(payload))
                 .finish(),
+            Self::Refused { id, from } => {
+                f.debug_struct("Refused").field("id", id).field("from", from).finish()
+            }
             Self::Finished { id, answered, declined, silent } => f
                 .debug_struct("Finished")
                 .field("id", id)

@@ -136,6 +136,8 @@ impl<A: Address> Node<A> {
     /// A call finishes without a response if the member declines, dies, leaves or restarts, or if `timeout` expires. It
     /// may still have been handled in that case. Calls in progress delay [`leave`](Self::leave) on both sides.
     ///
+    /// A leaving member [refuses](crate::QueryEvent::Refused) new calls, except its own. It still accepts queries.
+    ///
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds [`max_call`](Self::max_call).

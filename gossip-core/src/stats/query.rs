@@ -12,7 +12,7 @@ counters! {
         questions,
         /// Duplicate incoming queries.
         repeated,
-        /// Incoming queries rejected because too many were awaiting a response.
+        /// Incoming queries deferred because too many were awaiting a response, and calls refused while leaving.
         refused,
         /// Responses that matched no open query, or came from a member that was not queried or had already responded.
         unexpected,

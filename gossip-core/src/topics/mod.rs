@@ -121,7 +121,10 @@ impl<A: Address> Protocol<A> for Topics {
             }
             // A query still finishes on time, since the application waits for it.
             Notice::Paused(pause) => self.broadcast.postpone(pause),
-            Notice::Leave => self.broadcast.leave(&mut base.cx()),
+            Notice::Leave => {
+                self.broadcast.leave(&mut base.cx());
+                self.queries.refuse_waiting(&mut base.cx());
+            }
             Notice::Stopped => self.queries.stop().for_each(|end| _ = base.emit(Event::Query(end))),
             _ => {}
         }

@@ -124,6 +124,9 @@ impl Calls {
             QueryEvent::Answered { id, payload, .. } if self.open.contains_key(&id) => {
                 self.open.get_mut(&id)?.answer = Some(payload);
             }
+            QueryEvent::Refused { id, .. } => {
+                self.open.remove(&id)?.outcome.set(Err(CallError::Leaving), due);
+            }
             QueryEvent::Finished { id, declined, .. } if self.open.contains_key(&id) => {
                 let Open { deadline, answer, outcome } = self.open.remove(&id)?;
                 let error = match () {

@@ -25,7 +25,7 @@ use gossip_core::CommandError;
 
 /// An error returned by [`Gossip::call`](crate::Gossip::call).
 ///
-/// After any error other than `Command`, the member may have handled the call.
+/// After any error other than `Command` and `Leaving`, the member may have handled the call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
@@ -33,7 +33,8 @@ pub enum CallError {
     /// [`NotLive`](CommandError::NotLive).
     #[error(transparent)]
     Command(CommandError),
-    /// The member has no handler for this topic, or its handler declined or dropped the call.
+    /// The member has no handler for this topic, or its handler declined or dropped the call. A leaving member also
+    /// declines a call that is so old that it may have handled and forgotten it.
     #[error("the member declined the call or has no handler for this topic")]
     Declined,
     /// No response arrived within the timeout.
@@ -48,6 +49,10 @@ pub enum CallError {
     /// This node has stopped.
     #[error("this node has stopped")]
     Stopped,
+    /// The member is leaving. Its application has not received the call and never will, so it is safe to retry on
+    /// another member.
+    #[error("the member is leaving and did not accept the call")]
+    Leaving,
 }
 
 /// An error returned by [`Gossip::send_reliable`](crate::Gossip::send_reliable).

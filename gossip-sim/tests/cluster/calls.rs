@@ -192,3 +192,24 @@ fn overloaded_callee_serves_large_calls_in_turn() {
 fn callers_get_their_shares_when_most_calls_must_time_out() {
     assert!(overload(300, 4, 500, 6 * SECOND) > 0);
 }
+
+#[test]
+fn leaving_member_refuses_exactly_the_calls_that_it_has_not_delivered() {
+    let mut sim = cluster(25, 8);
+    sim.set_network(Network { duplicate: 0.2, reorder: 0.2, ..Network::lan() });
+    (1..25).for_each(|from| while call(&mut sim, from, b"job").is_ok() {});
+    sim.run_for(30 * SECOND);
+    let asked = count(&sim, |event| matches!(event, QueryEvent::Asked { .. }));
+    assert!(asked < 24 * 32);
+    sim.command(0, |node, now| node.leave(now));
+    sim.run_for(200 * MILLI);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Refused { .. })), 24 * 32 - asked);
+    for logged in sim.take_log() {
+        if let Event::Query(QueryEvent::Asked { question, .. }) = logged.event {
+            sim.command(0, |node, now| node.answer(now, question, b"")).unwrap();
+        }
+    }
+    sim.run_for(SECOND);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Answered { .. })), asked);
+    assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Asked { .. })), 0);
+}

@@ -9,6 +9,7 @@ use super::message::{Answer, Question};
 use super::waiting::Incoming;
 use super::{Queries, max_answer, max_datagram_answer};
 use crate::events::query::{QueryEvent, QuestionId};
+use crate::member::Phase;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
@@ -55,9 +56,15 @@ impl Queries {
             slot: call.map(|call| call.slot),
             payload: Some(payload.into()),
             arrived: cx.now,
+            history: self.asked.history(cx.now),
             due,
             end: cx.now + Duration::from_millis(question.timeout.into()),
         };
+        let is_leaving = cx.table.local().member.claim.phase != Phase::Up;
+        if is_leaving && flow.is_call && from != local {
+            refuse(cx, &incoming);
+            return false;
+        }
         // The waiting questions go first, and an earlier copy of this one may be among them.
         self.serve_waiting(cx);
         if self.asked.contains(cx.now, &key) {
@@ -78,6 +85,18 @@ impl Queries {
         while let Some(incoming) = self.asked.pop_waiting(cx.now) {
             self.deliver(cx, incoming);
         }
+    }
+
+    /// Refuses the waiting calls of other members, because this node begins to leave.
+    pub(crate) fn refuse_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let local = cx.table.local().member.id;
+        self.asked.waiting.retain(
+            |flow| flow.is_call && flow.from != local,
+            |call| {
+                refuse(cx, call);
+                false
+            },
+        );
     }
 
     fn deliver<A: Address>(&mut self, cx: &mut Context<'_, A>, incoming: Incoming) {
@@ -150,4 +169,12 @@ impl Queries {
     pub(crate) fn kept_answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
         self.asked.answer(question)
     }
+}
+
+/// Refuses a call. This needs no state, because a node never stops leaving, and so refuses every later copy too.
+fn refuse<A: Address>(cx: &mut Context<'_, A>, call: &Incoming) {
+    let history = call.history + cx.now.saturating_duration_since(call.arrived);
+    let history = u32::try_from(history.as_millis()).unwrap_or(u32::MAX);
+    cx.stats.query.refused += 1;
+    cx.send(call.id.from, QueryDraft::Refusal { id: call.id.id, history });
 }

@@ -360,9 +360,10 @@ impl Questions {
         self.all.get(question).is_some_and(|entry| entry.is_open(now))
     }
 
-    /// Returns when the requester stops waiting.
-    pub(super) fn end(&self, question: &QuestionId) -> Option<Instant> {
-        self.all.get(question).map(|entry| entry.end)
+    /// Returns how far back this node remembers every call that it has admitted.
+    pub(super) fn history(&self, now: Instant) -> Duration {
+        let since = |horizon| now.saturating_duration_since(horizon).min(QUESTION_RETENTION);
+        self.finished_calls.horizon.map_or(QUESTION_RETENTION, since)
     }
 
     fn is_finished(&self, now: Instant, question: &QuestionId) -> bool {
@@ -372,6 +373,11 @@ impl Questions {
     /// Returns whether a question has been admitted or cancelled.
     pub(super) fn contains(&self, now: Instant, question: &QuestionId) -> bool {
         self.all.get(question).is_some() || self.is_finished(now, question)
+    }
+
+    /// Returns when the requester stops waiting.
+    pub(super) fn end(&self, question: &QuestionId) -> Option<Instant> {
+        self.all.get(question).map(|entry| entry.end)
     }
 
     pub(super) fn is_call(&self, question: &QuestionId) -> bool {

@@ -14,6 +14,10 @@ impl Queries {
             QueryDraft::Question { id } => {
                 writer.put(QUESTION, &self.question(now, *id));
             }
+            &QueryDraft::Refusal { id, history } => {
+                let payload = &Answer::refusal_payload(history);
+                writer.put(ANSWER, &Answer { id, declined: true, payload });
+            }
             QueryDraft::Answer(question) => {
                 if let Some(answer) = self.kept_answer(question) {
                     let payload = answer.unwrap_or_default();

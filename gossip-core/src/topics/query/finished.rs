@@ -12,11 +12,13 @@ const MAX_IDS: usize = 4_096;
 pub(super) struct Finished {
     /// The expiry of each id, ordered by when the id was last seen.
     ids: Deadlines<QuestionId, Instant>,
+    /// When the most recently dropped id was last seen.
+    pub(super) horizon: Option<Instant>,
 }
 
 impl Finished {
     pub(super) fn new(secret: HashKey) -> Self {
-        Self { ids: Deadlines::new(secret) }
+        Self { ids: Deadlines::new(secret), horizon: None }
     }
 
     pub(super) fn contains(&self, now: Instant, id: &QuestionId) -> bool {
@@ -29,6 +31,7 @@ impl Finished {
         while let Some(oldest) = self.ids.first()
             && (self.ids.len() > MAX_IDS || !self.contains(now, &oldest))
         {
+            self.horizon = self.ids.next();
             self.ids.remove(&oldest);
         }
     }

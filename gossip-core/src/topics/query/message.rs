@@ -1,5 +1,7 @@
 //! The messages of queries.
 
+use core::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::journal::topic::Topic;
@@ -87,4 +89,16 @@ pub(crate) struct Answer<'a> {
 impl Answer<'_> {
     /// Bytes of the longest answer, besides its payload.
     pub(crate) const OVERHEAD: usize = 4 + 1 + 3;
+
+    /// Returns the payload that marks a declined answer as a refusal. Older nodes ignore it.
+    pub(super) fn refusal_payload(history: u32) -> [u8; 5] {
+        let [a, b, c, d] = history.to_le_bytes();
+        [1, a, b, c, d]
+    }
+
+    /// If this is a refusal, returns how far back its sender is sure not to have admitted the call.
+    pub(super) fn refusal_history(&self) -> Option<Duration> {
+        let [1, a, b, c, d, ..] = *self.payload else { return None };
+        self.declined.then(|| Duration::from_millis(u32::from_le_bytes([a, b, c, d]).into()))
+    }
 }

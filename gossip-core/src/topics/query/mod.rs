@@ -253,6 +253,11 @@ impl Queries {
         if !declined {
             let (id, payload) = (QueryId(id), payload.into());
             cx.emit(Event::Query(QueryEvent::Answered { id, from, payload }));
+        } else if let Some(history) = answer.refusal_history()
+            // The callee may have handled an older call, and forgotten it.
+            && self.get(id).is_some_and(|open| open.is_call_younger_than(cx.now, history))
+        {
+            cx.emit(Event::Query(QueryEvent::Refused { id: QueryId(id), from }));
         }
         self.finish(cx);
     }

@@ -120,6 +120,11 @@ impl OpenQuery {
         (self.plan.topic, self.plan.payload) = (Topic::QUERIES, Box::default());
     }
 
+    /// Returns whether this is a call that was first sent less than `age` ago.
+    pub(super) fn is_call_younger_than(&self, now: Instant, age: Duration) -> bool {
+        self.call().is_some() && now < self.started + age
+    }
+
     fn deadline(&self) -> Instant {
         self.started + self.plan.timeout
     }

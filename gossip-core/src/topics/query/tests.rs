@@ -3,7 +3,7 @@
 use super::message::Call;
 use super::*;
 use crate::events::query::QuestionId;
-use crate::member::Claim;
+use crate::member::{Claim, Phase};
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::Draft;
@@ -346,4 +346,31 @@ fn waiting_call_is_delivered_once_unless_it_has_ended() {
     queries.on_timeout(&mut world.cx());
     assert_eq!(received_questions(&mut world), 1);
     assert!(queries.is_open(world.now, &retried));
+}
+
+#[test]
+fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut caller = queries();
+    let mut callee = queries();
+    let times = (60 * SECOND, SECOND);
+    let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();
+    for number in [handled.0].into_iter().chain(0..4_100) {
+        let question = call(&mut world, &mut callee, (1, number), 0, b"?");
+        callee.answer(&mut world.cx(), question, None).unwrap();
+        assert_eq!(received_questions(&mut world), 1);
+        world.wait(1);
+    }
+    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();
+    let now = world.now;
+    world.table.claim(now, |claim| claim.phase = Phase::Leaving);
+    for query in [handled, new] {
+        call(&mut world, &mut callee, (1, query.0), 0, b"?");
+        let Some(Effect::Send { draft, .. }) = world.effects().pop() else { panic!() };
+        let Draft::Query(QueryDraft::Refusal { history, .. }) = draft else { panic!("{draft:?}") };
+        let payload = &Answer::refusal_payload(history);
+        caller.on_answer(&mut world.cx(), id(2), Answer { id: query.0, declined: true, payload });
+        let refused = Event::Query(QueryEvent::Refused { id: query, from: id(2) });
+        assert_eq!(world.reported().contains(&refused), query == new);
+    }
 }

@@ -29,6 +29,8 @@ pub(super) struct Incoming {
     pub(super) slot: Option<u8>,
     pub(super) payload: Option<Vec<u8>>,
     pub(super) arrived: Instant,
+    /// The time before its arrival in which no copy of this call was admitted.
+    pub(super) history: Duration,
     /// When this node may send its answer.
     pub(super) due: Instant,
     /// When the requester no longer waits.

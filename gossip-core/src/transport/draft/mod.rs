@@ -71,7 +71,7 @@ impl Draft {
     /// Returns how this counts against the limit for an unverified address.
     pub(crate) fn class(&self) -> Class {
         match self {
-            Self::Query(QueryDraft::Answer(_)) => Class::Answer,
+            Self::Query(QueryDraft::Answer(_) | QueryDraft::Refusal { .. }) => Class::Answer,
             Self::Broadcast(draft) if draft.is_pushed_copy() => Class::Copy,
             _ => Class::Other,
         }

@@ -92,4 +92,9 @@ pub(crate) enum QueryDraft {
         id: u32,
     },
     Answer(QuestionId),
+    /// A leaving node refuses a call, and has admitted no copy of it in the last `history` milliseconds.
+    Refusal {
+        id: u32,
+        history: u32,
+    },
 }

@@ -117,7 +117,8 @@ impl<'a> Prober<'a> {
     ) -> Option<Duration> {
         let sent = Instant::now();
         let answer = self.agent.gossip.call(id, topic, payload, timeout).await;
-        matches!(answer, Ok(_) | Err(CallError::Declined)).then(|| sent.elapsed())
+        matches!(answer, Ok(_) | Err(CallError::Declined | CallError::Leaving))
+            .then(|| sent.elapsed())
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::{CommandError, Config, NodeId, Order, Topic};
 
 use super::{Nodes, cluster, gossip, run};
-use crate::{Answers, Prepared, Query, QueryEnd, Question, Questions};
+use crate::{Answers, CallError, Prepared, Query, QueryEnd, Question, Questions};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -225,4 +225,33 @@ fn stop_ends_queries_and_questions() {
     assert_eq!(question.answer("late"), Err(CommandError::Stopped));
     assert_eq!(readers[0].iter().count(), 0);
     assert_eq!(asker.query("disk?").ask().unwrap_err(), CommandError::Stopped);
+}
+
+#[test]
+fn leaving_member_refuses_only_new_calls_of_others() {
+    let nodes = cluster(2, &Config::lan());
+    let mut reader = gossip(&nodes, 1).questions("disk?");
+    let call =
+        |from, len| gossip(&nodes, from).call(id(&nodes, 1), "disk?", vec![7; len], 9 * SECOND);
+    let open = call(0, 1);
+    run(&nodes, SECOND);
+    let _leaving = gossip(&nodes, 1).leave();
+    let refused = [call(0, 2), call(0, 50_000)];
+    let local = call(1, 3);
+    let mut answers = query(&nodes).ask().unwrap();
+    run(&nodes, SECOND);
+    for len in [1, 3, 0] {
+        let question = reader.try_next().unwrap();
+        assert_eq!(question.payload.len(), len);
+        question.answer("ok").unwrap();
+    }
+    assert!(reader.try_next().is_none());
+    run(&nodes, SECOND);
+    for call in refused {
+        assert_eq!(call.wait_timeout(Duration::ZERO), Some(Err(CallError::Leaving)));
+    }
+    for call in [open, local] {
+        assert_eq!(call.wait_timeout(Duration::ZERO), Some(Ok(b"ok".to_vec())));
+    }
+    assert_eq!(drain(&nodes, &mut answers), [(1, 2)]);
 }
