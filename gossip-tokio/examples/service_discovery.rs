@@ -8,7 +8,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use gossip_tokio::{Config, Error, Gossip, Scope};
+use gossip_tokio::{Config, Error, Gossip, Scope, Status};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -54,11 +54,12 @@ async fn start(seeds: &[SocketAddr]) -> Result<Gossip, Error> {
     node.config(Config::local()).seeds(seeds).start().await
 }
 
-/// Returns the addresses of the live instances. Suspects count as live, because most of them recover.
+/// Returns the addresses of the live instances that are not leaving. Suspects count, because most of them recover.
 fn instances(gossip: &Gossip, service: &str) -> Vec<SocketAddr> {
     let prefix = format!("service/{service}/");
     gossip.read(|node| {
-        let keys = node.live_members().flat_map(|member| node.keys().of(&member.id()));
+        let members = node.live_members().filter(|member| member.status() != Status::Leaving);
+        let keys = members.flat_map(|member| node.keys().of(&member.id()));
         let of_service = keys.filter(|key| key.key.starts_with(prefix.as_bytes()));
         of_service.filter_map(|key| str::from_utf8(key.value).ok()?.parse().ok()).collect()
     })

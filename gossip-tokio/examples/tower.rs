@@ -14,7 +14,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::{Stream, stream};
-use gossip_tokio::{Event, Events, Gossip, Member, MemberEvent, NodeId, Update};
+use gossip_tokio::{Event, Events, Gossip, Member, MemberEvent, NodeId, Status, Update};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tower::balance::p2c::Balance;
@@ -100,15 +100,16 @@ impl Servers {
     /// Adds, replaces or removes the server of a member.
     fn see(&mut self, member: &Member) {
         let service = member.tag(SERVICE).and_then(|address| address.parse().ok());
-        match service.filter(|_| member.status().is_live()) {
-            Some(address) => {
+        let is_serving = member.status().is_live() && member.status() != Status::Leaving;
+        match service {
+            Some(address) if is_serving => {
                 if self.known.insert(member.id(), address) != Some(address) {
                     let server =
                         PendingRequests::new(Server(address), CompleteOnResponse::default());
                     self.changes.push_back(Change::Insert(member.id(), server));
                 }
             }
-            None => self.remove(member.id()),
+            _ => self.remove(member.id()),
         }
     }
 
