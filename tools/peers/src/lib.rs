@@ -2,11 +2,10 @@
 //!
 //! Each module implements one subcommand of `peers`, whose `--help` describes the method. [`sockets`], [`simulated`],
 //! [`packets`] and [`instructions`] compare with foca, and [`keys`] with chitchat. [`broadcast`] compares with foca and
-//! iroh-gossip, [`swarm`] and [`topic`] with iroh-gossip, [`links`] with gossipsub and plain TCP, and [`calls`] with
-//! plain TCP.
+//! iroh-gossip, [`swarm`] and [`topic`] with iroh-gossip, and [`links`] with gossipsub and plain TCP. The `calls`
+//! subcommand is in [`peers_calls`].
 
 pub mod broadcast;
-pub mod calls;
 mod clusters;
 pub mod instructions;
 pub mod keys;

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use gossip_peers::broadcast::{self, Broadcast};
-use gossip_peers::calls::{self, Calls};
 use gossip_peers::instructions::{self, Idle, Instructions};
 use gossip_peers::keys::{self, Keys};
 use gossip_peers::links::{self, Links, Member};
@@ -13,6 +12,7 @@ use gossip_peers::sockets::{self, Cluster, Sockets};
 use gossip_peers::swarm::{self, Swarm};
 use gossip_peers::topic::{self, Topic};
 use gossip_peers::{Error, packets};
+use peers_calls::Calls;
 
 /// Benchmarks gossip against foca, chitchat, iroh-gossip and gossipsub.
 #[derive(Parser)]
@@ -176,17 +176,6 @@ enum Command {
     ///   memory, rounds above 1 KiB have fewer messages by default.
     #[command(verbatim_doc_comment)]
     Topic(Topic),
-    /// Call latency on loopback, compared with plain TCP
-    ///
-    /// One node calls another, which echoes the payload. Every response is checked. The variants are:
-    /// - Plain TCP on an open connection, without Nagle's algorithm or framing.
-    /// - Plain TCP with a new connection per request.
-    /// - `Gossip::call`, one at a time.
-    /// - `Gossip::call`, with all calls started before the first is awaited.
-    ///
-    /// The result is a run's duration divided by its number of calls, as the median and range over all
-    /// runs.
-    #[command(verbatim_doc_comment)]
     Calls(Calls),
     /// Swarms under crashes and partitions in a simulated network, compared with iroh-gossip
     ///
@@ -314,7 +303,9 @@ fn run(command: Command) -> Result<(), Error> {
         Command::Keys(keys) => keys::measure(keys),
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
         Command::Topic(topic) => topic::measure(topic),
-        Command::Calls(options) => calls::measure(options),
+        Command::Calls(options) => {
+            peers_calls::measure(&options).map_err(|error| format!("{error:#}").into())
+        }
         Command::Swarm(swarm) => swarm::measure(swarm),
         Command::Links(links) => links::measure(links),
         Command::Cluster(cluster) => cluster.run(),
