@@ -4,8 +4,10 @@
 //! from it. Otherwise it is a *non-member*: an IPv4 address, or an IPv6 /64 prefix. No address is exempt, loopback
 //! included.
 //!
-//! - **Slots.** There are [`MAX_PER_SOURCE`] slots per peer, within [`MIN_SLOTS`] and [`MAX_SLOTS`]. Non-members
-//!   together take at most [`MAX_NON_MEMBERS`].
+//! - **Slots.** There are [`SLOTS`] slots, of which non-members take at most half.
+//! - **Protection.** [`PROTECTED_PER_MEMBER`] connections per member at an address are always admitted, are never
+//!   displaced and have no minimum rate. Congestion can delay their first bytes for many seconds, and closing one would
+//!   lose a reliable send.
 //! - **Shares.** A non-member has [`MAX_PER_SOURCE`] connections. Its next one displaces the one that has been silent
 //!   longest. While slots are free, that happens after [`BACKLOG_WAIT`], because the source may be a sidecar whose
 //!   connections are about to name members. A member's source has that share per member, and more while slots are free.
@@ -18,8 +20,7 @@
 //!   for that time ends the waiting.
 //! - **Speed.** A connection has [`FIRST_BYTE_TIMEOUT`] for its first bytes. Then its bytes must arrive at
 //!   [`MIN_RATE`] on average, and its reply must leave at that rate. The request and its reply together
-//!   last at most `requests.timeout`. Only that limit applies to a member's address, because congestion can stall
-//!   TCP for seconds.
+//!   last at most `requests.timeout`.
 //! - **Transports.** A handshake looks like silence, so an authenticated transport adds [`HANDSHAKE_TIME`] to the
 //!   waiting and to the time for the first bytes. Behind a proxy, every source counts as that of all members.
 //! - **Memory.** All frames that are arriving hold at most [`MEMORY_BUDGET`] bytes, or one frame of
@@ -32,12 +33,14 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
-/// The range of the number of slots.
-const MIN_SLOTS: usize = 64;
-const MAX_SLOTS: usize = 256;
+/// Number of connections at which a newcomer displaces another, unless it is protected.
+const SLOTS: usize = 64;
+
+/// As many as the calls and reliable sends that a member has in flight to one peer.
+const PROTECTED_PER_MEMBER: usize = 16;
 
 /// Number of connections of all non-members.
-const MAX_NON_MEMBERS: usize = MIN_SLOTS / 2;
+const MAX_NON_MEMBERS: usize = SLOTS / 2;
 
 /// Number of connections of one non-member, or per member at an address.
 const MAX_PER_SOURCE: usize = 4;
@@ -142,7 +145,6 @@ pub(crate) struct Admitted {
 #[derive(Debug)]
 pub(crate) struct Admission {
     connections: BTreeMap<ConnectionId, Connection>,
-    slots: usize,
     next: ConnectionId,
     last_admitted: Option<Instant>,
     /// Time limit for a request and its reply.
@@ -156,7 +158,6 @@ impl Admission {
     pub(crate) fn new(timeout: Duration, max_frame: usize) -> Self {
         Self {
             connections: BTreeMap::new(),
-            slots: MIN_SLOTS,
             next: 0,
             last_admitted: None,
             timeout,
@@ -199,10 +200,7 @@ impl Admission {
             self.stats.refused += 1;
             return None;
         };
-        let id = self.next;
-        self.next += 1;
-        self.last_admitted = Some(now);
-        self.connections.insert(id, Connection::new(now, ip, members));
+        let id = self.insert(Connection::new(now, ip, members));
         Some(Admitted { id, displaced, surplus: self.mark_surplus(now, source) })
     }
 
@@ -222,22 +220,56 @@ impl Admission {
     }
 
     pub(crate) fn free_slots(&self) -> usize {
-        self.slots.saturating_sub(self.connections.len())
+        SLOTS.saturating_sub(self.connections.len())
     }
 
-    /// Sets the number of slots for a node with this many peers and free sockets.
-    pub(crate) fn resize(&mut self, peers: usize, free: usize) {
-        self.slots = (MAX_PER_SOURCE * peers).min(free).clamp(MIN_SLOTS, MAX_SLOTS);
+    pub(crate) fn is_full_for_non_members(&self) -> bool {
+        self.connections.values().filter(|it| !it.source.is_member()).count() >= MAX_NON_MEMBERS
     }
 
-    /// Notes that the current connections from `ip` come from an address with this many members.
-    pub(crate) fn recognize(&mut self, ip: IpAddr, members: usize) {
-        for connection in self.connections.values_mut().filter(|it| it.ip == ip) {
+    /// Admits a protected connection that closes at `until`, unless the members at its address have their share.
+    pub(crate) fn admit_protected(
+        &mut self,
+        now: Instant,
+        ip: IpAddr,
+        members: usize,
+        until: Instant,
+    ) -> Option<Admitted> {
+        if self.unused_protection(ip, members) == 0 {
+            return None;
+        }
+        let id = self.insert(Connection {
+            protected_until: Some(until),
+            ..Connection::new(now, ip, members)
+        });
+        Some(Admitted { id, displaced: None, surplus: None })
+    }
+
+    /// Reclassifies the connections from an address that has turned out to have this many members.
+    pub(crate) fn recognize(&mut self, ip: IpAddr, members: usize, until: Instant) {
+        let unused = self.unused_protection(ip, members);
+        let unprotected =
+            self.connections.values_mut().filter(|it| it.ip == ip && it.protected_until.is_none());
+        for (index, connection) in unprotected.enumerate() {
             connection.source = Source::new(ip, members);
             connection.members = connection.members.max(members);
-            connection.has_min_rate = false;
+            connection.protected_until = (index < unused).then_some(until);
             connection.displaced_at = None;
         }
+    }
+
+    fn unused_protection(&self, ip: IpAddr, members: usize) -> usize {
+        let protected =
+            self.connections.values().filter(|it| it.protected_until.is_some() && it.ip == ip);
+        (PROTECTED_PER_MEMBER * members).saturating_sub(protected.count())
+    }
+
+    fn insert(&mut self, connection: Connection) -> ConnectionId {
+        let id = self.next;
+        self.next += 1;
+        self.last_admitted = Some(connection.admitted);
+        self.connections.insert(id, connection);
+        id
     }
 
     /// Notes bytes of a request that arrived. Returns the connections to close, which may include this
@@ -318,13 +350,7 @@ impl Admission {
     }
 
     fn has_slot_for(&self, source: Source) -> bool {
-        let free = self.free_slots() > 0;
-        if source.is_member() {
-            return free;
-        }
-        let is_non_member = |connection: &&Connection| !connection.source.is_member();
-        let non_members = self.connections.values().filter(is_non_member).count();
-        free && non_members < MAX_NON_MEMBERS
+        self.free_slots() > 0 && (source.is_member() || !self.is_full_for_non_members())
     }
 
     /// Returns the connection that a newcomer displaces, if it may displace one.
@@ -340,7 +366,8 @@ impl Admission {
         let ranked = self.connections.iter().filter_map(|(&id, connection)| {
             let count = counts[&connection.source];
             let class = connection.class(count);
-            let eligible = newcomer.is_member() || class > Class::WithinShare;
+            let eligible = connection.protected_until.is_none()
+                && (newcomer.is_member() || class > Class::WithinShare);
             let rank = (class, count.div_ceil(connection.members), Reverse(connection.progress));
             eligible.then_some((rank, id))
         });
@@ -408,7 +435,7 @@ struct Connection {
     held: usize,
     /// The time since which the connection is silent.
     progress: Instant,
-    has_min_rate: bool,
+    protected_until: Option<Instant>,
     /// When it closes for exceeding its source's share.
     displaced_at: Option<Instant>,
 }
@@ -424,7 +451,7 @@ impl Connection {
             transferred: 0,
             held: 0,
             progress: now,
-            has_min_rate: true,
+            protected_until: None,
             displaced_at: None,
         }
     }
@@ -435,8 +462,8 @@ impl Connection {
     }
 
     fn deadline(&self, handshake: Duration, timeout: Duration) -> Instant {
-        if !self.has_min_rate {
-            return self.admitted + timeout;
+        if let Some(until) = self.protected_until {
+            return until;
         }
         let at_rate = Duration::from_secs_f64(self.transferred as f64 / MIN_RATE as f64);
         (self.began + handshake + FIRST_BYTE_TIMEOUT + at_rate).min(self.admitted + timeout)

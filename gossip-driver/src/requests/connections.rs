@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use gossip_core::RequestsConfig;
 
@@ -12,9 +12,15 @@ use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
 use super::members::{MemberConnections, Sender};
 use crate::wait::notifier::{Notifier, Notifiers};
 
+/// Number of open connections at which the listener pauses.
+const MAX_CONNECTIONS: usize = 576;
+
 /// Number of closing connections beyond the free slots at which the listener pauses. An adapter that accepts faster
 /// than it closes would run out of file descriptors.
 const MAX_CLOSING: usize = 64;
+
+/// Minimum time between two pauses for non-members, so that a flood hardly delays members.
+const BURST_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The admitted connections, and how to wake their tasks.
 #[derive(Debug)]
@@ -24,6 +30,9 @@ pub(crate) struct Connections {
     /// The signals of the connections that are not closing.
     signals: BTreeMap<ConnectionId, Arc<Signal>>,
     closing: usize,
+    max_timeout: Duration,
+    /// When non-members last filled their slots. The listener then pauses, because they may be members behind a sidecar.
+    burst_at: Option<Instant>,
     /// Notified when the listener may be able to resume.
     pub(super) slot_freed: Notifier,
     due: Notifiers,
@@ -36,6 +45,8 @@ impl Connections {
             members: MemberConnections::new(config),
             signals: BTreeMap::new(),
             closing: 0,
+            max_timeout: config.max_timeout(),
+            burst_at: None,
             slot_freed: Notifier::default(),
             due: Notifiers::new(),
         }
@@ -43,10 +54,13 @@ impl Connections {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(super) fn waiting_until(&self, now: Instant) -> Option<Instant> {
-        if self.closing >= self.admission.free_slots() + MAX_CLOSING || self.members.free() == 0 {
+        if self.closing >= self.admission.free_slots() + MAX_CLOSING
+            || self.signals.len() + self.closing >= MAX_CONNECTIONS
+        {
             return Some(now + BACKLOG_WAIT);
         }
-        self.admission.waiting_until().filter(|&until| until > now)
+        let burst_until = self.burst_at.map(|at| at + BACKLOG_WAIT);
+        self.admission.waiting_until().max(burst_until).filter(|&until| until > now)
     }
 
     /// Admits a connection from an address that `listed` of the node's `peers` advertise.
@@ -59,10 +73,11 @@ impl Connections {
     ) -> Option<(ConnectionId, Arc<Signal>)> {
         let known = listed.max(self.members.members_at(ip));
         let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
-        self.admission.resize(peers, self.members.free());
-        let admitted = self.admission.admit(now, ip, members)?;
-        if known > 0 {
-            self.admission.recognize(ip, members);
+        let protected = self.admission.admit_protected(now, ip, known, now + self.max_timeout);
+        let admitted = protected.or_else(|| self.admission.admit(now, ip, members))?;
+        let may_pause = peers > 0 && self.burst_at.is_none_or(|at| at + BURST_INTERVAL <= now);
+        if may_pause && self.admission.is_full_for_non_members() {
+            self.burst_at = Some(now);
         }
         if let Some(displaced) = admitted.displaced {
             self.close(displaced, Closed::Displaced);
@@ -81,7 +96,11 @@ impl Connections {
             return false;
         }
         self.admission.release(id);
-        self.admission.recognize(sender.ip, self.members.members_at(sender.ip));
+        self.admission.recognize(
+            sender.ip,
+            self.members.members_at(sender.ip),
+            now + self.max_timeout,
+        );
         self.due.push(self.slot_freed.clone());
         true
     }

@@ -4,8 +4,8 @@
 //! not read until there is memory for it, and new connections stay in the listen backlog. Each limit applies per member
 //! as well, so a slow or flooding member delays only itself.
 //!
-//! A frame's header is not authenticated. Connections from an address that no member advertises, such as a sidecar's,
-//! therefore leave some of the sockets and half of the memory to the others.
+//! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets at
+//! most half of the sockets and memory until the node has accepted a frame from it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -17,11 +17,11 @@ use super::admission::{Closed, ConnectionId};
 use super::frame::Trailer;
 use super::pool;
 
-/// Number of connections at which the listener pauses.
-const MAX_CONNECTIONS: usize = 448;
+/// Number of connections up to which those from an untrusted address are taken.
+const MAX_UNTRUSTED: usize = 256;
 
-/// Number of connections up to which those from an unlisted address are taken.
-const MAX_UNLISTED: usize = 384;
+/// Number of connections above which even members with few of them are told to use fewer.
+const BUSY_THRESHOLD: usize = 320;
 
 /// Number of connections per member. Further ones stay in admission.
 const MAX_PER_MEMBER: usize = 64;
@@ -52,8 +52,8 @@ const MAX_SMALL: usize = 64 << 10;
 pub(super) struct Sender {
     pub(super) member: NodeId,
     pub(super) ip: IpAddr,
-    /// Whether a member advertises that address, or the node is behind a proxy.
-    pub(super) is_listed: bool,
+    /// Whether a member advertises that address or has been served from it, or the node is behind a proxy.
+    pub(super) is_trusted: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -103,13 +103,9 @@ impl MemberConnections {
         }
     }
 
-    fn len(&self) -> usize {
-        self.total.connections
-    }
-
-    /// Returns the number of further connections after which the listener pauses.
-    pub(super) fn free(&self) -> usize {
-        MAX_CONNECTIONS.saturating_sub(self.len())
+    /// Returns whether a connection from an address has been kept alive, which takes an accepted frame.
+    pub(super) fn has_served(&self, ip: IpAddr) -> bool {
+        self.senders.iter().any(|(sender, usage)| sender.ip == ip && usage.kept > 0)
     }
 
     /// Returns the number of members that are connected from an address.
@@ -123,7 +119,7 @@ impl MemberConnections {
 
     /// Adds a connection. Returns `false` if its sender is at a limit.
     pub(super) fn insert(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
-        let is_full = !sender.is_listed && self.len() >= MAX_UNLISTED;
+        let is_full = !sender.is_trusted && self.total.connections >= MAX_UNTRUSTED;
         if is_full || self.usage(sender).connections >= MAX_PER_MEMBER {
             return false;
         }
@@ -189,7 +185,9 @@ impl MemberConnections {
         if is_kept {
             (now < opened + MAX_AGE).then_some(Trailer::KeepAlive)
         } else {
-            Some(Trailer::Busy)
+            let is_busy = self.usage(sender).kept >= pool::INITIAL_WINDOW
+                || self.total.connections > BUSY_THRESHOLD;
+            is_busy.then_some(Trailer::Busy)
         }
     }
 
@@ -212,7 +210,7 @@ impl MemberConnections {
     fn has_room(&self, id: ConnectionId, len: usize) -> bool {
         let Some(&Connection { sender, .. }) = self.connections.get(&id) else { return false };
         let mut budget = self.budget;
-        if !sender.is_listed {
+        if !sender.is_trusted {
             budget /= 2;
         }
         if len > MAX_SMALL {

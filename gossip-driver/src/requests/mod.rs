@@ -46,24 +46,24 @@ const HEADER_CHECK_BYTES: usize = 64;
 ///
 /// | Resource | Limit for new connections |
 /// | --- | --- |
-/// | Slots | 4 per peer, at least 64 and at most 256 |
+/// | Slots | 64 |
 /// | Connections from all non-members | 32 |
 /// | Connections from one non-member | 4; surplus ones close within 100 ms, or 600 ms with a handshake |
-/// | Connections from a member's address | 4 per member at that address, or more while slots are free |
-/// | A non-member's time to the first bytes | 1 s, or 1.5 s with a handshake |
-/// | A non-member's minimum rate | 16 KiB/s on average, after the first second |
+/// | Connections from a member's address | 16 *protected* ones per member at that address, and more while slots are free |
+/// | Time to the first bytes | 1 s, or 1.5 s with a handshake |
+/// | Minimum rate | 16 KiB/s on average, after the first second |
 /// | Total time for a request and its reply | `requests.timeout` |
 /// | Memory for all incoming frames | 16 MiB, or `requests.max_frame` if that is larger |
 ///
-/// When no slot is free, a new connection evicts the one that has been idle longest. Non-members are evicted first,
-/// then members above their share. A non-member never evicts a member within its share.
+/// When no slot is free, a new connection evicts the one that has been idle longest, beginning with non-members. A
+/// protected connection is always admitted and never evicted, and its only time limit is 6 × `requests.timeout`.
 ///
 /// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
 /// room.
 ///
 /// | Resource | Limit for members' connections |
 /// | --- | --- |
-/// | Connections | 64 per member; the listener pauses at 448, which keeps all incoming connections within 576 |
+/// | Connections | 64 per member; the listener pauses at 576 incoming connections of any kind |
 /// | Connections that are kept alive | 256, for 10 s of idleness and 10 min in total |
 /// | Total time for a request and its reply | 6 × `requests.timeout` |
 /// | Memory at which a member's requests wait | 2 MiB, or 2 × `requests.max_frame` if that is larger |

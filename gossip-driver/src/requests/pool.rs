@@ -5,8 +5,8 @@
 //! - **At most once.** A frame moves to another connection only if none of it was written, because receivers do not
 //!   deduplicate reliable sends.
 //! - **Slow start.** A peer's *window* limits its connections, and further requests queue. The window grows by one with
-//!   each reply while requests are queued, and shrinks when the server is busy. A dead host thus takes few sockets, and
-//!   many senders do not open all their connections to one receiver at once.
+//!   each reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few
+//!   sockets, and many senders do not open all their connections to one receiver at once.
 //! - **Probes** always dial, and never queue.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -24,11 +24,14 @@ pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of connections at which a dial closes the least recently used idle one.
 const MAX_CONNECTIONS: usize = 256;
 
-/// The initial and minimum window. Every release admits this many connections from any source.
-const MIN_WINDOW: usize = 4;
+/// Every release admits this many connections from any source.
+pub(super) const INITIAL_WINDOW: usize = 4;
 
 /// Time for which a window does not grow after the server was busy.
 const BUSY_BACKOFF: Duration = Duration::from_secs(1);
+
+/// A request that takes this fraction of `requests.timeout` indicates congestion, which more connections would worsen.
+const SLOW_DIVISOR: u32 = 5;
 
 /// What requests must have in common to share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,7 +120,7 @@ impl Pool {
         let peer = self.peers.entry(key).or_insert_with(|| Peer {
             connections: Vec::new(),
             queue: VecDeque::new(),
-            window: if key.is_probe { usize::MAX } else { MIN_WINDOW },
+            window: if key.is_probe { usize::MAX } else { INITIAL_WINDOW },
             busy_until: now,
         });
         peer.queue.push_back(unsent);
@@ -144,11 +147,20 @@ impl Pool {
         &mut self,
         now: Instant,
         id: PooledId,
-        trailer: Option<Trailer>,
+        mut trailer: Option<Trailer>,
     ) -> bool {
         let Some(peer) = self.peers.get_mut(&id.key) else { return false };
+        let is_slow = |it: &Pooled| {
+            it.number == id.number && it.since + self.stall_timeout / SLOW_DIVISOR <= now
+        };
+        if trailer == Some(Trailer::KeepAlive)
+            && peer.connections.len() > 2
+            && peer.connections.iter().any(is_slow)
+        {
+            trailer = Some(Trailer::Busy);
+        }
         if trailer == Some(Trailer::Busy) && !id.key.is_probe {
-            peer.window = MIN_WINDOW.max(peer.window.min(peer.connections.len()) - 1);
+            peer.window = peer.window.min(peer.connections.len()).max(2) - 1;
             peer.busy_until = now + BUSY_BACKOFF;
         } else if !peer.queue.is_empty() && peer.busy_until <= now {
             peer.window += 1;

@@ -51,9 +51,11 @@ impl Served {
         });
         let Some(member) = member else { return false };
         let ip = self.from.ip();
-        let is_listed = engine.peers().are_proxied || engine.members_at(ip) > 0;
+        let is_trusted = engine.peers().are_proxied
+            || engine.members_at(ip) > 0
+            || engine.connections().members.has_served(ip);
         engine.with_connections(|connections, now| {
-            connections.promote(now, self.id, Sender { member, ip, is_listed })
+            connections.promote(now, self.id, Sender { member, ip, is_trusted })
         })
     }
 

@@ -96,10 +96,10 @@ fn non_members_leave_half_to_members() {
         assert!(displaced.is_some());
         assert_eq!(test.len(), MAX_NON_MEMBERS);
     }
-    for number in 0..MIN_SLOTS - MAX_NON_MEMBERS {
+    for number in 0..SLOTS - MAX_NON_MEMBERS {
         assert_eq!(test.admit(member(number), 1).1, None);
     }
-    assert_eq!(test.len(), MIN_SLOTS);
+    assert_eq!(test.len(), SLOTS);
     assert!(test.admission.waiting_until().is_some());
     let (_, displaced) = test.admit(member(1), 1);
     assert!(displaced > ids.last().copied(), "it is the oldest non-member that is left");
@@ -120,7 +120,7 @@ fn non_member_with_most_connections_makes_room() {
 #[test]
 fn members_displace_non_members_before_members() {
     let mut test = Test::new();
-    let flooded: Vec<_> = (0..MIN_SLOTS - 1).map(|_| test.admit(member(1), 1).0).collect();
+    let flooded: Vec<_> = (0..SLOTS - 1).map(|_| test.admit(member(1), 1).0).collect();
     let last = test.admit(non_member(1), 0).0;
     assert_eq!(test.admit(member(2), 1).1, Some(last));
     assert_eq!(test.admit(member(2), 1).1, Some(flooded[0]));
@@ -130,7 +130,7 @@ fn members_displace_non_members_before_members() {
 #[test]
 fn non_member_displaces_no_member_within_share() {
     let mut test = Test::new();
-    for number in 0..MIN_SLOTS / MAX_PER_SOURCE {
+    for number in 0..SLOTS / MAX_PER_SOURCE {
         for _ in 0..MAX_PER_SOURCE {
             test.admit(member(number), 1);
         }
@@ -154,7 +154,7 @@ fn members_of_one_host_have_share_each() {
     for _ in 0..40 {
         test.admit(member(1), 10);
     }
-    let single: Vec<_> = (0..MIN_SLOTS - 40).map(|_| test.admit(member(2), 1).0).collect();
+    let single: Vec<_> = (0..SLOTS - 40).map(|_| test.admit(member(2), 1).0).collect();
     assert_eq!(test.admit(member(3), 1).1, Some(single[0]));
     assert_eq!(test.connect(non_member(1), 0).unwrap().displaced, Some(single[1]));
 }
@@ -162,7 +162,7 @@ fn members_of_one_host_have_share_each() {
 #[test]
 fn full_slots_let_newcomers_wait_briefly() {
     let mut test = Test::new();
-    let ids: Vec<_> = (0..MIN_SLOTS).map(|_| test.admit(member(1), 1).0).collect();
+    let ids: Vec<_> = (0..SLOTS).map(|_| test.admit(member(1), 1).0).collect();
     let full = test.now;
     for &id in &ids {
         test.admission.received(full, id, 1);
@@ -179,7 +179,7 @@ fn full_slots_let_newcomers_wait_briefly() {
     // A silent one shortens it.
     let mut test = Test::new();
     let silent = test.now + Duration::from_millis(1);
-    for _ in 0..MIN_SLOTS {
+    for _ in 0..SLOTS {
         test.admit(member(1), 1);
     }
     assert_eq!(test.admission.waiting_until(), Some(silent + BACKLOG_WAIT));
@@ -295,7 +295,7 @@ fn limits_hold_for_any_sequence() {
             }
         }
         let admission = &test.admission;
-        assert!(admission.connections.len() <= MIN_SLOTS);
+        assert!(admission.connections.len() <= SLOTS);
         assert!(admission.held() <= MEMORY_BUDGET);
         let non_members = admission.connections.values().filter(|it| !it.source.is_member());
         let sources: Vec<_> = non_members.map(|connection| connection.source).collect();
@@ -316,7 +316,7 @@ fn handshake_gets_more_time() {
     let (first, _) = test.admit(member(1), 1);
     let began = test.now;
     assert_eq!(test.left(first), Some(1_500));
-    for _ in 1..MIN_SLOTS {
+    for _ in 1..SLOTS {
         test.admit(member(1), 1);
     }
     assert_eq!(test.admission.waiting_until(), Some(began + Duration::from_millis(600)));
@@ -327,8 +327,18 @@ fn recognized_sidecar_keeps_its_connections() {
     let mut test = Test::new();
     let ids: Vec<_> = (0..16).map(|_| test.admit(non_member(1), 0).0).collect();
     let stranger = test.admit(non_member(2), 0).0;
-    test.admission.recognize(non_member(1).into(), 1);
+    test.admission.recognize(non_member(1).into(), 1, test.now + TIMEOUT);
     test.pass(5_000);
     assert!(ids.iter().all(|&id| test.left(id).is_some()));
     assert_eq!(test.left(stranger), None);
+}
+
+#[test]
+fn protected_connections_are_never_displaced() {
+    let mut test = Test::new();
+    let admit =
+        || test.admission.admit_protected(test.now, member(1).into(), 10, test.now + TIMEOUT);
+    assert_eq!(std::iter::from_fn(admit).count(), 10 * PROTECTED_PER_MEMBER);
+    assert_eq!(test.connect(non_member(1), 0), None);
+    assert_eq!(test.connect(member(1), 10), None);
 }

@@ -41,7 +41,7 @@ impl Test {
 }
 
 fn sender(number: u128) -> Sender {
-    Sender { member: NodeId::from_u128(number), ip: [10, 0, 0, 1].into(), is_listed: true }
+    Sender { member: NodeId::from_u128(number), ip: [10, 0, 0, 1].into(), is_trusted: true }
 }
 
 #[test]
@@ -78,12 +78,13 @@ fn unread_replies_count_as_memory() {
 }
 
 #[test]
-fn unlisted_addresses_leave_room_for_members() {
+fn untrusted_addresses_leave_room_for_members() {
     let mut test = Test::new();
     for number in 0..1_000 {
-        test.request(Sender { is_listed: false, ..sender(number) }, MAX_SMALL);
+        test.request(Sender { is_trusted: false, ..sender(number) }, MAX_SMALL);
     }
-    assert!(test.members.free() > 0);
+    assert_eq!(test.members.total.connections, MAX_UNTRUSTED);
+    assert!(!test.members.has_served(sender(1).ip));
     assert!(test.is_served(sender(1), MIB));
 }
 

@@ -108,7 +108,7 @@ fn only_unwritten_frame_moves_to_another_connection() {
 fn window_grows_until_the_server_is_busy() {
     let mut test = Test::new();
     let ids = test.push(key(1), 64);
-    assert_eq!(ids.len(), MIN_WINDOW);
+    assert_eq!(ids.len(), INITIAL_WINDOW);
     assert_eq!(test.reply(ids[0], Some(Trailer::KeepAlive)).len(), 1);
     assert_eq!(test.reply(ids[1], None).len(), 2, "it also grows without keep-alive");
     assert_eq!(test.reply(ids[2], Some(Trailer::Busy)), []);
@@ -120,9 +120,9 @@ fn window_grows_until_the_server_is_busy() {
 #[test]
 fn stalled_connections_leave_the_window() {
     let mut test = Test::new();
-    test.push(key(1), MIN_WINDOW);
+    test.push(key(1), INITIAL_WINDOW);
     test.now = test.now + TIMEOUT;
-    assert_eq!(test.push(key(1), 16).len(), MIN_WINDOW);
+    assert_eq!(test.push(key(1), 16).len(), INITIAL_WINDOW);
 }
 
 #[test]
@@ -143,4 +143,15 @@ fn departed_members_lose_their_connections() {
     test.pool.retain(test.now, |_| false, |it| *it == key(1));
     assert!(test.pool.connections().map(|(id, _)| id).eq([staying]));
     assert_eq!(test.dials(), []);
+}
+
+#[test]
+fn slow_replies_shrink_the_window_to_two() {
+    let mut test = Test::new();
+    let ids = test.push(key(1), 16);
+    test.now = test.now + TIMEOUT / SLOW_DIVISOR;
+    for id in ids {
+        assert_eq!(test.reply(id, Some(Trailer::KeepAlive)), []);
+    }
+    assert_eq!(test.pool.connections().count(), 2);
 }
