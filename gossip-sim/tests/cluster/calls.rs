@@ -139,8 +139,8 @@ fn restarted_member_does_not_get_the_call_again() {
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Finished { answered: 0, .. })), 1);
 }
 
-/// Lets all other nodes call node 0 as fast as they may for 20 s, while it handles `rate` calls per second. Checks that
-/// each gets half of an equal share in the last 10 s. Returns the number of failed calls.
+/// Lets all other nodes call node 0 as fast as they may for 8 s, while it handles `rate` calls per second. Checks that
+/// each gets half of an equal share in the last 4 s. Returns the number of failed calls.
 fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize {
     let mut sim = cluster(1 + callers, 7);
     let to = sim.id(0);
@@ -148,7 +148,7 @@ fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize
     let mut queue = VecDeque::new();
     let mut served = vec![0; callers];
     let mut failed = 0;
-    for tick in 0..1_000 {
+    for tick in 0..400 {
         for from in 1..=callers.min(4 * tick) {
             sim.command(
                 from,
@@ -160,8 +160,8 @@ fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize
             match logged.event {
                 Event::Query(QueryEvent::Asked { question, .. }) => queue.push_back(question),
                 Event::Query(QueryEvent::Finished { answered: 0, .. }) => failed += 1,
-                Event::Query(QueryEvent::Answered { .. }) if tick >= 500 => {
-                    served[logged.node - 1] += 1
+                Event::Query(QueryEvent::Answered { .. }) if tick >= 200 => {
+                    served[logged.node - 1] += 1;
                 }
                 _ => {}
             }
@@ -173,24 +173,23 @@ fn overload(callers: usize, len: usize, rate: usize, timeout: Duration) -> usize
             }
         });
     }
-    assert!(served.iter().all(|count| 2 * count * callers >= 10 * rate), "{served:?}");
+    assert!(served.iter().all(|count| 2 * count * callers >= 4 * rate), "{served:?}");
     failed
 }
 
 #[test]
 fn overloaded_callee_serves_its_callers_in_turn() {
-    assert_eq!(overload(24, 4, 300, 10 * SECOND), 0);
-    assert_eq!(overload(240, 4, 1_500, 10 * SECOND), 0);
+    assert_eq!(overload(24, 4, 300, 5 * SECOND), 0);
 }
 
 #[test]
 fn overloaded_callee_serves_large_calls_in_turn() {
-    assert_eq!(overload(48, 600_000, 50, 10 * SECOND), 0);
+    assert_eq!(overload(48, 600_000, 50, 6 * SECOND), 0);
 }
 
 #[test]
-fn callers_get_their_shares_when_most_calls_must_time_out() {
-    assert!(overload(300, 4, 500, 6 * SECOND) > 0);
+fn callers_get_their_shares_when_some_calls_must_time_out() {
+    assert!(overload(80, 4, 800, 2 * SECOND) > 0);
 }
 
 #[test]

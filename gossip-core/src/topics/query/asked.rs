@@ -271,7 +271,7 @@ impl Questions {
             self.evict(now, first);
         }
         let state = State::Open(question.len());
-        self.keep(now, id, Entry { state, due, end, topic: flow.topic, slot });
+        self.keep(now, id, Entry { state, due: due.max(now), end, topic: flow.topic, slot });
     }
 
     /// Returns the question for which `time` is the earliest, of those that have one.
@@ -309,6 +309,7 @@ impl Questions {
         }
         let mut entry = self.all.remove(&question).ok_or(AnswerError::Over)?;
         entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
+        self.waiting.on_answered(entry.topic, now.saturating_duration_since(entry.due));
         entry.due = entry.due.max(now);
         let may_send = entry.due == now;
         self.keep(now, question, entry);

@@ -1,7 +1,7 @@
 //! Fair queueing of the incoming queries and calls that cannot be admitted yet.
 //!
-//! Flows are served round-robin, and the longest one loses its newest question on overflow. Leaving this to the senders'
-//! retries would starve those that have backed off furthest.
+//! Flows are served round-robin, and the longest one loses its newest question on overflow. Leaving this to the
+//! senders' retries would starve those that have backed off furthest.
 //!
 //! A waiting question is not acknowledged, so its sender keeps retrying. A large one can therefore lose its payload and
 //! keep its place, until a retry restores the payload at the expense of a flow further back.
@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use super::load::Flow;
 use crate::events::query::QuestionId;
-use crate::{Instant, NodeId};
+use crate::{Instant, NodeId, Topic};
 
 const MAX_QUESTIONS: usize = 8_192;
 
@@ -41,11 +41,6 @@ impl Incoming {
     pub(super) fn len(&self) -> usize {
         self.payload.as_ref().map_or(0, Vec::len)
     }
-
-    /// Returns whether three quarters of the timeout have passed.
-    fn is_late(&self, now: Instant) -> bool {
-        3 * self.end.saturating_duration_since(now) < now.saturating_duration_since(self.arrived)
-    }
 }
 
 /// The waiting questions of one flow, oldest first.
@@ -53,6 +48,8 @@ impl Incoming {
 struct Queue {
     flow: Flow,
     questions: Vec<Incoming>,
+    /// How long the application took for its latest answer on this topic.
+    latency: Duration,
 }
 
 impl Queue {
@@ -61,10 +58,11 @@ impl Queue {
         (0..self.questions.len()).filter(|&index| self.questions[index].payload.is_some())
     }
 
-    /// Returns the index of the next question. Late ones go last: under sustained overload, strict FIFO would admit
-    /// only questions that are about to expire.
+    /// Returns the index of the next question. Those that would expire before their answer go last: under sustained
+    /// overload, strict FIFO would admit no others.
     fn next(&self, now: Instant) -> Option<usize> {
-        let timely = self.ready().find(|&index| !self.questions[index].is_late(now));
+        let answered_by = now + self.latency * 3 / 2;
+        let timely = self.ready().find(|&index| answered_by < self.questions[index].end);
         timely.or_else(|| self.ready().next_back())
     }
 }
@@ -91,7 +89,7 @@ impl Waiting {
         let flow = question.flow;
         self.sweep_at.get_or_insert(question.arrived + SWEEP_INTERVAL);
         let turn = self.queues.iter().position(|queue| queue.flow == flow).unwrap_or_else(|| {
-            self.queues.push_back(Queue { flow, questions: Vec::new() });
+            self.queues.push_back(Queue { flow, questions: Vec::new(), latency: Duration::ZERO });
             self.queues.len() - 1
         });
         let questions = &mut self.queues[turn].questions;
@@ -150,6 +148,12 @@ impl Waiting {
             if now < question.end {
                 return Some(question);
             }
+        }
+    }
+
+    pub(super) fn on_answered(&mut self, topic: Topic, latency: Duration) {
+        for queue in self.queues.iter_mut().filter(|queue| queue.flow.topic == topic) {
+            queue.latency = latency;
         }
     }
 
