@@ -31,6 +31,14 @@ impl Rng {
         self.secret.hash(&self.next_u64().to_le_bytes()) as u32
     }
 
+    /// Returns a nonce that differs for each `index`, from a Feistel network under the secret key.
+    pub(crate) fn unique_u32(&self, index: u32) -> u32 {
+        (0..4).fold(index, |block, round| {
+            let [a, b, ..] = block.to_le_bytes();
+            block.rotate_left(16) ^ u32::from(self.secret.hash(&[round, a, b]) as u16)
+        })
+    }
+
     pub(crate) fn next_u64(&mut self) -> u64 {
         self.inner.next_u64()
     }
@@ -49,6 +57,15 @@ impl Rng {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unique_nonces_never_repeat() {
+        let rng = Rng::new(&[7; 32], "test");
+        // Random ones would collide about ten times.
+        let nonces: alloc::collections::BTreeSet<_> =
+            (0..300_000).map(|index| rng.unique_u32(index)).collect();
+        assert_eq!(nonces.len(), 300_000);
+    }
 
     #[test]
     fn machines_draw_independently() {

@@ -166,7 +166,8 @@ impl Queries {
         let asked = members.len();
         members.retain(|id| !cx.table.is_outside(id, Group::Topics));
         let declined = asked - members.len();
-        let mut id = self.rng.next_u32();
+        // A member ignores a query whose id it remembers.
+        let mut id = self.rng.unique_u32(cx.stats.query.asked as u32);
         while self.get(id).is_some() {
             id = id.wrapping_add(1);
         }
