@@ -426,12 +426,12 @@ impl Gossip {
     /// | --- | --- |
     /// | Open calls | 32 per member and topic, 128 per member, 1,024 in total |
     /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member, [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
-    /// | Calls that the member is handling | 512 per topic, 768 or 16 MiB in total |
+    /// | Calls that the member is handling | 512 or 16 MiB per topic, 768 or 32 MiB in total, plus a reserve for new callers |
     ///
     /// # Errors
     ///
-    /// Resolves to a [`CallError`] if there is no response. The member may still have handled the call, so retry only
-    /// idempotent calls.
+    /// Resolves to a [`CallError`] if there is no response. Except after `Command` and `Leaving`, the member may still
+    /// have handled the call, so retry only idempotent calls.
     ///
     /// # Cancel safety
     ///
