@@ -224,15 +224,23 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Returns the peer that the first 13 bytes of a frame name as its sender, so that a driver can apply per-peer limits.
+    /// Returns the peer that the first 17 bytes of a frame name as its sender, so that a driver can apply per-peer limits.
     ///
-    /// Returns `None` if the sender is unknown or the bytes fail [`check_frame`](Self::check_frame). The result is not
-    /// authenticated: anyone who has observed a peer's traffic can copy these bytes.
+    /// Returns `None` if the sender is unknown, the bytes fail [`check_frame`](Self::check_frame), or the frame is
+    /// encrypted for another node. The result is not authenticated until [`handle_request`](Self::handle_request) has
+    /// accepted the frame: anyone who has observed a peer's traffic can copy these bytes.
     #[must_use]
     pub fn frame_sender(&self, start: &[u8]) -> Option<&Member<A>> {
         self.check_frame(start).ok()?;
         let sender = ShortId(u32::from_le_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?));
         let table = &self.membership.state.table;
+        if start[0] == SEALED {
+            // The nonce follows the key id, and begins with the target tag.
+            let target_tag = start.get(ENVELOPE + size_of::<SealKeyId>()..)?.first_chunk()?;
+            if !table.is_for_this_node(u32::from_le_bytes(*target_tag)) {
+                return None;
+            }
+        }
         if sender == table.local().short {
             return None;
         }

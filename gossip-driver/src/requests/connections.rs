@@ -15,6 +15,10 @@ use crate::wait::notifier::{Notifier, Notifiers};
 /// Number of open connections at which the listener pauses.
 const MAX_CONNECTIONS: usize = 576;
 
+/// Number of open connections from which an address is a non-member's unless it is advertised or has been served. An
+/// eavesdropper who copies members' headers thus cannot pause the listener.
+const MAX_UNTRUSTED: usize = 384;
+
 /// Number of closing connections beyond the free slots at which the listener pauses. An adapter that accepts faster
 /// than it closes would run out of file descriptors.
 const MAX_CLOSING: usize = 64;
@@ -71,7 +75,8 @@ impl Connections {
         listed: usize,
         peers: usize,
     ) -> Option<(ConnectionId, Arc<Signal>)> {
-        let known = listed.max(self.members.members_at(ip));
+        let is_credible = self.signals.len() < MAX_UNTRUSTED || self.members.has_served(ip);
+        let known = if is_credible { listed.max(self.members.members_at(ip)) } else { listed };
         let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
         let protected = self.admission.admit_protected(now, ip, known, now + self.max_timeout);
         let admitted = protected.or_else(|| self.admission.admit(now, ip, members))?;
@@ -92,7 +97,9 @@ impl Connections {
 
     /// Moves a connection from admission to the members' connections. Returns `false` if it stays.
     pub(super) fn promote(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
-        if !self.signals.contains_key(&id) || !self.members.insert(now, id, sender) {
+        let is_credible = sender.is_trusted || self.signals.len() <= MAX_UNTRUSTED;
+        if !is_credible || !self.signals.contains_key(&id) || !self.members.insert(now, id, sender)
+        {
             return false;
         }
         self.admission.release(id);
@@ -155,4 +162,24 @@ impl Connections {
 pub(super) struct Signal {
     pub(super) closed: OnceLock<Closed>,
     pub(super) changed: Notifier,
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip_core::{Config, NodeId};
+
+    use super::*;
+
+    #[test]
+    fn copied_headers_cannot_pause_the_listener() {
+        let mut connections = Connections::new(&Config::lan().requests);
+        let now = Instant::now();
+        let ip = [10, 0, 0, 1].into();
+        for number in 0..1_000 {
+            let (id, _) = connections.admit(now, ip, 0, 100).unwrap();
+            let member = NodeId::from_u128(number % 100);
+            connections.promote(now, id, Sender { member, ip, is_trusted: false });
+        }
+        assert_eq!(connections.signals.len(), MAX_UNTRUSTED + 32);
+    }
 }

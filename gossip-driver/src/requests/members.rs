@@ -4,8 +4,8 @@
 //! not read until there is memory for it, and new connections stay in the listen backlog. Each limit applies per member
 //! as well, so a slow or flooding member delays only itself.
 //!
-//! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets at
-//! most half of the sockets and memory until the node has accepted a frame from it.
+//! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets only
+//! a part of the sockets and half of the memory until the node has accepted a frame from it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -16,9 +16,6 @@ use gossip_core::{NodeId, RequestsConfig};
 use super::admission::{Closed, ConnectionId};
 use super::frame::Trailer;
 use super::pool;
-
-/// Number of connections up to which those from an untrusted address are taken.
-const MAX_UNTRUSTED: usize = 256;
 
 /// Number of connections above which even members with few of them are told to use fewer.
 const BUSY_THRESHOLD: usize = 320;
@@ -119,8 +116,7 @@ impl MemberConnections {
 
     /// Adds a connection. Returns `false` if its sender is at a limit.
     pub(super) fn insert(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
-        let is_full = !sender.is_trusted && self.total.connections >= MAX_UNTRUSTED;
-        if is_full || self.usage(sender).connections >= MAX_PER_MEMBER {
+        if self.usage(sender).connections >= MAX_PER_MEMBER {
             return false;
         }
         let connection =

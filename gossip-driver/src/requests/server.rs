@@ -12,8 +12,8 @@ use super::member_addresses::is_possibly_live;
 use super::members::Sender;
 use crate::wait::until;
 
-/// Bytes at the start of a frame that name its cluster, sender and encryption key.
-const HEADER_LEN: usize = 13;
+/// Bytes at the start of a frame that name its cluster, sender, encryption key and receiver.
+const HEADER_LEN: usize = 17;
 
 /// Number of requests after which a connection yields, in case it always has input.
 const REQUESTS_PER_TURN: u64 = 16;

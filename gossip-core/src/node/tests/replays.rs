@@ -151,3 +151,15 @@ fn delayed_request_stays_within_the_replay_window() {
     exchange(sender, first.id, &mut delayed);
     assert!(sender.poll_request(now, &mut frame).is_some());
 }
+
+#[test]
+fn frame_for_another_node_names_no_sender() {
+    let mut cluster = Cluster::with(&Config::lan(), 3, |_, local| local.key_ring(key()));
+    let to = cluster.id(RECEIVER);
+    let mut frame = Vec::new();
+    cluster.nodes[SENDER].send(cluster.now, to, b"entry", Delivery::Request).unwrap();
+    assert!(cluster.nodes[SENDER].poll_request(cluster.now, &mut frame).is_some());
+    let sender =
+        |node: usize| cluster.nodes[node].frame_sender(&frame[..17]).map(crate::Member::id);
+    assert_eq!([sender(RECEIVER), sender(2)], [Some(cluster.id(SENDER)), None]);
+}

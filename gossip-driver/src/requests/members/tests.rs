@@ -83,7 +83,6 @@ fn untrusted_addresses_leave_room_for_members() {
     for number in 0..1_000 {
         test.request(Sender { is_trusted: false, ..sender(number) }, MAX_SMALL);
     }
-    assert_eq!(test.members.total.connections, MAX_UNTRUSTED);
     assert!(!test.members.has_served(sender(1).ip));
     assert!(test.is_served(sender(1), MIB));
 }
