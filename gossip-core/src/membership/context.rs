@@ -131,4 +131,9 @@ impl<A> Context<'_, A> {
         self.stats.events_lost += u64::from(!kept);
         kept
     }
+
+    /// Returns whether the event queue can take a payload that could also wait, and still one that cannot.
+    pub(crate) fn has_event_headroom(&self) -> bool {
+        self.events.has_headroom(2 * self.config.requests.max_frame)
+    }
 }

@@ -90,6 +90,12 @@ impl<E: Queued> EventQueue<E> {
         kept
     }
 
+    /// Returns whether payloads take less than half of their quota, and `bytes` more would fit.
+    pub(crate) fn has_headroom(&self, bytes: usize) -> bool {
+        let Quota { len, capacity, lost } = self.payloads;
+        lost == 0 && 2 * len < capacity && self.bytes + bytes <= self.max_bytes
+    }
+
     /// Frees the memory that no event takes.
     pub(crate) fn shrink(&mut self) {
         self.events.shrink_to_fit();

@@ -212,3 +212,22 @@ fn leaving_member_refuses_exactly_the_calls_that_it_has_not_delivered() {
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Answered { .. })), asked);
     assert_eq!(count(&sim, |event| matches!(event, QueryEvent::Asked { .. })), 0);
 }
+
+#[test]
+fn waiting_calls_do_not_overflow_the_event_queue() {
+    let mut sim = cluster(29, 9);
+    let to = sim.id(0);
+    (1..29).for_each(|from| call(&mut sim, from, b"open").unwrap());
+    sim.run_for(SECOND);
+    // These fill the topic, and all expire at once.
+    sim.command(0, |node, now| while node.call(now, to, topic(), b"", 5 * SECOND).is_ok() {});
+    (0..512 - 28 - 32).for_each(|number| call(&mut sim, 1 + number % 16, b"open").unwrap());
+    sim.run_for(SECOND);
+    sim.take_log();
+    (17..29).for_each(|from| call(&mut sim, from, &vec![7; 1 << 20]).unwrap());
+    let asked = |sim: &Sim| count(sim, |event| matches!(event, QueryEvent::Asked { .. }));
+    sim.run_for(3 * SECOND);
+    assert_eq!(asked(&sim), 0);
+    sim.run_for(2 * SECOND);
+    assert_eq!(asked(&sim), 12);
+}

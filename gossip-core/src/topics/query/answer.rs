@@ -18,6 +18,9 @@ use crate::{Address, CommandError, Event, Instant, NodeId};
 /// Longest time for which a node delays an answer, whatever the requester says.
 const MAX_SPREAD: Duration = Duration::from_secs(5);
 
+/// Time for the driver to drain a full event queue.
+const EVENT_RETRY_INTERVAL: Duration = Duration::from_millis(1);
+
 impl Queries {
     /// Handles a question of a member, or of this node itself. Returns whether the requester need not send it again.
     pub(crate) fn on_question<A: Address>(
@@ -82,9 +85,12 @@ impl Queries {
 
     /// Delivers the waiting questions for which there is room.
     pub(super) fn serve_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        while let Some(incoming) = self.asked.pop_waiting(cx.now) {
+        self.asked.expire(cx.now);
+        while cx.has_event_headroom() {
+            let Some(incoming) = self.asked.pop_waiting(cx.now) else { return };
             self.deliver(cx, incoming);
         }
+        self.asked.waiting.wake_by(cx.now + EVENT_RETRY_INTERVAL);
     }
 
     /// Refuses the waiting calls of other members, because this node begins to leave.

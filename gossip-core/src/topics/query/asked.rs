@@ -249,9 +249,13 @@ impl Questions {
         self.load.has_room(flow)
     }
 
+    /// Frees the capacity of the queries that have timed out.
+    pub(super) fn expire(&mut self, now: Instant) {
+        self.load.expire(now);
+    }
+
     /// Takes the next waiting question that can be admitted.
     pub(super) fn pop_waiting(&mut self, now: Instant) -> Option<Incoming> {
-        self.load.expire(now);
         if !self.load.may_have_room {
             return None;
         }

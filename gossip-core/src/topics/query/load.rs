@@ -7,24 +7,24 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId, Topic};
 
-/// Number of open questions.
+/// Number of open queries.
 const MAX_OPEN: usize = 1_024;
 
 /// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
 const MAX_OPEN_CALLS: usize = 768;
 const MAX_OPEN_CALLS_PER_TOPIC: usize = 512;
 
-/// Number of calls that are open or whose answers are unacknowledged, in total and of one member.
+/// Number of calls that are open or whose responses are unacknowledged, in total and of one member.
 const MAX_CALLS: usize = 4_096;
 const MAX_CALLS_PER_MEMBER: usize = 256;
 
-/// Bytes of open questions at which further large ones wait. One member or one topic may use half.
+/// Bytes of open queries at which further large ones wait. One member or one topic may use half.
 const MAX_BYTES: usize = 32 << 20;
 
-/// Bytes up to which a question or an answer counts as small: about a datagram.
+/// Bytes up to which a query or a response counts as small: about a datagram.
 pub(super) const MAX_SMALL: usize = 1_500;
 
-/// The questions that are subject to the same limits.
+/// The queries that are subject to the same limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Flow {
     pub(super) from: NodeId,
@@ -40,22 +40,22 @@ enum Scope {
     Member(NodeId),
 }
 
-/// What one question occupies, or all of a scope.
+/// What one query occupies, or all of a scope.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Usage {
     pub(super) open_queries: usize,
     pub(super) open_calls: usize,
-    /// The calls that are open or whose answers are unacknowledged.
+    /// The calls that are open or whose responses are unacknowledged.
     pub(super) calls: usize,
     pub(super) bytes: usize,
 }
 
-/// The usage of the questions whose requesters still wait.
+/// The usage of the queries whose requesters still wait.
 #[derive(Clone, Debug)]
 pub(super) struct Load {
     questions: Deadlines<QuestionId, (Topic, Usage)>,
     totals: HashMap<Scope, Usage, HashKey>,
-    /// Whether a waiting question may have become admissible.
+    /// Whether a waiting query may have become admissible.
     pub(super) may_have_room: bool,
 }
 
@@ -76,7 +76,7 @@ impl Load {
         self.questions.next()
     }
 
-    /// Sets what a question occupies until `end`.
+    /// Sets what a query occupies until `end`.
     pub(super) fn set(&mut self, id: QuestionId, topic: Topic, usage: Usage, end: Instant) {
         if self.questions.get(&id) != Some(&(topic, usage)) {
             self.remove(id);

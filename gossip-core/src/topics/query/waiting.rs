@@ -1,9 +1,9 @@
 //! Fair queueing of the incoming queries and calls that cannot be admitted yet.
 //!
-//! Flows are served round-robin, and the longest one loses its newest question on overflow. Leaving this to the
+//! Flows are served round-robin, and the longest one loses its newest query on overflow. Leaving this to the
 //! senders' retries would starve those that have backed off furthest.
 //!
-//! A waiting question is not acknowledged, so its sender keeps retrying. A large one can therefore lose its payload and
+//! A waiting query is not acknowledged, so its sender keeps retrying. A large one can therefore lose its payload and
 //! keep its place, until a retry restores the payload at the expense of a flow further back.
 
 use alloc::collections::VecDeque;
@@ -21,7 +21,7 @@ const MAX_BYTES: usize = 16 << 20;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A question that has not reached the application.
+/// A query that has not reached the application.
 #[derive(Clone, Debug)]
 pub(super) struct Incoming {
     pub(super) id: QuestionId,
@@ -31,7 +31,7 @@ pub(super) struct Incoming {
     pub(super) arrived: Instant,
     /// The time before its arrival in which no copy of this call was admitted.
     pub(super) history: Duration,
-    /// When this node may send its answer.
+    /// When this node may send its response.
     pub(super) due: Instant,
     /// When the requester no longer waits.
     pub(super) end: Instant,
@@ -43,22 +43,22 @@ impl Incoming {
     }
 }
 
-/// The waiting questions of one flow, oldest first.
+/// The waiting queries of one flow, oldest first.
 #[derive(Clone, Debug)]
 struct Queue {
     flow: Flow,
     questions: Vec<Incoming>,
-    /// How long the application took for its latest answer on this topic.
+    /// How long the application took for its latest response on this topic.
     latency: Duration,
 }
 
 impl Queue {
-    /// Iterates over the indices of the questions that have their payloads.
+    /// Iterates over the indices of the queries that have their payloads.
     fn ready(&self) -> impl DoubleEndedIterator<Item = usize> {
         (0..self.questions.len()).filter(|&index| self.questions[index].payload.is_some())
     }
 
-    /// Returns the index of the next question. Those that would expire before their answer go last: under sustained
+    /// Returns the index of the next query. Those that would expire before their response go last: under sustained
     /// overload, strict FIFO would admit no others.
     fn next(&self, now: Instant) -> Option<usize> {
         let answered_by = now + self.latency * 3 / 2;
@@ -67,11 +67,11 @@ impl Queue {
     }
 }
 
-/// The flows with waiting questions, in the order of their turns.
+/// The flows with waiting queries, in the order of their turns.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
     queues: VecDeque<Queue>,
-    /// When expired questions are next dropped.
+    /// When expired queries are next dropped.
     sweep_at: Option<Instant>,
 }
 
@@ -84,7 +84,12 @@ impl Waiting {
         self.sweep_at
     }
 
-    /// Queues a question, or restores its payload. Those of `local` are never evicted, because it does not retry.
+    /// Brings the next timeout forward, if there is one.
+    pub(super) fn wake_by(&mut self, deadline: Instant) {
+        self.sweep_at = self.sweep_at.map(|at| at.min(deadline));
+    }
+
+    /// Queues a query, or restores its payload. Those of `local` are never evicted, because it does not retry.
     pub(super) fn push(&mut self, question: Incoming, local: NodeId) {
         let flow = question.flow;
         self.sweep_at.get_or_insert(question.arrived + SWEEP_INTERVAL);
@@ -129,7 +134,7 @@ impl Waiting {
         }
     }
 
-    /// Takes a question of the first flow that has room, and moves that flow to the back.
+    /// Takes a query of the first flow that has room, and moves that flow to the back.
     pub(super) fn pop(
         &mut self,
         now: Instant,
@@ -161,7 +166,7 @@ impl Waiting {
         self.retain(|flow| flow.from == id.from, |question| question.id != id);
     }
 
-    /// Drops the questions for which `keep` returns `false`, from the selected flows.
+    /// Drops the queries for which `keep` returns `false`, from the selected flows.
     pub(super) fn retain(
         &mut self,
         is_selected: impl Fn(Flow) -> bool,
