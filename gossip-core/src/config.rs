@@ -368,7 +368,8 @@ pub struct RequestsConfig {
     ///
     /// Presets: `true`.
     pub enabled: bool,
-    /// How long a request may take before it fails. Range: 10 ms to 10 min. Presets: LAN 10 s, WAN 30 s, local 1 s.
+    /// How long a request may take, unless its caller [waits longer](Self::max_timeout).
+    /// Range: 10 ms to 10 min. Presets: LAN 10 s, WAN 30 s, local 1 s.
     pub timeout: Duration,
     /// The maximum size of a request or reply frame, in bytes. Range: 4 KiB to 16 MiB.
     ///
@@ -378,9 +379,9 @@ pub struct RequestsConfig {
     /// Presets: 1 MiB.
     pub max_frame: usize,
     /// The maximum number of outgoing requests in flight, including those for anti-entropy and probes. Range: 1 to
-    /// 4,096. Presets: 64.
+    /// 4,096. Unless you lower it, the adapters add a [reserve](crate::Node::enable_request_reserve) of 192.
     ///
-    /// Unless you lower it, the adapters add a [reserve](crate::Node::enable_request_reserve) of 192.
+    /// Presets: 64.
     pub max_in_flight: usize,
 }
 

@@ -7,7 +7,6 @@ use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
 use crate::transport::requests::RequestKind;
-use crate::transport::slots::SlotKind;
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Instant, NodeId};
 
@@ -53,13 +52,14 @@ impl<A: Address> Context<'_, A> {
     /// would compete with the first for the link.
     pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind, end: Instant) {
         let requests = &self.transport.requests;
-        let timeout = match requests.slots.find(to) {
-            Ok(SlotKind::Shared) => self.config.requests.timeout,
-            // Up to five times as many requests now share this node's uplink.
-            Ok(SlotKind::Reserve) => self.config.requests.max_timeout(),
-            Err(_) => return,
-        };
-        if self.now < end && !requests.kinds().any(|other| other.carries_the_same_as(&kind)) {
+        if self.now < end
+            && requests.slots.find(to).is_ok()
+            && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
+        {
+            // A slow link needs a long attempt, and a stalled connection needs time for another.
+            let timeout = end.saturating_duration_since(self.now) * 3 / 4;
+            let timeout =
+                timeout.max(self.config.requests.timeout).min(self.config.requests.max_timeout());
             self.request_until(to, kind, end.min(self.now + timeout));
         }
     }
