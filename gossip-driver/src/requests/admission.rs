@@ -219,8 +219,12 @@ impl Admission {
         Some(id)
     }
 
+    /// Protected connections take at most the members' half of the slots.
     pub(crate) fn free_slots(&self) -> usize {
-        SLOTS.saturating_sub(self.connections.len())
+        let protected = self.connections.values().filter(|it| it.protected_until.is_some()).count();
+        SLOTS.saturating_sub(
+            self.connections.len() - protected.saturating_sub(SLOTS - MAX_NON_MEMBERS),
+        )
     }
 
     pub(crate) fn is_full_for_non_members(&self) -> bool {

@@ -232,12 +232,10 @@ impl Entry {
 
     /// Fails once the connection has timed out or has been removed.
     async fn expired<S: Future>(&self, sleep: impl Fn(Instant) -> S) -> io::Result<()> {
-        let Client { engine, pool } = &*self.client;
-        let poll = || match pool.lock().deadline(self.id) {
-            Some(deadline) if engine.now() < deadline => {
-                Continue(engine.link.clock.to_runtime_instant(deadline))
-            }
-            _ => Break(Err(ErrorKind::TimedOut.into())),
+        let clock = &self.client.engine.link.clock;
+        let poll = || match self.client.update(|pool| pool.poll_timeout(clock.now(), self.id)) {
+            Some(timeout) => Continue(clock.to_runtime_instant(timeout)),
+            None => Break(Err(ErrorKind::TimedOut.into())),
         };
         until_with_timer(&self.changed, sleep, poll).await
     }

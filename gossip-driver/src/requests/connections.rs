@@ -96,9 +96,19 @@ impl Connections {
     }
 
     /// Moves a connection from admission to the members' connections. Returns `false` if it stays.
-    pub(super) fn promote(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
-        let is_credible = sender.is_trusted || self.signals.len() <= MAX_UNTRUSTED;
-        if !is_credible || !self.signals.contains_key(&id) || !self.members.insert(now, id, sender)
+    pub(super) fn promote(
+        &mut self,
+        now: Instant,
+        id: ConnectionId,
+        sender: Sender,
+        is_listed: bool,
+    ) -> bool {
+        let is_trusted =
+            is_listed || self.admission.peers.are_proxied || self.members.has_served(sender.ip);
+        let is_credible = is_trusted || self.signals.len() <= MAX_UNTRUSTED;
+        if !is_credible
+            || !self.signals.contains_key(&id)
+            || !self.members.insert(now, id, sender, is_trusted)
         {
             return false;
         }
@@ -178,7 +188,7 @@ mod tests {
         for number in 0..1_000 {
             let (id, _) = connections.admit(now, ip, 0, 100).unwrap();
             let member = NodeId::from_u128(number % 100);
-            connections.promote(now, id, Sender { member, ip, is_trusted: false });
+            connections.promote(now, id, Sender { member, ip }, false);
         }
         assert_eq!(connections.signals.len(), MAX_UNTRUSTED + 32);
     }

@@ -78,7 +78,7 @@ impl Outgoing {
 
 /// A length-prefixed frame that is being read.
 ///
-/// The buffer grows with the bytes that actually arrive, because the announced length is untrusted.
+/// By default, the buffer grows with the bytes that actually arrive, because the announced length is untrusted.
 #[derive(Debug)]
 pub struct Incoming {
     max: usize,

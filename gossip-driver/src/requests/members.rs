@@ -49,8 +49,6 @@ const MAX_SMALL: usize = 64 << 10;
 pub(super) struct Sender {
     pub(super) member: NodeId,
     pub(super) ip: IpAddr,
-    /// Whether a member advertises that address or has been served from it, or the node is behind a proxy.
-    pub(super) is_trusted: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,6 +61,8 @@ struct Usage {
 #[derive(Debug)]
 struct Connection {
     sender: Sender,
+    /// Whether a member advertises its address or has been served from it, or the node is behind a proxy.
+    is_trusted: bool,
     opened: Instant,
     /// When the request or the idle period began.
     since: Instant,
@@ -81,6 +81,7 @@ pub(super) struct MemberConnections {
     waiting: VecDeque<(ConnectionId, usize)>,
     /// Whether memory was freed since the waiting requests were last checked.
     has_freed: bool,
+    last_request: Option<Instant>,
     budget: usize,
     member_budget: usize,
     timeout: Duration,
@@ -94,6 +95,7 @@ impl MemberConnections {
             total: Usage::default(),
             waiting: VecDeque::new(),
             has_freed: false,
+            last_request: None,
             budget: BUDGET.max(8 * config.max_frame),
             member_budget: MEMBER_BUDGET.max(2 * config.max_frame),
             timeout: config.max_timeout(),
@@ -115,12 +117,25 @@ impl MemberConnections {
     }
 
     /// Adds a connection. Returns `false` if its sender is at a limit.
-    pub(super) fn insert(&mut self, now: Instant, id: ConnectionId, sender: Sender) -> bool {
+    pub(super) fn insert(
+        &mut self,
+        now: Instant,
+        id: ConnectionId,
+        sender: Sender,
+        is_trusted: bool,
+    ) -> bool {
         if self.usage(sender).connections >= MAX_PER_MEMBER {
             return false;
         }
-        let connection =
-            Connection { sender, opened: now, since: now, is_idle: true, is_kept: false, bytes: 0 };
+        let connection = Connection {
+            sender,
+            is_trusted,
+            opened: now,
+            since: now,
+            is_idle: true,
+            is_kept: false,
+            bytes: 0,
+        };
         self.connections.insert(id, connection);
         self.account(sender, |usage| usage.connections += 1);
         true
@@ -141,6 +156,7 @@ impl MemberConnections {
 
     /// Reserves memory for a request of `len` bytes, or queues it.
     pub(super) fn begin_request(&mut self, now: Instant, id: ConnectionId, len: usize) {
+        self.last_request = Some(now);
         self.set_idle(now, id, false);
         if self.has_room(id, len) {
             self.set_bytes(id, len);
@@ -196,7 +212,9 @@ impl MemberConnections {
     pub(super) fn deadline(&self, id: ConnectionId) -> Option<(Instant, Closed)> {
         let &Connection { since, is_idle, .. } = self.connections.get(&id)?;
         Some(if is_idle {
-            (since + IDLE_TIMEOUT, Closed::Idle)
+            // Other requests may congest the link, and delay the first bytes of this connection's next one.
+            let busy_until = self.last_request.unwrap_or(since).clamp(since, since + self.timeout);
+            (busy_until + IDLE_TIMEOUT, Closed::Idle)
         } else {
             (since + self.timeout, Closed::TooSlow)
         })
@@ -204,9 +222,11 @@ impl MemberConnections {
 
     /// The last request may exceed a budget. Otherwise shorter requests could starve a long one.
     fn has_room(&self, id: ConnectionId, len: usize) -> bool {
-        let Some(&Connection { sender, .. }) = self.connections.get(&id) else { return false };
+        let Some(&Connection { sender, is_trusted, .. }) = self.connections.get(&id) else {
+            return false;
+        };
         let mut budget = self.budget;
-        if !sender.is_trusted {
+        if !is_trusted {
             budget /= 2;
         }
         if len > MAX_SMALL {

@@ -56,7 +56,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// | Memory for all incoming frames | 16 MiB, or `requests.max_frame` if that is larger |
 ///
 /// When no slot is free, a new connection evicts the one that has been idle longest, beginning with non-members. A
-/// protected connection is always admitted and never evicted, and its only time limit is 6 × `requests.timeout`.
+/// protected connection is always admitted and keeps its slot, and its only time limit is 6 × `requests.timeout`.
 ///
 /// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
 /// room.
@@ -64,7 +64,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// | Resource | Limit for members' connections |
 /// | --- | --- |
 /// | Connections | 64 per member; the listener pauses at 576 incoming connections of any kind |
-/// | Connections that are kept alive | 256, for 10 s of idleness and 10 min in total |
+/// | Connections that are kept alive | 256, for 10 s of idleness (longer under load) and 10 min in total |
 /// | Total time for a request and its reply | 6 × `requests.timeout` |
 /// | Memory at which a member's requests wait | 2 MiB, or 2 × `requests.max_frame` if that is larger |
 /// | Memory at which all requests wait | 32 MiB, or 8 × `requests.max_frame` if that is larger |

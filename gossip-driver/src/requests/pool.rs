@@ -137,9 +137,16 @@ impl Pool {
         Some(Unsent { frame: connection.frame.take()?, request: connection.request.clone()? })
     }
 
-    /// Returns when a connection must close, or `None` if it has been removed.
-    pub(super) fn deadline(&mut self, id: PooledId) -> Option<Instant> {
-        self.get_mut(id).map(|connection| connection.deadline())
+    /// Handles a connection's timers, and returns the next one. Returns `None` if the connection must close.
+    pub(super) fn poll_timeout(&mut self, now: Instant, id: PooledId) -> Option<Instant> {
+        let connection = self.get_mut(id).filter(|it| now < it.deadline())?;
+        let deadline = connection.deadline();
+        let stalls_at = connection.since + self.stall_timeout;
+        if now < stalls_at {
+            return Some(deadline.min(stalls_at));
+        }
+        self.dispatch(now, id.key);
+        Some(deadline)
     }
 
     /// Handles a reply. Returns whether its connection stays open.

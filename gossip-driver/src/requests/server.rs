@@ -51,11 +51,9 @@ impl Served {
         });
         let Some(member) = member else { return false };
         let ip = self.from.ip();
-        let is_trusted = engine.peers().are_proxied
-            || engine.members_at(ip) > 0
-            || engine.connections().members.has_served(ip);
+        let is_listed = engine.members_at(ip) > 0;
         engine.with_connections(|connections, now| {
-            connections.promote(now, self.id, Sender { member, ip, is_trusted })
+            connections.promote(now, self.id, Sender { member, ip }, is_listed)
         })
     }
 

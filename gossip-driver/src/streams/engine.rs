@@ -89,7 +89,7 @@ impl Engine {
     /// Returns an unconnected, non-blocking TCP socket with `TCP_NODELAY`, for requests to `to`.
     ///
     /// Peers recognise a member by its source address, so the socket is bound to the advertised address if the host has
-    /// it. On UDP, the exceptions for [datagrams](crate::Datagrams#source-addresses) apply.
+    /// it. On UDP, it has the same source as [datagrams](crate::Datagrams#source-addresses).
     ///
     /// # Errors
     ///
@@ -97,11 +97,17 @@ impl Engine {
     pub fn request_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let advertised = self.advertised().ip();
         let bound = self.local_addr().ip();
-        let is_wildcard_udp = bound.is_unspecified() && self.shared.lock().local_address.sends_udp;
-        if is_wildcard_udp && !prefers_advertised(advertised, to) {
-            return Ok(dial::open(&[], to)?.into());
-        }
-        Ok(dial::open(&[advertised, bound], to)?.into())
+        let sends_udp = self.shared.lock().local_address.sends_udp;
+        let sources: &[_] = if !sends_udp {
+            &[advertised, bound]
+        } else if !bound.is_unspecified() {
+            &[bound]
+        } else if prefers_advertised(advertised, to) {
+            &[advertised]
+        } else {
+            &[]
+        };
+        Ok(dial::open(sources, to)?.into())
     }
 
     /// Logs an error on an incoming connection.

@@ -339,6 +339,8 @@ fn protected_connections_are_never_displaced() {
     let admit =
         || test.admission.admit_protected(test.now, member(1).into(), 10, test.now + TIMEOUT);
     assert_eq!(std::iter::from_fn(admit).count(), 10 * PROTECTED_PER_MEMBER);
-    assert_eq!(test.connect(non_member(1), 0), None);
-    assert_eq!(test.connect(member(1), 10), None);
+    let first_unprotected = test.admit(non_member(1), 0).0;
+    for _ in 0..SLOTS {
+        assert!(test.admit(member(1), 10).1.is_none_or(|displaced| displaced >= first_unprotected));
+    }
 }

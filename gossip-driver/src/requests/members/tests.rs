@@ -4,6 +4,7 @@ use gossip_core::Config;
 
 use super::*;
 
+const UNTRUSTED: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 const MIB: usize = 1 << 20;
 
 struct Test {
@@ -24,7 +25,7 @@ impl Test {
     /// Begins a request on a new connection.
     fn request(&mut self, sender: Sender, len: usize) -> Option<ConnectionId> {
         self.next += 1;
-        self.members.insert(self.now, self.next, sender).then(|| {
+        self.members.insert(self.now, self.next, sender, sender.ip != UNTRUSTED).then(|| {
             self.members.begin_request(self.now, self.next, len);
             self.next
         })
@@ -41,7 +42,7 @@ impl Test {
 }
 
 fn sender(number: u128) -> Sender {
-    Sender { member: NodeId::from_u128(number), ip: [10, 0, 0, 1].into(), is_trusted: true }
+    Sender { member: NodeId::from_u128(number), ip: [10, 0, 0, 1].into() }
 }
 
 #[test]
@@ -81,9 +82,9 @@ fn unread_replies_count_as_memory() {
 fn untrusted_addresses_leave_room_for_members() {
     let mut test = Test::new();
     for number in 0..1_000 {
-        test.request(Sender { is_trusted: false, ..sender(number) }, MAX_SMALL);
+        test.request(Sender { ip: UNTRUSTED, ..sender(number) }, MAX_SMALL);
     }
-    assert!(!test.members.has_served(sender(1).ip));
+    assert!(!test.members.has_served(UNTRUSTED));
     assert!(test.is_served(sender(1), MIB));
 }
 
@@ -105,4 +106,16 @@ fn old_connection_is_not_kept_alive() {
     let mut test = Test::new();
     let id = test.request(sender(1), 100).unwrap();
     assert_eq!(test.members.begin_reply(test.now + MAX_AGE, id, 100), None);
+}
+
+#[test]
+fn idle_connection_gets_more_time_while_others_are_busy() {
+    let mut test = Test::new();
+    let id = test.request(sender(1), 100).unwrap();
+    test.members.end_reply(test.now, id);
+    for _ in 0..3 {
+        assert_eq!(test.members.deadline(id), Some((test.now + IDLE_TIMEOUT, Closed::Idle)));
+        test.now += IDLE_TIMEOUT / 2;
+        test.request(sender(2), 100);
+    }
 }

@@ -77,7 +77,7 @@ fn expired_connection_is_not_reused() {
     let mut test = Test::new();
     let id = test.idle(key(1));
     test.now = test.now + IDLE_TIMEOUT;
-    assert_eq!(test.pool.deadline(id), Some(test.now));
+    assert_eq!(test.pool.poll_timeout(test.now, id), None);
     assert_eq!(test.push(key(1), 1).len(), 1);
 }
 
@@ -120,9 +120,10 @@ fn window_grows_until_the_server_is_busy() {
 #[test]
 fn stalled_connections_leave_the_window() {
     let mut test = Test::new();
-    test.push(key(1), INITIAL_WINDOW);
-    test.now = test.now + TIMEOUT;
-    assert_eq!(test.push(key(1), 16).len(), INITIAL_WINDOW);
+    let id = test.push(key(1), 16)[0];
+    test.now = test.pool.poll_timeout(test.now, id).unwrap();
+    assert!(test.pool.poll_timeout(test.now, id).is_some());
+    assert_eq!(test.dials().len(), INITIAL_WINDOW);
 }
 
 #[test]
