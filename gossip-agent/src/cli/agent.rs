@@ -162,7 +162,7 @@ pub(crate) struct AgentOptions {
     /// Gossip over TCP streams instead of UDP, for up to about 500 members
     ///
     /// The streams use the same port, and are encrypted only with --key-file. TLS does not need this flag. An agent
-    /// with streams can hold 1,100 sockets, and warns if its open-file limit is below 4,096.
+    /// with streams can hold 1,900 sockets, and warns if its open-file limit is below 4,096.
     #[arg(
         long,
         env = "GOSSIP_TCP",

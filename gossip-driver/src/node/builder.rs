@@ -98,8 +98,6 @@ impl<S> Builder<S> {
     ///   member does not delay the rest. The protocol retransmits as it does over UDP.
     /// - **Packet loss adds latency**, because of TCP's head-of-line blocking. Below about 1 Mbit/s, streams use a link
     ///   less efficiently than UDP, and large messages may become gaps.
-    /// - **Each reliable delivery opens a connection**, which with TLS means a full handshake. This applies to
-    ///   [`send_reliable`](crate::Gossip::send_reliable), and to calls and responses that do not fit in a datagram.
     pub fn over<Adapter, T: Send + Sync + 'static>(mut self, transport: T) -> Self
     where
         S: StartOver<Adapter, T>,

@@ -2,7 +2,7 @@
 //!
 //! The kernel picks a source by the route to the destination. A peer behind a NAT or stateful firewall only receives
 //! packets from the address it sent to, which may be a different one. The core knows no local addresses, so they are
-//! tracked here. A cluster node also sends from its advertised address to those that have not sent to it.
+//! tracked here. A cluster node also sends from its advertised address to peers that have not sent to it.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
