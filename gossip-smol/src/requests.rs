@@ -1,14 +1,14 @@
 //! The sockets and tasks of request connections.
 
-use std::io;
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, ErrorKind, Read};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use async_io::{Async, Timer};
+use async_io::{Async, ReadableOwned, Timer};
+use futures_lite::AsyncWrite;
 use futures_lite::future::yield_now;
-use futures_lite::{AsyncRead, AsyncWrite};
 use gossip_driver::adapter::{Backoff, Connection, Dial, Engine, Served};
 
 use crate::tasks::Tasks;
@@ -19,7 +19,7 @@ pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
     let mut backoff = Backoff::new();
     loop {
         serving.run_while(engine.accepting(Timer::at)).await;
-        match serving.run_while(listener.accept()).await {
+        match serving.run_while(next_connection(&listener)).await {
             Ok((stream, from)) => {
                 backoff.worked();
                 if let Some(served) = engine.admit(from) {
@@ -36,10 +36,22 @@ pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
     }
 }
 
+/// Accepts a connection. Unlike `Async::accept`, it makes no system call each time that it is polled.
+async fn next_connection(
+    listener: &Async<TcpListener>,
+) -> io::Result<(Async<TcpStream>, SocketAddr)> {
+    loop {
+        match listener.get_ref().accept() {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => listener.readable().await?,
+            result => return result.and_then(|(stream, from)| Ok((Async::new(stream)?, from))),
+        }
+    }
+}
+
 async fn serve(engine: Arc<Engine>, stream: Async<TcpStream>, served: Served) {
     // It fails only for a connection that has ended, as the first read will.
     let _ = stream.get_ref().set_nodelay(true);
-    if let Err(error) = served.serve(Io(stream), &[], Timer::at).await {
+    if let Err(error) = served.serve(Io::new(stream), &[], Timer::at).await {
         engine.socket_error("serve", &error);
     }
 }
@@ -59,17 +71,38 @@ pub(crate) async fn dial(engine: Arc<Engine>, dial: Dial) {
 async fn finish_connect(socket: io::Result<TcpStream>) -> io::Result<Io> {
     let stream = Async::new_nonblocking(socket?)?;
     stream.writable().await?;
-    stream.get_ref().take_error()?.map_or(Ok(Io(stream)), Err)
+    stream.get_ref().take_error()?.map_or(Ok(Io::new(stream)), Err)
 }
 
-struct Io(Async<TcpStream>);
+struct Io {
+    stream: Arc<Async<TcpStream>>,
+    /// Set once a read has drained the socket, to save the system calls that would block.
+    readable: Option<ReadableOwned<TcpStream>>,
+}
+
+impl Io {
+    fn new(stream: Async<TcpStream>) -> Self {
+        Self { stream: Arc::new(stream), readable: None }
+    }
+}
 
 impl Connection for Io {
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
+        loop {
+            if let Some(readable) = &mut self.readable {
+                ready!(Pin::new(readable).poll(cx))?;
+            }
+            let result = self.stream.get_ref().read(buf);
+            let is_drained = !result.as_ref().is_ok_and(|read| *read == buf.len());
+            self.readable = is_drained.then(|| Arc::clone(&self.stream).readable_owned());
+            match result {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                result => return Poll::Ready(result),
+            }
+        }
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, buf)
+        Pin::new(&mut &*self.stream).poll_write(cx, buf)
     }
 }

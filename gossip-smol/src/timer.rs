@@ -2,9 +2,12 @@
 
 use std::io;
 use std::task::{Context, Poll};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// A timer that fires once, at the time of its last setting.
+/// A timer is not postponed by less than this. The deadlines of a busy node move often, and each move is a system call.
+const MAX_EARLY: Duration = Duration::from_millis(50);
+
+/// A timer that fires once, by the time of its last setting.
 pub(crate) struct DeadlineTimer {
     timer: system::Timer,
     /// The time, unless the timer has fired.
@@ -18,7 +21,7 @@ impl DeadlineTimer {
     }
 
     pub(crate) fn set(&mut self, at: Instant) {
-        if self.set_to != Some(at) {
+        if self.set_to.is_none_or(|set_to| at < set_to || set_to + MAX_EARLY < at) {
             self.set_to = Some(at);
             self.timer.set(at);
         }

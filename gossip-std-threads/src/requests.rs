@@ -3,12 +3,12 @@
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Instant;
 
 use gossip_driver::adapter::{Connection, Dial, Dialer, Engine, Served};
 use mio::net::{TcpListener, TcpStream};
-use mio::{Events, Interest, Registry, Token};
+use mio::{Events, Interest, Registry};
 
 use crate::readiness::Readiness;
 use crate::tasks::{TaskHandle, Tasks};
@@ -53,9 +53,9 @@ impl Requests {
     pub(crate) fn flush(&mut self) {
         while let Some(next) = self.dialer.poll_dial() {
             self.tasks.spawn(|task| {
-                let socket = next.start_tcp().and_then(|socket| {
-                    Io::new(TcpStream::from_std(socket), &self.registry, task.token)
-                });
+                let socket = next
+                    .start_tcp()
+                    .and_then(|socket| Io::new(TcpStream::from_std(socket), &self.registry, &task));
                 dial(Arc::clone(&self.engine), next, socket, task)
             });
         }
@@ -65,7 +65,7 @@ impl Requests {
     /// Continues the connections that are ready, and accepts up to a batch of new ones.
     pub(crate) fn handle_events(&mut self, events: &Events) {
         for event in events {
-            self.tasks.poll(event.token());
+            self.tasks.handle_event(event);
         }
         let Some(listener) = &self.listener else { return };
         for _ in 0..Engine::BATCH {
@@ -76,16 +76,15 @@ impl Requests {
             let Some((socket, from)) = attempt else { return };
             let Some(served) = self.engine.admit(from) else { continue };
             self.tasks.spawn(|task| {
-                let socket = socket
-                    .set_nodelay(true)
-                    .and_then(|()| Io::new(socket, &self.registry, task.token));
+                let socket =
+                    socket.set_nodelay(true).and_then(|()| Io::new(socket, &self.registry, &task));
                 serve(Arc::clone(&self.engine), served, socket, task)
             });
         }
     }
 }
 
-async fn dial(engine: Arc<Engine>, dial: Dial, socket: io::Result<Io>, task: TaskHandle) {
+async fn dial(engine: Arc<Engine>, dial: Dial, socket: io::Result<Io>, task: Arc<TaskHandle>) {
     let request = dial.request().clone();
     let connecting = async {
         let result = async { socket?.connected().await }.await;
@@ -95,7 +94,7 @@ async fn dial(engine: Arc<Engine>, dial: Dial, socket: io::Result<Io>, task: Tas
     dial.run(connecting, |deadline| task.sleep_until(deadline)).await;
 }
 
-async fn serve(engine: Arc<Engine>, served: Served, socket: io::Result<Io>, task: TaskHandle) {
+async fn serve(engine: Arc<Engine>, served: Served, socket: io::Result<Io>, task: Arc<TaskHandle>) {
     let serving = async { served.serve(socket?, &[], |deadline| task.sleep_until(deadline)).await };
     if let Err(error) = serving.await {
         engine.socket_error("serve", &error);
@@ -105,13 +104,18 @@ async fn serve(engine: Arc<Engine>, served: Served, socket: io::Result<Io>, task
 /// A socket that is registered with its task's token. It needs no waker, because each of its events polls that task.
 struct Io {
     socket: TcpStream,
+    task: Arc<TaskHandle>,
     registry: Arc<Registry>,
 }
 
 impl Io {
-    fn new(mut socket: TcpStream, registry: &Arc<Registry>, token: Token) -> io::Result<Self> {
-        registry.register(&mut socket, token, Interest::READABLE | Interest::WRITABLE)?;
-        Ok(Self { socket, registry: Arc::clone(registry) })
+    fn new(
+        mut socket: TcpStream,
+        registry: &Arc<Registry>,
+        task: &Arc<TaskHandle>,
+    ) -> io::Result<Self> {
+        registry.register(&mut socket, task.token, Interest::READABLE | Interest::WRITABLE)?;
+        Ok(Self { socket, registry: Arc::clone(registry), task: Arc::clone(task) })
     }
 
     async fn connected(self) -> io::Result<Self> {
@@ -127,7 +131,15 @@ impl Io {
 
 impl Connection for Io {
     fn poll_read(&mut self, _: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<usize>> {
-        poll_io(|| self.socket.read(buf))
+        if !self.task.is_readable() {
+            return Poll::Pending;
+        }
+        let read = ready!(poll_io(|| self.socket.read(buf)))?;
+        // With epoll, a short read means that the socket is drained. Other systems need a read that would block.
+        if cfg!(target_os = "linux") && read < buf.len() {
+            self.task.clear_readable();
+        }
+        Poll::Ready(Ok(read))
     }
 
     fn poll_write(&mut self, _: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Instant;
 
 use mio::Token;
+use mio::event::Event;
 
 pub(crate) struct Tasks {
     /// No token is used twice.
@@ -17,7 +19,7 @@ pub(crate) struct Tasks {
 
 struct Task {
     future: Pin<Box<dyn Future<Output = ()> + Send>>,
-    waker: Waker,
+    handle: Arc<TaskHandle>,
 }
 
 struct Schedule {
@@ -33,22 +35,34 @@ impl Tasks {
     }
 
     /// Adds a task and polls it once.
-    pub(crate) fn spawn<F>(&mut self, task: impl FnOnce(TaskHandle) -> F)
+    pub(crate) fn spawn<F>(&mut self, task: impl FnOnce(Arc<TaskHandle>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let token = Token(self.next);
         self.next += 1;
-        let handle = TaskHandle { token, schedule: Arc::clone(&self.schedule) };
-        let waker = Waker::from(Arc::new(handle.clone()));
-        self.tasks.insert(token, Task { future: Box::pin(task(handle)), waker });
+        let handle = Arc::new(TaskHandle {
+            token,
+            is_readable: AtomicBool::new(true),
+            is_closed: AtomicBool::new(false),
+            schedule: Arc::clone(&self.schedule),
+        });
+        self.tasks.insert(token, Task { future: Box::pin(task(Arc::clone(&handle))), handle });
         self.poll(token);
     }
 
-    /// Polls the task with this token, if there is one.
-    pub(crate) fn poll(&mut self, token: Token) {
-        let Some(Task { future, waker }) = self.tasks.get_mut(&token) else { return };
-        if future.as_mut().poll(&mut Context::from_waker(waker)).is_ready() {
+    /// Polls the task of an event's socket, if there is one.
+    pub(crate) fn handle_event(&mut self, event: &Event) {
+        let Some(Task { handle, .. }) = self.tasks.get(&event.token()) else { return };
+        handle.is_readable.store(true, Ordering::Relaxed);
+        handle.is_closed.fetch_or(event.is_read_closed() || event.is_error(), Ordering::Relaxed);
+        self.poll(event.token());
+    }
+
+    fn poll(&mut self, token: Token) {
+        let Some(Task { future, handle }) = self.tasks.get_mut(&token) else { return };
+        let waker = Waker::from(Arc::clone(handle));
+        if future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
             self.tasks.remove(&token);
         }
     }
@@ -74,18 +88,28 @@ impl Tasks {
     }
 }
 
-/// A task's waker and timer.
-#[derive(Clone)]
+/// A task's waker and timer, and the readiness of its socket.
 pub(crate) struct TaskHandle {
     /// The token with which to register the task's socket.
     pub(crate) token: Token,
+    is_readable: AtomicBool,
+    is_closed: AtomicBool,
     schedule: Arc<Schedule>,
 }
 
 impl TaskHandle {
-    pub(crate) fn sleep_until(&self, deadline: Instant) -> Sleep {
+    /// Returns whether a read may succeed. The end of a stream can share its event with the last bytes.
+    pub(crate) fn is_readable(&self) -> bool {
+        self.is_readable.load(Ordering::Relaxed) || self.is_closed.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn clear_readable(&self) {
+        self.is_readable.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn sleep_until(self: &Arc<Self>, deadline: Instant) -> Sleep {
         lock(&self.schedule.timers).insert((deadline, self.token));
-        Sleep { task: self.clone(), deadline }
+        Sleep { task: Arc::clone(self), deadline }
     }
 }
 
@@ -97,7 +121,7 @@ impl Wake for TaskHandle {
 }
 
 pub(crate) struct Sleep {
-    task: TaskHandle,
+    task: Arc<TaskHandle>,
     deadline: Instant,
 }
 

@@ -49,11 +49,11 @@ pub(crate) async fn until_with_timer<T, S: Future>(
     let (mut listener, mut timer, mut armed) = (None, pin!(None), None);
     poll_fn(|cx| {
         loop {
-            let mut due = None;
-            let ask = || ready().map_continue(|at| due = Some(at)).break_value();
-            if let Poll::Ready(value) = poll_until(changed, &mut listener, ask, cx) {
-                return Poll::Ready(value);
-            }
+            changed.listen(&mut listener, cx.waker());
+            let due = match ready() {
+                ControlFlow::Break(value) => return Poll::Ready(value),
+                ControlFlow::Continue(due) => Some(due),
+            };
             // A timer that fires early only costs a call.
             if armed.is_none() || due < armed {
                 timer.set(due.map(&sleep));

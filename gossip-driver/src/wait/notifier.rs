@@ -32,7 +32,7 @@ impl Waiters {
 impl Notifier {
     /// Wakes all that wait at this moment.
     pub(crate) fn notify(&self) {
-        let end = self.lock().next;
+        let Some(end) = self.lock().wakers.back().map(|(number, _)| number + 1) else { return };
         while let Some(waker) = self.take_before(end) {
             waker.wake();
         }

@@ -169,7 +169,9 @@ impl Engine {
             Some(self.exporter.due()),
         ];
         let never = gossip_core::Instant::from_micros(u64::MAX);
-        self.link.clock.to_runtime_instant(deadlines.into_iter().flatten().min().unwrap_or(never))
+        self.link.clock.to_runtime_instant(
+            deadlines.iter().fold(never, |next, it| next.min(it.unwrap_or(never))),
+        )
     }
 
     /// Handles all deadlines that have passed.
