@@ -13,11 +13,14 @@ use gossip_driver::adapter::{Backoff, Connection, Dial, Engine, Served};
 
 use crate::tasks::Tasks;
 
+/// Number of connections after which the listener yields, so that a flood keeps nothing else waiting.
+const ACCEPTS_PER_TURN: u64 = 16;
+
 /// Accepts connections of other nodes, and serves those that the engine admits.
 pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
     let mut serving = Tasks::default();
     let mut backoff = Backoff::new();
-    loop {
+    for count in 1_u64.. {
         serving.run_while(engine.accepting(Timer::at)).await;
         match serving.run_while(next_connection(&listener)).await {
             Ok((stream, from)) => {
@@ -25,8 +28,9 @@ pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
                 if let Some(served) = engine.admit(from) {
                     serving.add(serve(Arc::clone(&engine), stream, served));
                 }
-                // A flood of connections must not keep anything else waiting.
-                serving.run_while(yield_now()).await;
+                if count % ACCEPTS_PER_TURN == 0 {
+                    serving.run_while(yield_now()).await;
+                }
             }
             Err(error) => {
                 engine.socket_error("accept", &error);

@@ -11,7 +11,7 @@ use gossip_core::Request;
 use gossip_driver::adapter::{Backoff, Connection, Dialer, Driven, DriverGuard, Engine};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::task::{JoinSet, yield_now};
+use tokio::task::JoinSet;
 use tokio::time::{Sleep, sleep};
 
 /// A listener or a transport, which is dropped before its node counts as stopped.
@@ -108,7 +108,6 @@ pub(crate) async fn accept_all<S, A, F>(
             Ok((stream, from)) => {
                 backoff.worked();
                 admit(stream, from).map(|task| serving.spawn(task));
-                yield_now().await;
             }
             Err(error) => {
                 engine.socket_error("accept", &error);

@@ -31,7 +31,7 @@
 //!
 //! 1. Await [`Engine::accepting`], accept a connection and pass its address to [`Engine::admit`]. Close the connection
 //!    if that returns `None`.
-//! 2. Spawn [`Served::serve`], and yield so that it can read before the next connection competes for its slot.
+//! 2. Spawn [`Served::serve`].
 //!
 //! This gives every adapter the same connection limits.
 //!
