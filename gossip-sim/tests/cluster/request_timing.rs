@@ -6,6 +6,7 @@ use gossip_core::{Config, Delivery, Event, MessageEvent};
 use gossip_sim::{Latency, Network, Sim, SimConfig};
 
 const ONE_WAY: Duration = Duration::from_millis(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the time after which a payload of this size is acknowledged, or fails.
 fn send(bytes: usize, disturb: impl FnOnce(&mut Sim)) -> (Duration, Event<u32>) {
@@ -54,6 +55,7 @@ fn a_lost_segment_comes_again_after_200_ms() {
         let took = sim.run_until(Duration::from_secs(5), |sim| !sim.log().is_empty());
         assert_eq!(took, Some(Duration::from_millis(200) + 4 * ONE_WAY));
         sim.take_log();
+        sim.run_for(IDLE_TIMEOUT);
     });
     assert_eq!(
         (took, matches!(event, Event::Message(MessageEvent::Delivered { .. }))),
@@ -69,7 +71,24 @@ fn a_host_without_the_process_refuses_at_once_and_one_that_is_down_never_answers
 
     let (took, event) = send(100, |sim| sim.crash(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })));
+    assert!((2..5).contains(&took.as_secs()), "the member's death ends it: {took:?}");
+}
+
+#[test]
+fn request_to_an_unreachable_live_member_times_out() {
+    let (took, _) = send(100, |sim| sim.cut(|from, to| (from, to) == (1, 2)));
     assert_eq!(took, Config::lan().requests.timeout);
+}
+
+#[test]
+fn reused_connection_saves_the_handshake() {
+    let (took, _) = send(100, |sim| {
+        let to = sim.id(2);
+        sim.command(1, |node, now| node.send(now, to, b"", Delivery::Request)).unwrap();
+        sim.run_for(IDLE_TIMEOUT);
+        sim.take_log();
+    });
+    assert_eq!(took, 2 * ONE_WAY);
 }
 
 #[test]

@@ -51,8 +51,13 @@ async fn send_ends_when_its_member_dies() {
     let nodes = network.cluster(5).await;
     sleep(Duration::from_secs(20)).await;
     network.isolate(Some(address(2)));
-    let start = Instant::now();
+    let death = nodes[0].until(|node| node.live_peer_count() == 3);
+    let died_at = tokio::spawn(async {
+        death.await;
+        Instant::now()
+    });
     let result = nodes[0].send_reliable(nodes[1].id(), "entry", TIMEOUT).await;
     assert_eq!(result, Err(SendError::Unconfirmed));
-    assert!(start.elapsed() < Duration::from_secs(8), "{:?}", start.elapsed());
+    assert_eq!(nodes[0].live_peer_count(), 3);
+    assert!(died_at.await.unwrap().elapsed() < Duration::from_millis(10));
 }
