@@ -87,7 +87,7 @@ impl Sends {
         let Self { waiting, in_flight, backoffs } = self;
         let next = waiting.start_next(|to, deadline, (payload, _)| {
             let backoff = backoffs.get(&to);
-            if backoff.is_some_and(|backoff| backoff.until.is_some()) {
+            if deadline <= now || backoff.is_some_and(|backoff| backoff.until.is_some()) {
                 return Err(Blocked::UpTo(to));
             }
             Blocked::check_requests(node, to)?;

@@ -54,3 +54,11 @@ fn payload_is_retried_until_a_full_subscriber_reads() {
     assert_eq!(count_payloads(&mut events), 1);
     assert!(sends.into_iter().all(|sent| sent.wait_timeout(Duration::ZERO) == Some(Ok(()))));
 }
+
+#[test]
+fn expired_payload_is_reported_as_unsent() {
+    let nodes = cluster(2, &Config::lan());
+    let sent = gossip(&nodes, 0).send_reliable(gossip(&nodes, 1).id(), b"late", Duration::ZERO);
+    run(&nodes, STEP);
+    assert_eq!(sent.wait_timeout(Duration::ZERO), Some(Err(SendError::TimedOut)));
+}
