@@ -436,7 +436,7 @@ impl Gossip {
     /// # Cancel safety
     ///
     /// Dropping the [`Pending`] cancels a call that is still waiting for its turn. A call that has been sent is not
-    /// cancelled.
+    /// cancelled, and counts towards the limits until it ends.
     ///
     /// # Examples
     ///
