@@ -224,7 +224,7 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Returns the peer that the first 17 bytes of a frame name as its sender, so that a driver can apply per-peer limits.
+    /// Returns the peer that the first 17 bytes of a frame name as its sender, for per-peer limits.
     ///
     /// Returns `None` if the sender is unknown, the bytes fail [`check_frame`](Self::check_frame), or the frame is
     /// encrypted for another node. The result is not authenticated until [`handle_request`](Self::handle_request) has

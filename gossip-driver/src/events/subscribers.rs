@@ -59,7 +59,7 @@ struct Entry<U> {
     is_reliable: bool,
 }
 
-/// The unread updates of one subscriber. A full queue drops new updates, and reports their number at the position of the
+/// The unread updates of one subscriber. A full queue drops new updates, and reports their number in place of the
 /// first one. Until then it accepts only reliable payloads.
 #[derive(Debug)]
 struct Queue<U> {

@@ -35,7 +35,7 @@ pub(crate) struct Connections {
     signals: BTreeMap<ConnectionId, Arc<Signal>>,
     closing: usize,
     max_timeout: Duration,
-    /// When non-members last filled their slots. The listener then pauses, because they may be members behind a sidecar.
+    /// When non-members last filled their slots. The listener then pauses, in case they are behind a sidecar.
     burst_at: Option<Instant>,
     /// Notified when the listener may be able to resume.
     pub(super) slot_freed: Notifier,

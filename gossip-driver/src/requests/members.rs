@@ -4,8 +4,8 @@
 //! not read until there is memory for it, and new connections stay in the listen backlog. Each limit applies per member
 //! as well, so a slow or flooding member delays only itself.
 //!
-//! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets only
-//! a part of the sockets and half of the memory until the node has accepted a frame from it.
+//! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets
+//! only a part of the sockets and half of the memory until the node has accepted a frame from it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;

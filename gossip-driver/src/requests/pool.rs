@@ -24,7 +24,7 @@ pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of connections at which a dial closes the least recently used idle one.
 const MAX_CONNECTIONS: usize = 256;
 
-/// Every release admits this many connections from any source.
+/// Even older releases admit this many connections from any source.
 pub(super) const INITIAL_WINDOW: usize = 4;
 
 /// Time for which a window does not grow after the server was busy.

@@ -15,7 +15,7 @@ pub(crate) fn open(sources: &[IpAddr], to: SocketAddr) -> io::Result<Socket> {
     socket.set_nonblocking(true)?;
     socket.set_tcp_nodelay(true)?;
     for &source in sources.iter().filter(|source| can_reach(**source, to.ip())) {
-        // `connect` can share a port among destinations, whereas `bind` would reserve it. A sandbox may lack the option.
+        // `connect` can share a port among destinations, whereas `bind` would reserve it. A sandbox may lack this.
         #[cfg(all(target_os = "linux", not(target_env = "uclibc")))]
         {
             use nix::sys::socket::{setsockopt, sockopt};

@@ -1,8 +1,7 @@
 //! Calls: queries to one member, with large payloads, flow control and at-most-once delivery.
 //!
-//! A small call is one datagram each way, because a TCP connection per call would cost several times as much and
-//! exhaust ports. A larger call or response uses a stream. Once the callee has acknowledged a large call, retries only
-//! poll for the response.
+//! A small call is one datagram each way, which costs half as much as a stream and needs no connection. A larger call
+//! or response uses a stream. Once the callee has acknowledged a large call, retries only poll for the response.
 //!
 //! A retry must not reach the application again, so the callee keeps each response until the caller has it, and queues
 //! new calls rather than evict one. A call occupies a *slot*, as in NFSv4.1 sessions, and the next call in that slot
