@@ -136,8 +136,7 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), C
         }
         [_] => {
             print_line(sanitize(&text))?;
-            note_isolation(client, &one.ask, "its view may be out of date").await;
-            Ok(())
+            note_isolation(client, &one.ask, "its view may be out of date").await
         }
         _ => Err(CliError::Refused(text)),
     }
@@ -177,15 +176,19 @@ pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
     let client = Client::new(&one.ask)?;
     client.request_unit(Method::DELETE, &path, Body::None).await?;
     done(&one.ask, &format!("removed {} from the cluster", sanitize(&one.member)))?;
-    note_isolation(&client, &one.ask, "other members may still list it").await;
-    Ok(())
+    note_isolation(&client, &one.ask, "other members may still list it").await
 }
 
-/// Warns if the result of a command holds only for an isolated agent.
-async fn note_isolation(client: &Client, ask: &ClientOptions, consequence: &str) {
+/// Adds a note if the result of a command holds only for an isolated agent.
+async fn note_isolation(
+    client: &Client,
+    ask: &ClientOptions,
+    consequence: &str,
+) -> Result<(), CliError> {
     if !ask.json && client.get::<Info>("/v1/info").await.is_ok_and(|info| info.isolated) {
-        print_stderr(format_args!("note: this agent is isolated, so {consequence}"));
+        print_line(format!("note: this agent is isolated, so {consequence}"))?;
     }
+    Ok(())
 }
 
 /// Reports a success that has no other result.

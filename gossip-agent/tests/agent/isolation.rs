@@ -47,8 +47,8 @@ fn isolated_agent_says_so_and_forgets_a_live_peer() {
 
     let output = gossip(&["force-leave", "a", "--agent"]).arg(survivor.socket()).output().unwrap();
     assert!(output.status.success());
-    assert_eq!(output.stdout, b"removed a from the cluster\n");
-    assert!(output.stderr.starts_with(b"note: this agent is isolated"));
+    assert!(output.stdout.starts_with(b"removed a from the cluster\nnote: this agent is isolated"));
+    assert!(output.stderr.is_empty());
     assert_eq!(survivor.run(&["force-leave", "survivor"]).0, 1);
     assert_eq!(survivor.get("/v1/members").as_array().unwrap().len(), 2);
     peers.iter().for_each(|peer| peer.signal(Signal::CONT));
