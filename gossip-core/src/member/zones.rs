@@ -3,7 +3,7 @@
 use super::table::LOCAL;
 use super::zone::index::Placement;
 use super::zone::label::Zone;
-use super::{Member, Slot, Table};
+use super::{Group, Member, Phase, Slot, Table};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId};
 
@@ -40,6 +40,16 @@ impl<A: Address> Table<A> {
             (slot != LOCAL && member.record_status().is_healthy() && Some(member.id) != besides)
                 .then_some(member.id)
         })
+    }
+
+    /// Iterates over the members that bring a group's data into a zone: its *gateway* first, and then the fallbacks.
+    /// All nodes derive the same order from the member list, so there is no election.
+    pub(crate) fn gateways(&self, zone: Zone, group: Group) -> impl Iterator<Item = &Member<A>> {
+        let members = self.zones.number(zone).map(|number| &self.zones.all()[number].1);
+        let slots = members.into_iter().flat_map(|members| members.numbers(0));
+        slots
+            .map(|slot| &self.slot(slot).member)
+            .filter(move |member| member.claim.is_in(group) && member.claim.phase == Phase::Up)
     }
 
     /// Updates the zone index for a changed member. The first member with a zone builds the index.
