@@ -67,7 +67,7 @@ impl ReplicatedKeys {
         };
         let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
         self.store.clock.observe(now, stamp);
-        if self.convergence.take_needs_restamp() {
+        if self.sync.state.on_clock_reading() {
             for slot in 0..self.store.records.slots() as u32 {
                 if let Some(change) = self.store.restamp_write(now, slot, stamp, drift) {
                     self.on_key_change(base, change, Some(0), None);
@@ -396,7 +396,7 @@ impl ReplicatedKeys {
         let Some(from) = source.member else { return };
         if page.is_answer && source.is_verified && source.via == Via::Datagram {
             self.on_history_page(base, from, page);
-        } else if !page.is_answer && !self.convergence.lacks_history() {
+        } else if !page.is_answer && !self.sync.lacks_history() {
             let store = &self.store;
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),

@@ -2,7 +2,7 @@
 //!
 //! Keys are records, like members, so a second instance of [`Replication`] provides their rumours and anti-entropy. The
 //! [`store`] holds the records. The other modules exist because keys can be numerous, large and frequently written:
-//! [`transfer`] and [`pieces`] move bulk data, and [`convergence`] detects when two nodes have the same keys.
+//! [`transfer`] and [`pieces`] move bulk data, and [`sync`] detects when two nodes have the same keys.
 //!
 //! `docs/protocol/keys.md` specifies the wire format and the merge rules.
 //!
@@ -17,29 +17,27 @@
 pub(crate) mod annotations;
 pub(crate) mod command;
 pub(crate) mod context;
-pub(crate) mod convergence;
 pub(crate) mod drift;
 pub(crate) mod encode;
 pub(crate) mod handle;
-pub(crate) mod join;
 pub(crate) mod message;
 pub(crate) mod pieces;
 pub(crate) mod quarantine;
 pub(crate) mod signatures;
 pub(crate) mod store;
 pub(crate) mod survey;
+pub(crate) mod sync;
 #[cfg(test)]
 pub(crate) mod testing;
 pub(crate) mod transfer;
 
 use context::StoreContext;
-use convergence::Convergence;
 use drift::PeerClocks;
-use join::SeedSearch;
 use message::KeysMessage;
 use pieces::Pieces;
 use store::{OwnWriter, Store};
 use survey::Survey;
+use sync::Synchronizer;
 use transfer::Transfer;
 
 use crate::id::ShortId;
@@ -66,14 +64,11 @@ use crate::{Address, Instant, NodeId, Status, time};
 pub(crate) struct ReplicatedKeys {
     store: Store,
     replication: Replication,
-    convergence: Dormant<Convergence>,
+    sync: Dormant<Synchronizer>,
     pieces: Dormant<Pieces>,
     transfer: Transfer,
     clocks: PeerClocks,
     survey: Survey,
-    seed_search: Option<SeedSearch>,
-    /// Whether this node was new to the cluster when its last search for a seed began.
-    is_first_search: bool,
     /// Whether there are live members of minor version 0. It is cached until `old_peers_recheck_at`.
     has_old_peers: bool,
     old_peers_recheck_at: Instant,
@@ -94,13 +89,11 @@ impl ReplicatedKeys {
         Self {
             store: Store::new(config, writer, table.cluster, table.secret),
             replication: Replication::new(entropy, Set::Keys),
-            convergence: Dormant::new(Convergence::new(now, entropy)),
+            sync: Dormant::new(Synchronizer::new(now, entropy)),
             pieces: Dormant::new(Pieces::new(now)),
             transfer: Transfer::new(now),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
-            seed_search: None,
-            is_first_search: false,
             has_old_peers: false,
             old_peers_recheck_at: now,
             store_full_reported: false,
@@ -122,7 +115,7 @@ impl ReplicatedKeys {
             self.request_welcome(base);
         }
         if change.before == Some(Status::Dead) && has_keys {
-            self.convergence.fall_behind(&StoreContext::new(base, &self.store), None);
+            self.sync.fall_behind(&StoreContext::new(base, &self.store));
         }
         self.remove_stale_keys(base, id);
         if change.before.is_none() && change.after.is_live() {
@@ -213,9 +206,9 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         let now = base.state.now;
         self.expire_keys(base);
         self.replication.on_timeout(&mut base.cx(), &self.store);
-        let is_round_due = self.convergence.is_due(now);
+        let is_round_due = self.sync.is_due(now);
         if is_round_due {
-            self.convergence.on_timeout(&mut StoreContext::new(base, &self.store));
+            self.sync.on_timeout(&mut StoreContext::new(base, &self.store));
         }
         if self.pieces.is_due(now) {
             self.pieces.on_timeout(&mut base.cx());
@@ -228,7 +221,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     }
 
     fn flush(&mut self, _: &mut Membership<A>) {
-        self.convergence.cache_timeout();
+        self.sync.cache_timeout();
         self.pieces.cache_timeout();
     }
 
@@ -236,9 +229,8 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         time::earliest([
             self.store.next_expiry(),
             self.replication.next_timeout(state.is_blocked),
-            self.convergence.next_timeout(),
+            self.sync.next_timeout(),
             self.pieces.next_timeout(),
-            self.seed_search.as_ref().and_then(|search| search.retry_at),
         ])
     }
 
@@ -281,6 +273,6 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     }
 
     fn has_undelivered_data(&self, _: Instant) -> bool {
-        self.convergence.is_handing_over()
+        self.sync.is_handing_over()
     }
 }

@@ -6,9 +6,9 @@ use core::time::Duration;
 use super::Node;
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::ensure_key;
-use crate::keys::convergence::Barrier;
 use crate::keys::store::limit::KeyLimit;
 use crate::keys::store::{Scope, Store, StoredKey, WriterId};
+use crate::keys::sync::Barrier;
 use crate::membership::Membership;
 use crate::{Address, CommandError, Instant, NodeId, Status};
 

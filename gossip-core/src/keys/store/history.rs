@@ -7,7 +7,7 @@
 //! Instead, a node remembers each writer's greatest version and the gaps below it. A version that it has seen but does
 //! not hold was replaced or removed, or has expired, so the node removes it again if it reappears. That tombstone has
 //! the original writer and version, so all nodes write the same bytes. Members
-//! [exchange](crate::keys::convergence::exchange) their histories, so that this knowledge outlives each of them.
+//! [exchange](crate::keys::sync::history) their histories, so that this knowledge outlives each of them.
 //!
 //! Versions cannot show that a write from the other side of a long partition is older than a removal. The most recent
 //! removals of shared keys therefore have an entry each, which counts all earlier versions of the key as seen.

@@ -8,19 +8,22 @@
 //! - one member that is staying, when this node leaves and hands over its shared keys;
 //! - one member every 25 × `repair.interval` while digests differ.
 
-pub(crate) mod exchange;
 mod handle;
+pub(crate) mod history;
 mod round;
+mod seed;
+mod state;
 mod sweep;
 #[cfg(test)]
 mod tests;
 
-use exchange::Exchange;
+use history::Exchange;
 use round::{Round, Step};
+use state::SyncState;
 use sweep::Sweep;
 
 use super::context::StoreContext;
-use crate::member::{Group, Slot, Table};
+use crate::member::Group;
 use crate::membership::dormant::Timer;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
@@ -42,17 +45,6 @@ const TRUSTED_PERIODS: u32 = 3;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Barrier(u64);
 
-/// How far a node's keys can be trusted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Freshness {
-    /// The node has started or joined, or a partition has healed.
-    Behind,
-    /// The digests agreed, and nothing has happened since.
-    Quiet,
-    /// Keys change. Peers had all writes of this node at the last round if it `is_confirmed`.
-    Busy { trusted_until: Instant, is_confirmed: bool },
-}
-
 /// The state of the hand-over of a node that leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Handover {
@@ -64,15 +56,9 @@ enum Handover {
 
 /// The rounds of one node, and what they have shown.
 #[derive(Clone, Debug)]
-pub(crate) struct Convergence {
+pub(crate) struct Synchronizer {
     rng: Rng,
-    freshness: Freshness,
-    /// Whether the node has neither had the keys of a cluster nor received its hybrid clock.
-    pub(super) needs_restamp: bool,
-    /// The member that admitted this node, until the two have had the same keys: other peers may all be new as well.
-    pub(super) seed: Option<NodeId>,
-    /// Whether a member with keys has ever admitted this node.
-    pub(super) had_seed_with_keys: bool,
+    pub(super) state: SyncState,
     round: Option<Round>,
     /// The timeout of the round, or the beginning of the next one.
     due: Option<Instant>,
@@ -86,14 +72,11 @@ pub(crate) struct Convergence {
     history: Exchange,
 }
 
-impl Convergence {
+impl Synchronizer {
     pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
         Self {
             rng: Rng::new(entropy, "convergence"),
-            freshness: Freshness::Behind,
-            needs_restamp: true,
-            seed: None,
-            had_seed_with_keys: false,
+            state: SyncState::NEW,
             round: None,
             due: None,
             last_barrier: Barrier(0),
@@ -105,14 +88,9 @@ impl Convergence {
         }
     }
 
-    /// Returns whether this node may have written without knowing the clock of the cluster, which it knows from now on.
-    pub(crate) fn take_needs_restamp(&mut self) -> bool {
-        core::mem::take(&mut self.needs_restamp)
-    }
-
     /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
     pub(crate) fn lacks_history(&self) -> bool {
-        self.had_seed_with_keys && !self.history.has_ended_once()
+        self.history.is_expected && !self.history.has_ended_once()
     }
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
@@ -120,32 +98,21 @@ impl Convergence {
         self.handover == Some(Handover::Running)
     }
 
-    /// Notes that peers may have keys that this node lacks, and that `seed` surely has some.
-    pub(crate) fn fall_behind<A: Address>(
-        &mut self,
-        cx: &StoreContext<'_, A>,
-        seed: Option<NodeId>,
-    ) {
-        let seed = seed.filter(|seed| *seed != cx.table.local().member.id);
-        (self.freshness, self.seed) = (Freshness::Behind, self.seed.or(seed));
-        self.had_seed_with_keys |= seed.is_some();
+    /// Notes that peers may have keys that this node lacks.
+    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
+        self.state.become_stale();
         if self.handover.is_none() {
             self.round = None;
         }
-        if self.last_barrier > self.passed_barrier {
+        if self.has_pending_barrier() {
             self.schedule(cx.now);
-        } else if self.seed.is_some() || self.due.is_some() {
+        } else if self.state.seed().is_some() || self.due.is_some() {
             self.schedule(cx.now + cx.config.repair.interval * CATCH_UP_DELAY);
         }
     }
 
-    /// Picks a random live peer with keys that passes the filter.
-    pub(super) fn sample_peer<A: Address>(
-        &mut self,
-        table: &Table<A>,
-        fits: &dyn Fn(&Slot<A>) -> bool,
-    ) -> Option<NodeId> {
-        table.sample_of(Group::Keys, &mut self.rng, 1, fits).pop()
+    fn has_pending_barrier(&self) -> bool {
+        self.last_barrier > self.passed_barrier
     }
 
     /// Returns the sweep, if it is with this peer.
@@ -155,12 +122,9 @@ impl Convergence {
 
     /// Notes a change of the keys, or a peer with other keys.
     fn on_divergence(&mut self, now: Instant, config: &Config) {
-        if self.freshness == Freshness::Quiet {
-            self.freshness = busy(now, config, false);
-        }
+        self.state.on_divergence(trust_deadline(now, config));
         if self.due.is_none() {
-            let intervals =
-                if self.freshness == Freshness::Behind { CATCH_UP_DELAY } else { ROUND_PERIOD };
+            let intervals = if self.state.is_stale() { CATCH_UP_DELAY } else { ROUND_PERIOD };
             self.schedule(now + config.repair.interval * intervals);
         }
     }
@@ -175,9 +139,7 @@ impl Convergence {
     /// Notes a write of the application.
     fn on_write(&mut self) {
         self.has_written = true;
-        if let Freshness::Busy { is_confirmed, .. } = &mut self.freshness {
-            *is_confirmed = false;
-        }
+        self.state.on_write();
     }
 
     /// Notes that this node has all keys of a peer, since both are `equal` or the peer was swept.
@@ -187,19 +149,16 @@ impl Convergence {
         peer: NodeId,
         is_equal: bool,
     ) {
-        self.seed.take_if(|seed| *seed == peer);
-        if self.seed.is_none() && self.handover.is_none() {
+        self.state.release_seed(peer);
+        if self.state.seed().is_none() && self.handover.is_none() {
             self.history.begin_if_due(cx, peer, is_equal);
         }
     }
 
     /// Notes that the last few peers had the same keys as this node.
     fn on_agreement(&mut self, now: Instant) {
-        self.needs_restamp &= self.seed.is_some();
-        if self.freshness == Freshness::Behind {
-            self.freshness = Freshness::Quiet;
-        }
-        if self.seed.is_some() || self.last_barrier > self.passed_barrier {
+        self.state.on_agreement();
+        if self.state.seed().is_some() || self.has_pending_barrier() {
             self.schedule(now);
         }
     }
@@ -208,29 +167,31 @@ impl Convergence {
     fn required_peer<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
         let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
         let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
-        self.seed = self.seed.filter(is_live);
+        if let Some(seed) = self.state.seed().filter(|seed| !is_live(seed)) {
+            self.state.release_seed(seed);
+        }
         let source = self.history.awaited_sweep().filter(|(_, ready)| *ready <= began);
         let source = source.map(|(source, _)| source);
         if source.is_some_and(|source| !is_live(&source)) {
             self.history.give_up(cx.now);
-            return self.seed;
+            return self.state.seed();
         }
-        self.seed.or(source)
+        self.state.seed().or(source)
     }
 
     fn begin_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
-        let is_urgent =
-            self.last_barrier > self.passed_barrier || self.freshness == Freshness::Behind;
+        let is_urgent = self.has_pending_barrier() || self.state.is_stale();
         let has_source = self.history.awaited_sweep().is_some_and(|(_, ready)| ready <= cx.now);
         let quorum = match self.handover {
             None if is_urgent => QUORUM,
-            None if has_source || self.seed.is_some() => 0,
+            None if has_source || self.state.seed().is_some() => 0,
             _ => 1,
         };
         let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
-        round.is_awaited |= self.last_barrier > self.passed_barrier;
-        (self.round, self.covered_barrier, self.has_written) =
-            (Some(round), self.last_barrier, false);
+        round.is_awaited |= self.has_pending_barrier();
+        self.round = Some(round);
+        self.covered_barrier = self.last_barrier;
+        self.has_written = false;
     }
 
     /// Advances the round as far as it can without waiting, and restarts its timeout.
@@ -256,14 +217,15 @@ impl Convergence {
             return;
         }
         if is_confirmed {
-            (self.passed_barrier, self.needs_restamp) = (self.covered_barrier, false);
-            self.freshness = busy(cx.now, cx.config, round.is_delivered && !self.has_written);
+            self.passed_barrier = self.covered_barrier;
+            let is_delivered = round.is_delivered && !self.has_written;
+            self.state.on_round_finished(trust_deadline(cx.now, cx.config), is_delivered);
         }
         if cx.table.peer_count(Group::Keys) == 0 {
             return;
         }
         let ready = self.history.awaited_sweep().map(|(_, ready)| ready);
-        if self.last_barrier > self.passed_barrier || ready.is_some_and(|ready| ready <= cx.now) {
+        if self.has_pending_barrier() || ready.is_some_and(|ready| ready <= cx.now) {
             self.begin_round(cx);
         } else {
             self.due =
@@ -279,15 +241,16 @@ impl Convergence {
         is_quiet: bool,
         is_syncing: bool,
     ) -> bool {
-        let is_needed = self.last_barrier > self.passed_barrier
-            || self.seed.is_some()
+        let is_needed = self.has_pending_barrier()
+            || self.state.seed().is_some()
             || self.history.awaited_sweep().is_some()
             || self.is_handing_over()
-            || !is_quiet && !cx.store.records.is_overflowing();
+            || (!is_quiet && !cx.store.records.is_overflowing());
         if !is_needed {
-            (self.round, self.due) = (None, None);
+            self.round = None;
+            self.due = None;
             if is_quiet && cx.table.peer_count(Group::Keys) > 0 {
-                self.freshness = Freshness::Quiet;
+                self.state.become_quiet();
             }
             return false;
         }
@@ -296,7 +259,9 @@ impl Convergence {
             None => self.begin_round(cx),
             Some(round) => {
                 if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
-                    self.seed.take_if(|seed| *seed == peer && round.is_exhausted());
+                    if round.is_exhausted() {
+                        self.state.release_seed(peer);
+                    }
                     self.history.on_sweep_failed(cx.now, peer);
                 }
             }
@@ -309,13 +274,14 @@ impl Convergence {
     }
 }
 
-impl Timer for Convergence {
+impl Timer for Synchronizer {
     fn next_timeout(&self) -> Option<Instant> {
-        time::earliest([self.due, self.history.next_timeout()])
+        let search = self.state.search().and_then(|search| search.retry_at);
+        time::earliest([self.due, self.history.next_timeout(), search])
     }
 }
 
-fn busy(now: Instant, config: &Config, is_confirmed: bool) -> Freshness {
-    let trusted_until = now + config.repair.interval * ROUND_PERIOD * TRUSTED_PERIODS;
-    Freshness::Busy { trusted_until, is_confirmed }
+/// Returns when a node has fallen behind unless peers agree or a round finishes.
+fn trust_deadline(now: Instant, config: &Config) -> Instant {
+    now + config.repair.interval * ROUND_PERIOD * TRUSTED_PERIODS
 }

@@ -72,12 +72,14 @@ pub(super) struct Exchange {
     count: u32,
     /// Number of exchanges that have ended.
     ended: u8,
+    /// Whether a member with keys has admitted this node, so the cluster has a history.
+    pub(super) is_expected: bool,
 }
 
 impl Exchange {
     pub(super) fn new(now: Instant) -> Self {
         let stage = Stage::Idle { due: now, earliest: now, gaps: 0 };
-        Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0 }
+        Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0, is_expected: false }
     }
 
     /// Returns whether the first exchange is in progress.

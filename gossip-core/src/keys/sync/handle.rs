@@ -1,7 +1,7 @@
 //! Barriers, hand-over, and the answers that advance a round.
 
 use super::round::Step;
-use super::{Barrier, Freshness, Handover, busy};
+use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
 use crate::keys::message::{HistoryPage, KeyRecord};
@@ -14,45 +14,32 @@ use crate::{Address, Event, KeyEvent, NodeId, Status};
 
 impl ReplicatedKeys {
     pub(crate) fn keys_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
-        let convergence = &mut *self.convergence;
-        let is_queued =
-            convergence.round.is_some() && convergence.covered_barrier > convergence.passed_barrier;
-        convergence.last_barrier.0 += 1;
-        if !base.state.is_stopped && !is_queued && convergence.handover.is_none() {
-            convergence.begin_round(&StoreContext::new(base, &self.store));
+        let sync = &mut *self.sync;
+        let is_queued = sync.round.is_some() && sync.covered_barrier > sync.passed_barrier;
+        sync.last_barrier.0 += 1;
+        if !base.state.is_stopped && !is_queued && sync.handover.is_none() {
+            sync.begin_round(&StoreContext::new(base, &self.store));
             self.advance_round(base);
         }
-        self.convergence.last_barrier
+        self.sync.last_barrier
     }
 
     pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
-        let is_passed =
-            barrier <= self.convergence.passed_barrier && self.convergence.seed.is_none();
-        (is_passed || base.state.table.peer_count(Group::Keys) == 0) && !self.lacks_seed()
+        if base.state.table.peer_count(Group::Keys) == 0 {
+            return self.sync.state.search().is_none();
+        }
+        barrier <= self.sync.passed_barrier && self.sync.state.has_joined()
     }
 
-    /// Returns whether peers have the writes of this node, and this node had their keys lately.
+    /// Returns whether peers have the writes of this node, and this node had their keys recently.
     pub(crate) fn are_keys_settled<A: Address>(&self, base: &Membership<A>) -> bool {
-        let is_confirmed = matches!(
-            self.convergence.freshness,
-            Freshness::Busy { trusted_until, is_confirmed: true } if base.state.now < trusted_until
-        );
-        (is_confirmed || self.are_keys_quiet(base))
-            && self.convergence.seed.is_none()
-            && !self.lacks_seed()
+        self.sync.state.is_settled(base.state.now, self.are_keys_quiet(base))
     }
 
-    /// Returns whether this node had the keys of its peers lately, and has their history.
+    /// Returns whether this node had the keys of its peers recently, and has their history.
     pub(crate) fn is_caught_up<A: Address>(&self, base: &Membership<A>) -> bool {
-        let convergence = &*self.convergence;
-        let is_trusted = match convergence.freshness {
-            Freshness::Behind => false,
-            Freshness::Quiet => true,
-            Freshness::Busy { trusted_until, .. } => base.state.now < trusted_until,
-        };
-        let is_waiting =
-            convergence.seed.is_some() || convergence.history.is_first() || self.lacks_seed();
-        (is_trusted || self.do_digests_agree(base)) && !is_waiting
+        self.sync.state.is_caught_up(base.state.now, self.do_digests_agree(base))
+            && !self.sync.history.is_first()
     }
 
     fn are_keys_quiet<A: Address>(&self, base: &Membership<A>) -> bool {
@@ -67,12 +54,12 @@ impl ReplicatedKeys {
     pub(crate) fn on_keys_changed<A: Address>(&mut self, base: &mut Membership<A>) {
         self.update_annotations(base);
         self.replication.reconciler.on_change();
-        self.convergence.on_divergence(base.state.now, &base.state.config);
+        self.sync.on_divergence(base.state.now, &base.state.config);
     }
 
     /// Notes a write of the application. A node that is leaving hands a shared key over, too.
     pub(crate) fn on_key_written<A: Address>(&mut self, base: &mut Membership<A>, is_shared: bool) {
-        self.convergence.on_write();
+        self.sync.on_write();
         if is_shared && base.is_leaving() {
             self.hand_over(base);
         }
@@ -81,15 +68,15 @@ impl ReplicatedKeys {
     /// Begins to hand the shared keys over to a peer that stays.
     pub(crate) fn hand_over<A: Address>(&mut self, base: &mut Membership<A>) {
         if self.store.shared_fingerprint != 0 {
-            self.convergence.handover = Some(Handover::Running);
-            self.convergence.begin_round(&StoreContext::new(base, &self.store));
+            self.sync.handover = Some(Handover::Running);
+            self.sync.begin_round(&StoreContext::new(base, &self.store));
             self.advance_round(base);
         }
     }
 
     /// Reports that this node stops with shared keys that a peer may lack. The last member of a cluster has no peer.
     pub(crate) fn report_handover<A: Address>(&mut self, base: &mut Membership<A>) {
-        let is_missed = match self.convergence.handover {
+        let is_missed = match self.sync.handover {
             Some(Handover::Running) => true,
             Some(Handover::Impossible) => base
                 .state
@@ -111,12 +98,12 @@ impl ReplicatedKeys {
         digest: u32,
     ) {
         if digest != self.store.records.digest() {
-            return self.convergence.on_divergence(base.state.now, &base.state.config);
+            return self.sync.on_divergence(base.state.now, &base.state.config);
         }
-        self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
+        self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
         if self.do_digests_agree(base) {
-            self.convergence.on_agreement(base.state.now);
-            if self.convergence.seed.is_none() {
+            self.sync.on_agreement(base.state.now);
+            if self.sync.state.seed().is_none() {
                 self.replication.reconciler.end_catch_up();
             }
         }
@@ -131,12 +118,12 @@ impl ReplicatedKeys {
         nonce: u32,
         digest: u32,
     ) -> bool {
-        let round = self.convergence.round.as_ref();
+        let round = self.sync.round.as_ref();
         let is_asked =
             |from: &NodeId| round.is_some_and(|it| it.nonce(&base.state.table, from) == nonce);
         let Some(from) = from.filter(is_asked) else { return false };
         let is_equal = digest == self.store.records.digest();
-        if let Some(round) = &mut self.convergence.round {
+        if let Some(round) = &mut self.sync.round {
             round.on_ack(&StoreContext::new(base, &self.store), from, is_equal);
         }
         if is_equal {
@@ -153,7 +140,7 @@ impl ReplicatedKeys {
         from: Option<NodeId>,
         message: &RepairMessage<'_>,
     ) -> bool {
-        let Some(sweep) = self.convergence.sweep_with(from) else { return false };
+        let Some(sweep) = self.sync.sweep_with(from) else { return false };
         let is_progress = match message {
             RepairMessage::Digests(digests) => {
                 sweep.on_digests(&self.store, digests).then_some(true)
@@ -177,14 +164,14 @@ impl ReplicatedKeys {
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
-        let sweep = self.convergence.sweep_with(from);
+        let sweep = self.sync.sweep_with(from);
         if sweep.is_some_and(|sweep| sweep.on_record(&self.store, writer_id, record)) {
             self.on_sweep_progress(base);
         }
     }
 
     fn on_sweep_progress<A: Address>(&mut self, base: &mut Membership<A>) {
-        if let Some(round) = &mut self.convergence.round {
+        if let Some(round) = &mut self.sync.round {
             round.timeouts = 0;
         }
         self.advance_round(base);
@@ -201,46 +188,39 @@ impl ReplicatedKeys {
         if is_equal {
             self.learn_history(base, page.extracts);
         }
-        let convergence = &mut *self.convergence;
-        convergence.history.on_page(
-            &mut StoreContext::new(base, &self.store),
-            from,
-            page,
-            is_equal,
-        );
-        if let Some((_, ready)) = convergence.history.awaited_sweep() {
-            convergence.schedule(ready);
+        let sync = &mut *self.sync;
+        sync.history.on_page(&mut StoreContext::new(base, &self.store), from, page, is_equal);
+        if let Some((_, ready)) = sync.history.awaited_sweep() {
+            sync.schedule(ready);
         }
     }
 
     /// Handles the timeout of the round, or the time for the next one.
     pub(crate) fn on_round_due<A: Address>(&mut self, base: &mut Membership<A>) {
-        if self.convergence.due.is_none_or(|due| due > base.state.now) {
+        if self.sync.due.is_none_or(|due| due > base.state.now) {
             return;
         }
-        let is_awaited = self.convergence.last_barrier > self.convergence.passed_barrier
-            || self.convergence.is_handing_over();
+        let is_awaited = self.sync.has_pending_barrier() || self.sync.is_handing_over();
         if base.state.timing.is_congested() && !base.has_all_members() && !is_awaited {
             // Members come first, since keys need their owners.
-            self.convergence.due = Some(base.state.now + base.state.timing.repair_interval());
+            self.sync.due = Some(base.state.now + base.state.timing.repair_interval());
             return;
         }
         let (is_quiet, is_syncing) =
             (self.are_keys_quiet(base), base.state.transport.requests.is_syncing(Set::Keys));
-        if self.convergence.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing)
-        {
+        if self.sync.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing) {
             self.advance_round(base);
         }
     }
 
     fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
-        while let Some(step) = self.convergence.advance(&mut StoreContext::new(base, &self.store)) {
+        while let Some(step) = self.sync.advance(&mut StoreContext::new(base, &self.store)) {
             match step {
                 Step::Swept(peer) => {
                     self.on_round_confirmed(base, peer, false);
                     self.review_quarantine(base, peer);
                 }
-                Step::Finished if self.convergence.freshness != Freshness::Behind => {
+                Step::Finished if !self.sync.state.is_stale() => {
                     self.replication.reconciler.end_catch_up();
                 }
                 Step::Finished | Step::Overdue(_) => {}
@@ -255,20 +235,15 @@ impl ReplicatedKeys {
         peer: NodeId,
         is_equal: bool,
     ) {
-        let Some(began) = self.convergence.round.as_ref().map(|round| round.began) else { return };
-        if let Freshness::Busy { is_confirmed, .. } = self.convergence.freshness {
-            self.convergence.freshness = busy(base.state.now, &base.state.config, is_confirmed);
-        }
-        if self.convergence.handover.is_none()
-            && let Some(pages) = self.convergence.history.take_pages(
-                &StoreContext::new(base, &self.store),
-                peer,
-                began,
-            )
+        let Some(began) = self.sync.round.as_ref().map(|round| round.began) else { return };
+        self.sync.state.extend_trust(trust_deadline(base.state.now, &base.state.config));
+        if self.sync.handover.is_none()
+            && let Some(pages) =
+                self.sync.history.take_pages(&StoreContext::new(base, &self.store), peer, began)
         {
             pages.iter().for_each(|page| self.learn_history(base, page));
-            self.convergence.history.request_next_page(&mut StoreContext::new(base, &self.store));
+            self.sync.history.request_next_page(&mut StoreContext::new(base, &self.store));
         }
-        self.convergence.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);
+        self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);
     }
 }

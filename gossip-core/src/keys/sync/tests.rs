@@ -14,12 +14,12 @@ use crate::wire::Items;
 use crate::wire::keys::HistoryPosition;
 
 /// Returns a node that has asked its only peer for its history.
-fn asking(config: Config) -> (World, Convergence) {
+fn asking(config: Config) -> (World, Synchronizer) {
     let mut world = World::new(config, 1);
-    let mut convergence = Convergence::new(world.base.now, &[0; 32]);
-    convergence.history.begin_if_due(&mut world.cx(), id(1), false);
-    assert!(convergence.history.is_first());
-    (world, convergence)
+    let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
+    sync.history.begin_if_due(&mut world.cx(), id(1), false);
+    assert!(sync.history.is_first());
+    (world, sync)
 }
 
 fn page(place: Option<HistoryPosition>, extracts: &[u8]) -> HistoryPage<'_> {
@@ -38,8 +38,8 @@ fn invented_digests() -> impl Iterator<Item = Digests> {
 
 #[test]
 fn history_without_a_last_page_is_given_up() {
-    let (mut world, mut convergence) = asking(Config::lan().with(|config| config.keys.max = 1_000));
-    let history = &mut convergence.history;
+    let (mut world, mut sync) = asking(Config::lan().with(|config| config.keys.max = 1_000));
+    let history = &mut sync.history;
     let pages = (2..1_000).position(|version| {
         let next = HistoryPosition { version, ..HistoryPosition::FIRST };
         history.on_page(&mut world.cx(), id(1), &page(Some(next), &[]), true);
@@ -50,20 +50,20 @@ fn history_without_a_last_page_is_given_up() {
 
 #[test]
 fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
-    let (mut world, mut convergence) = asking(Config::lan());
-    convergence.history.on_page(&mut world.cx(), id(1), &page(None, &[0]), false);
+    let (mut world, mut sync) = asking(Config::lan());
+    sync.history.on_page(&mut world.cx(), id(1), &page(None, &[0]), false);
     world.base.wait(1_000);
-    convergence.begin_round(&world.cx());
-    convergence.advance(&mut world.cx());
-    convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
-    convergence.advance(&mut world.cx());
+    sync.begin_round(&world.cx());
+    sync.advance(&mut world.cx());
+    sync.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
+    sync.advance(&mut world.cx());
     for digests in invented_digests().take(600) {
-        assert!(convergence.history.awaited_sweep().is_some());
-        assert!(convergence.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
+        assert!(sync.history.awaited_sweep().is_some());
+        assert!(sync.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
         world.base.wait(100);
-        convergence.advance(&mut world.cx());
+        sync.advance(&mut world.cx());
     }
-    assert_eq!(convergence.required_peer(&world.cx()), None);
+    assert_eq!(sync.required_peer(&world.cx()), None);
 }
 
 #[test]
@@ -75,10 +75,10 @@ fn invented_digests_take_bounded_memory() {
 }
 
 /// Shows the sweep with a peer that it has no keys below the prefixes of these digits.
-fn list_nothing(world: &mut World, convergence: &mut Convergence, peer: u32, digits: u16) {
+fn list_nothing(world: &mut World, sync: &mut Synchronizer, peer: u32, digits: u16) {
     for prefix in Prefix::ROOT.children(digits) {
         let (first, last) = prefix.range();
-        let sweep = convergence.sweep_with(Some(id(peer))).unwrap();
+        let sweep = sync.sweep_with(Some(id(peer))).unwrap();
         let list = Sync { first, last, items: Items(&[]) };
         assert_eq!(sweep.on_list(&mut world.cx(), list), Some(true));
     }
@@ -91,22 +91,22 @@ fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer
     for key in 0..400_u16 {
         world.store.set(now, Scope::Shared, &key.to_le_bytes(), b"value", None).unwrap();
     }
-    let mut convergence = Convergence::new(now, &[0; 32]);
-    convergence.begin_round(&world.cx());
-    convergence.advance(&mut world.cx());
+    let mut sync = Synchronizer::new(now, &[0; 32]);
+    sync.begin_round(&world.cx());
+    sync.advance(&mut world.cx());
     for peer in 1..=3 {
-        convergence.round.as_mut().unwrap().on_ack(&world.cx(), id(peer), peer == 1);
+        sync.round.as_mut().unwrap().on_ack(&world.cx(), id(peer), peer == 1);
     }
     for peer in [3, 2] {
-        convergence.advance(&mut world.cx());
-        list_nothing(&mut world, &mut convergence, peer, 0x00ff);
+        sync.advance(&mut world.cx());
+        list_nothing(&mut world, &mut sync, peer, 0x00ff);
         world.base.wait(200);
-        convergence.on_due(&mut world.cx(), false, false);
-        assert_eq!(convergence.advance(&mut world.cx()), None);
-        list_nothing(&mut world, &mut convergence, peer, 0xff00);
-        assert_eq!(convergence.freshness, Freshness::Behind);
-        assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Swept(id(peer))));
+        sync.on_due(&mut world.cx(), false, false);
+        assert_eq!(sync.advance(&mut world.cx()), None);
+        list_nothing(&mut world, &mut sync, peer, 0xff00);
+        assert!(sync.state.is_stale());
+        assert_eq!(sync.advance(&mut world.cx()), Some(Step::Swept(id(peer))));
     }
-    assert_eq!(convergence.advance(&mut world.cx()), Some(Step::Finished));
+    assert_eq!(sync.advance(&mut world.cx()), Some(Step::Finished));
     assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
 }
