@@ -8,6 +8,7 @@ use core::net::SocketAddr;
 
 use super::fields::{Fields, SIGNATURE};
 use super::{Message, broadcast, swarm};
+use crate::id::ShortId;
 use crate::keys::message as store;
 use crate::keys::message::KeysMessage;
 use crate::keys::store::sequence::KeyWriter;
@@ -32,7 +33,9 @@ use crate::swarm::wire::Message as SwarmMessage;
 use crate::topics::query::message as query;
 use crate::topics::query::message::QueryMessage;
 use crate::wire::ReadError;
-use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
+use crate::wire::keys::{
+    ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, Sequence, ValuePosition,
+};
 use crate::wire::kind::WIDE_RECORD;
 use crate::{MessageStats, Reject};
 
@@ -272,12 +275,32 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
             fields.flag("asks for the receiver's", asks);
             reading(fields, stamp);
         }
-        KeysMessage::PieceWant(place) => place_in_value(fields, place),
-        KeysMessage::Piece(store::Piece { at, bytes, record, signature: _ }) => {
+        KeysMessage::PieceWant(PieceWant { at, len }) => {
+            place_in_value(fields, at);
+            if let Some(len) = len {
+                fields.varint("bytes", len);
+            }
+        }
+        KeysMessage::Piece(store::Piece { at, bytes, record, signature: _, version: _ }) => {
             place_in_value(fields, at);
             fields.bytes("piece", bytes);
             key(fields, record);
         }
+        KeysMessage::Import(Import { source, key }) => {
+            fields.id("source", &source);
+            imported_key(fields, key);
+        }
+        KeysMessage::ImportStatus(ImportStatus { is_importing, key }) => {
+            fields.flag("importing", is_importing);
+            imported_key(fields, key);
+        }
+    }
+}
+
+fn imported_key(fields: &mut Fields<'_>, key: Option<ShortId>) {
+    fields.flag("one value", key.is_some());
+    if let Some(key) = key {
+        fields.short("key", key);
     }
 }
 
@@ -287,7 +310,7 @@ fn reading(fields: &mut Fields<'_>, reading: ClockReading) {
     }
 }
 
-fn place_in_value(fields: &mut Fields<'_>, PieceWant { of, first }: PieceWant) {
+fn place_in_value(fields: &mut Fields<'_>, ValuePosition { of, first }: ValuePosition) {
     fields.short("key", of);
     fields.varint("bytes before it", first);
 }

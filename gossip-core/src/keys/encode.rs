@@ -4,13 +4,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::StoreContext;
-use super::message::{HistoryPage, KeyRecord, Piece, Value, WallClock};
+use super::message::{HistoryPage, WallClock};
 use super::store::history::Extent;
+use super::values::upload::{write_offers, write_piece};
 use crate::member::Table;
 use crate::transport::draft::KeysDraft;
-use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
-use crate::wire::kind::{CLOCK, HISTORY, KEY, PIECE, PIECE_WANT};
-use crate::wire::{HEADER, NOT_A_RUMOR, Rest, Writer};
+use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
+use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, PIECE_WANT};
+use crate::wire::{HEADER, Rest, Writer};
 use crate::{Address, Instant};
 
 /// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page lists all
@@ -35,7 +36,13 @@ impl KeysDraft {
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Expired(record) => _ = writer.put(KEY, &Rest(record)),
             Self::WantPieces(want) => _ = writer.put(PIECE_WANT, want),
-            Self::Pieces { next, left } => return write_piece(cx, next, left, writer),
+            Self::Pieces { next, end, left } => {
+                *left -= 1;
+                return write_piece(cx, next, *end, writer) && *left > 0;
+            }
+            Self::Offers(keys) => write_offers(cx, keys, writer),
+            Self::Import(import) => _ = writer.put(IMPORT, import),
+            Self::ImportStatus(status) => _ = writer.put(IMPORT_STATUS, status),
         }
         false
     }
@@ -102,35 +109,4 @@ pub(super) fn write_clock<A>(
     let stamp = Some(clock.reading(cx.now));
     let stamp = ClockReading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
     clock.wall(cx.now).is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks, stamp }))
-}
-
-/// Writes the next piece of a value. Returns whether there are more to send.
-fn write_piece<A: Address>(
-    cx: &StoreContext<'_, A>,
-    next: &mut PieceWant,
-    left: &mut u8,
-    writer: &mut Writer<'_>,
-) -> bool {
-    let records = cx.store.view().slots_of(next.of).into_iter().filter_map(|slot| {
-        let record = cx.store.record(slot, NOT_A_RUMOR, cx.now)?;
-        Some((record, cx.store.records.slot(slot).signature()))
-    });
-    // Two keys with one short id are rare, and two large ones hardly ever come in pieces.
-    let longest = records.max_by_key(|(record, _)| record.value.len());
-    let Some((record, signature)) = longest else { return false };
-    let Value::Whole(value) = record.value else { return false };
-    // The value may have changed since the first piece. The receiver then begins anew.
-    let rest = value.get(next.first as usize..).unwrap_or(value);
-    let first = value.len() - rest.len();
-    let frame = HEADER + Piece::OVERHEAD + record.key.len() + signature.len();
-    let len = writer.room().saturating_sub(frame).min(rest.len());
-    let record = KeyRecord { value: Value::Absent(value.len() as u32), ..record };
-    next.first = first as u32;
-    let piece = Piece { at: *next, bytes: &rest[..len], record, signature };
-    if len == 0 || !writer.put(PIECE, &piece) {
-        return false;
-    }
-    next.first += len as u32;
-    *left -= 1;
-    *left > 0 && len < rest.len()
 }

@@ -4,8 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::StoreContext;
-use super::message::{HistoryPage, KeyRecord, KeysMessage, Piece};
-use super::pieces::PIECES_PER_REQUEST;
+use super::message::{HistoryPage, KeyRecord, KeysMessage};
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
@@ -17,7 +16,7 @@ use crate::replica::Set;
 use crate::signed::Signature;
 use crate::transport::draft::{KeysDraft, RumorDraft};
 use crate::transport::source::{Reply, Source, Via};
-use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant, Sequence};
+use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
@@ -36,11 +35,7 @@ impl ReplicatedKeys {
                     let mut rest = Reader(body);
                     KeyRecord::take(&mut rest).and_then(|_| rest.array())
                 };
-                if !base.is_signed()
-                    || !source.has_forged && self.verify_key_record(base, &record, signature)
-                {
-                    self.on_key(base, &record, source, reply);
-                }
+                self.on_signed_key(base, &record, signature, source, reply);
             }
             KeysMessage::Want(want) => on_want(&mut base.cx(), Set::Keys, want, source, reply),
             KeysMessage::History(page) => self.on_history(base, &page, source, reply),
@@ -50,8 +45,10 @@ impl ReplicatedKeys {
                     self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
                 }
             }
-            KeysMessage::PieceWant(want) => self.on_piece_want(base, want, source),
+            KeysMessage::PieceWant(want) => self.on_piece_want(base, want, source, reply),
             KeysMessage::Piece(piece) => self.on_piece(base, &piece, source, reply),
+            KeysMessage::Import(import) => self.on_import(base, import, source, reply),
+            KeysMessage::ImportStatus(status) => self.on_import_status(base, status, source),
         }
     }
 
@@ -76,8 +73,23 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Merges the record of a key from the wire.
-    pub(crate) fn on_key<A: Address>(
+    /// Merges the record of a key from the wire, unless it lacks a valid signature that it needs.
+    pub(crate) fn on_signed_key<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        record: &KeyRecord<'_>,
+        signature: impl FnOnce() -> Option<Signature>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        if !base.is_signed()
+            || (!source.has_forged && self.verify_key_record(base, record, signature))
+        {
+            self.on_key(base, record, source, reply);
+        }
+    }
+
+    fn on_key<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         record: &KeyRecord<'_>,
@@ -111,6 +123,11 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
+        let mut round = record.round;
+        if !self.downloads.is_empty() && matches!(record.value, message::Value::Whole(_)) {
+            let key = self.store.short(writer_id, record.key);
+            round = round.min(self.downloads.on_record(key, record.stamp).unwrap_or(round));
+        }
         if writer_id == WriterId::Owner(base.local_id()) {
             return self.on_own_key(base, record);
         }
@@ -126,16 +143,15 @@ impl ReplicatedKeys {
         if self.is_signed_sequence(base, &record.writer.sequence())
             && self.store.knows(writer_id, record)
         {
-            return self.on_key_merge(base, KeyMerge::Known, None, source);
+            return self.on_key_merge(base, record, KeyMerge::Known, None, source);
         }
-        let is_rumor = record.round != NOT_A_RUMOR;
-        let round = is_rumor.then(|| record.round.saturating_add(1));
+        let round = (round != NOT_A_RUMOR).then(|| round.saturating_add(1));
         match self.store.merge(base.state.now, writer_id, record) {
             KeyMerge::Zombie => {
                 let merge = self.on_zombie(base, writer_id, record, source, reply);
-                self.on_key_merge(base, merge, Some(0), source);
+                self.on_key_merge(base, record, merge, Some(0), source);
             }
-            merge => self.on_key_merge(base, merge, round, source),
+            merge => self.on_key_merge(base, record, merge, round, source),
         }
     }
 
@@ -165,6 +181,7 @@ impl ReplicatedKeys {
     fn on_key_merge<A: Address>(
         &mut self,
         base: &mut Membership<A>,
+        record: &KeyRecord<'_>,
         merge: KeyMerge,
         round: Option<u8>,
         source: &Source<'_, A>,
@@ -173,15 +190,14 @@ impl ReplicatedKeys {
             KeyMerge::Known | KeyMerge::Zombie => base.state.stats.keys.known += 1,
             KeyMerge::Changed(change) => {
                 base.state.stats.keys.learned += 1;
+                if round.is_none()
+                    && source.member.is_some_and(|from| base.state.table.is_remote(&from))
+                {
+                    self.transfer.on_imported(base.state.now, &base.state.config);
+                }
                 self.on_key_change(base, change, round, source.member);
             }
-            KeyMerge::NeedsValue { short } => {
-                let is_proven = source.is_verified || source.has_answered;
-                let from = source.member.filter(|_| is_proven && source.via == Via::Datagram);
-                if let Some(from) = from {
-                    self.fetch(base, from, short, round.is_some());
-                }
-            }
+            KeyMerge::NeedsValue { short } => self.on_offer(base, short, record, source),
             KeyMerge::Refused(refusal) => self.on_key_refused(base, refusal),
         }
     }
@@ -354,35 +370,6 @@ impl ReplicatedKeys {
             }
         }
         self.store_full_reported &= self.store.records.is_overflowing();
-    }
-
-    fn on_piece_want<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        want: PieceWant,
-        source: &Source<'_, A>,
-    ) {
-        if let Some(to) = source.member.filter(|_| source.is_verified) {
-            base.cx().send(to, KeysDraft::Pieces { next: want, left: PIECES_PER_REQUEST });
-        }
-    }
-
-    /// Takes a piece of a large value, and handles the whole record after the last one.
-    fn on_piece<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        piece: &Piece<'_>,
-        source: &Source<'_, A>,
-        reply: &mut Reply,
-    ) {
-        let limit = self.max_value(base, piece.record.key.len());
-        let value = self.pieces.on_piece(&mut base.cx(), piece, source.member, limit);
-        let Some(value) = value else { return };
-        let record = KeyRecord { value: message::Value::Whole(&value), ..piece.record };
-        let signature = || -> Option<Signature> { Reader(piece.signature).array() };
-        if base.state.table.proofs.is_none() || self.verify_key_record(base, &record, signature) {
-            self.on_key(base, &record, source, reply);
-        }
     }
 
     /// Answers a request for the history of this node, or handles a page of another one.

@@ -7,8 +7,11 @@ use super::store::sequence::KeyWriter;
 use crate::MAX_KEY;
 use crate::id::ShortId;
 use crate::replica::Want;
-use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
-use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
+use crate::signed::Signature;
+use crate::wire::keys::{
+    ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, ValuePosition,
+};
+use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, KEY_WANT, PIECE, PIECE_WANT};
 use crate::wire::{Bytes, ReadError, Reader, Rest, take};
 
 const SHARED: u8 = 1;
@@ -27,6 +30,8 @@ pub(crate) enum KeysMessage<'a> {
     Clock(WallClock),
     PieceWant(PieceWant),
     Piece(Piece<'a>),
+    Import(Import),
+    ImportStatus(ImportStatus),
 }
 
 impl<'a> KeysMessage<'a> {
@@ -36,8 +41,10 @@ impl<'a> KeysMessage<'a> {
             KEY_WANT => take(body).map(Self::Want),
             HISTORY => take(body).map(Self::History),
             CLOCK => WallClock::read(body).map(Self::Clock).ok_or(ReadError::Malformed),
-            PIECE_WANT => take(body).map(Self::PieceWant),
+            PIECE_WANT => PieceWant::read(body).map(Self::PieceWant).ok_or(ReadError::Malformed),
             PIECE => Piece::read(body).map(Self::Piece).ok_or(ReadError::Malformed),
+            IMPORT => take(body).map(Self::Import),
+            IMPORT_STATUS => take(body).map(Self::ImportStatus),
             _ => Err(ReadError::Unknown),
         }
     }
@@ -115,36 +122,43 @@ impl WallClock {
     }
 }
 
-/// A piece of a value that does not fit into a datagram.
+/// A piece of a large value. An empty piece only offers the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Piece<'a> {
-    pub(crate) at: PieceWant,
+    pub(crate) at: ValuePosition,
     pub(crate) bytes: &'a [u8],
     /// The record without its value.
     pub(crate) record: KeyRecord<'a>,
-    /// The signature of the whole record, if it has one. Later fields may follow it.
+    /// The signature of the whole record, if it has one.
     pub(crate) signature: &'a [u8],
+    /// The sync version of the record, which covers its value, from the minor version 3 on.
+    pub(crate) version: Option<[u8; 4]>,
 }
 
 impl<'a> Piece<'a> {
     /// Bytes of the longest piece, besides its content, key and signature.
-    pub(crate) const OVERHEAD: usize = KeyRecord::OVERHEAD + 12;
+    pub(crate) const OVERHEAD: usize = KeyRecord::OVERHEAD + 16;
 
     fn read(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        let at = PieceWant { of: ShortId(reader.fixed32()?), first: reader.varint32()? };
+        let at = ValuePosition::take(&mut reader)?;
         let len = reader.varint32()?;
         let bytes = reader.slice(len as usize)?;
         let record = KeyRecord::take(&mut reader)?;
         let end = at.first.checked_add(len)?;
         let is_piece = matches!(record.value, Value::Absent(len) if end <= len);
-        is_piece.then_some(Self { at, bytes, record, signature: reader.0 })
+        if record.extra_ttl != ExtraTtl(0) {
+            reader.0 = reader.0.split_last_chunk::<8>()?.0;
+        }
+        let signature = reader.slice(size_of::<Signature>()).unwrap_or_default();
+        is_piece.then_some(Self { at, bytes, record, signature, version: reader.array() })
     }
 }
 
 impl Serialize for Piece<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let record = (&self.record, Rest(self.signature), self.record.extra_ttl);
+        let version = Rest(self.version.as_slice().as_flattened());
+        let record = (&self.record, Rest(self.signature), version, self.record.extra_ttl);
         (self.at, Bytes(self.bytes), record).serialize(serializer)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Keys are records, like members, so a second instance of [`Replication`] provides their rumours and anti-entropy. The
 //! [`store`] holds the records. The other modules exist because keys can be numerous, large and frequently written:
-//! [`transfer`] and [`pieces`] move bulk data, and [`sync`] detects when two nodes have the same keys.
+//! [`transfer`] and [`values`] move bulk data, and [`sync`] detects when two nodes have the same keys.
 //!
 //! `docs/protocol/keys.md` specifies the wire format and the merge rules.
 //!
@@ -21,7 +21,6 @@ pub(crate) mod drift;
 pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
-pub(crate) mod pieces;
 pub(crate) mod quarantine;
 pub(crate) mod signatures;
 pub(crate) mod store;
@@ -30,15 +29,19 @@ pub(crate) mod sync;
 #[cfg(test)]
 pub(crate) mod testing;
 pub(crate) mod transfer;
+pub(crate) mod values;
+
+use alloc::boxed::Box;
 
 use context::StoreContext;
 use drift::PeerClocks;
 use message::KeysMessage;
-use pieces::Pieces;
 use store::{OwnWriter, Store};
 use survey::Survey;
 use sync::Synchronizer;
 use transfer::Transfer;
+use values::download::Downloads;
+use values::upload::Uploads;
 
 use crate::id::ShortId;
 use crate::member::{Change, Group};
@@ -65,8 +68,9 @@ pub(crate) struct ReplicatedKeys {
     store: Store,
     replication: Replication,
     sync: Dormant<Synchronizer>,
-    pieces: Dormant<Pieces>,
-    transfer: Transfer,
+    downloads: Dormant<Downloads>,
+    uploads: Uploads,
+    transfer: Box<Transfer>,
     clocks: PeerClocks,
     survey: Survey,
     /// Whether there are live members of minor version 0. It is cached until `old_peers_recheck_at`.
@@ -90,8 +94,9 @@ impl ReplicatedKeys {
             store: Store::new(config, writer, table.cluster, table.secret),
             replication: Replication::new(entropy, Set::Keys),
             sync: Dormant::new(Synchronizer::new(now, entropy)),
-            pieces: Dormant::new(Pieces::new(now)),
-            transfer: Transfer::new(now),
+            downloads: Dormant::new(Downloads::new(entropy)),
+            uploads: Uploads::default(),
+            transfer: Box::new(Transfer::new(now, entropy)),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
             has_old_peers: false,
@@ -159,6 +164,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
+        self.limit_wants(base, source);
         self.replication.finish_reply(&mut base.cx(), &self.store, source, reply);
     }
 
@@ -175,12 +181,22 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::Exchange { with, prefer_request } => {
                 self.begin_exchange(base, with, prefer_request);
             }
-            Notice::Replied { request, end, delivered, .. }
-                if matches!(request.kind, RequestKind::Sync { .. }) =>
-            {
-                self.on_page_reply(base, request, end, delivered);
-            }
-            Notice::RequestFailed { request } => self.on_request_failed(base, request),
+            Notice::Replied { request, end, delivered, .. } => match request.kind {
+                RequestKind::Sync { .. } => self.on_page_reply(base, request, end, delivered),
+                RequestKind::Fetch(_) | RequestKind::Part(_) => {
+                    self.downloads.on_reply(&base.cx(), request.to, delivered)
+                }
+                _ => {}
+            },
+            Notice::RequestFailed { request } => match request.kind {
+                RequestKind::Sync { .. } => self.on_page_failed(base, request.to),
+                RequestKind::Fetch(_) | RequestKind::Part(_) => {
+                    self.downloads.on_failure(&base.cx(), request.to);
+                    // This notice can be an effect, which follows the flush.
+                    self.downloads.advance(&mut base.cx());
+                }
+                _ => {}
+            },
             Notice::Joined { seed, stamp } => self.on_joined(base, seed, stamp),
             Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
@@ -210,9 +226,6 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         if is_round_due {
             self.sync.on_timeout(&mut StoreContext::new(base, &self.store));
         }
-        if self.pieces.is_due(now) {
-            self.pieces.on_timeout(&mut base.cx());
-        }
         if is_round_due {
             self.on_round_due(base);
         }
@@ -220,9 +233,12 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         self.survey_zones(base);
     }
 
-    fn flush(&mut self, _: &mut Membership<A>) {
+    fn flush(&mut self, base: &mut Membership<A>) {
+        if self.downloads.is_dirty() || self.downloads.is_due(base.state.now) {
+            self.downloads.advance(&mut base.cx());
+        }
         self.sync.cache_timeout();
-        self.pieces.cache_timeout();
+        self.downloads.cache_timeout();
     }
 
     fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
@@ -230,7 +246,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             self.store.next_expiry(),
             self.replication.next_timeout(state.is_blocked),
             self.sync.next_timeout(),
-            self.pieces.next_timeout(),
+            self.downloads.next_timeout(),
         ])
     }
 

@@ -9,7 +9,7 @@ use super::{Group, Slot, Table};
 use crate::id::ShortId;
 use crate::replica::{Trie, no_share};
 use crate::util::rng::Rng;
-use crate::{Address, NodeId};
+use crate::{Address, NodeId, Status};
 
 impl<A: Address> Table<A> {
     /// Returns the number of live members in a group of this node, without this node.
@@ -30,6 +30,14 @@ impl<A: Address> Table<A> {
     /// Returns whether a member is live and in a group.
     pub(crate) fn is_live_in(&self, id: &NodeId, group: Group) -> bool {
         self.get(id).is_some_and(|slot| slot.member.is_live_in(group))
+    }
+
+    pub(crate) fn is_leaving(&self, id: &NodeId) -> bool {
+        self.get(id).is_some_and(|slot| slot.status() == Status::Leaving)
+    }
+
+    pub(crate) fn supports_parts(&self, id: &NodeId) -> bool {
+        self.get(id).is_some_and(|slot| slot.member.claim.supports_parts())
     }
 
     /// Returns whether this node knows a member to be outside a group.

@@ -25,7 +25,7 @@ pub(crate) type Meta = SmallVec<[u8; 16]>;
 /// The lowest and the highest minor version of the wire format that this build understands. In a claim, the
 /// upper two bits of the lowest one are those of the [`Group`]s that the member is not in. All releases store, sign and
 /// pass on that byte, while they would drop a new field.
-pub(crate) const VERSIONS: [u8; 2] = [0, 2];
+pub(crate) const VERSIONS: [u8; 2] = [0, 3];
 
 /// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -109,6 +109,12 @@ impl<A, M> Claim<A, M> {
     /// Returns whether the member compares the heads of publishers, as all do from the minor version 2 on.
     pub(crate) fn supports_heads(&self) -> bool {
         self.versions[1] >= 2
+    }
+
+    /// Returns whether the member transfers large values in parts, acts as a gateway and reports the status of its join,
+    /// as all do from the minor version 3 on.
+    pub(crate) fn supports_parts(&self) -> bool {
+        self.versions[1] >= 3
     }
 
     /// Returns whether the member remembers a query until its deadline, as all do from the minor version 1 on. Earlier

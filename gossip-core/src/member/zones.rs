@@ -52,6 +52,11 @@ impl<A: Address> Table<A> {
             .filter(move |member| member.claim.is_in(group) && member.claim.phase == Phase::Up)
     }
 
+    /// Returns whether this node has a zone, and a member is outside of it.
+    pub(crate) fn is_remote(&self, id: &NodeId) -> bool {
+        self.own_zone() != Zone::NONE && self.zone(id) != self.own_zone()
+    }
+
     /// Updates the zone index for a changed member. The first member with a zone builds the index.
     pub(super) fn update_zone_index(&mut self, slot: u32) {
         let slots = if self.zones.is_used() {

@@ -58,6 +58,7 @@ pub(crate) mod detector;
 pub(crate) mod direct;
 pub(crate) mod dormant;
 pub(crate) mod effect;
+pub(crate) mod gateway;
 pub(crate) mod join;
 mod local_view;
 pub(crate) mod message;

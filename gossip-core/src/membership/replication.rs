@@ -27,7 +27,7 @@ pub(crate) struct Replication {
     pub(crate) rumors: Rumors,
     pub(crate) reconciler: Reconciler,
     /// The differences that the present datagram or frame has shown, to be answered last.
-    pub(super) difference: Difference,
+    pub(crate) difference: Difference,
 }
 
 impl Replication {

@@ -5,8 +5,8 @@ use crate::member::message::Record;
 use crate::replica::Set;
 use crate::transport::draft::{Draft, RepairDraft};
 use crate::wire::kind::{
-    BROADCAST_KINDS, CLOCK, DIRECT_KINDS, HISTORY, JOIN, KEY_KINDS, OF_KEYS, PIECE_WANT, PING,
-    PING_REQUEST, QUERY_KINDS, QUESTION, RECORD, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS,
+    BROADCAST_KINDS, CLOCK, DIRECT_KINDS, HISTORY, IMPORT, JOIN, KEY_KINDS, OF_KEYS, PIECE_WANT,
+    PING, PING_REQUEST, QUERY_KINDS, QUESTION, RECORD, REPAIR_KINDS, RUMOR_KINDS, SEAL_KINDS,
     STABILITY_CHECK, group,
 };
 use crate::wire::{ReadError, frames};
@@ -45,7 +45,14 @@ pub(super) fn is_for_one_generation(kind: u8) -> bool {
 pub(super) fn is_question(kind: u8) -> bool {
     matches!(
         kind,
-        PING | PING_REQUEST | JOIN | HISTORY | CLOCK | PIECE_WANT | STABILITY_CHECK | QUESTION
+        PING | PING_REQUEST
+            | JOIN
+            | HISTORY
+            | CLOCK
+            | PIECE_WANT
+            | IMPORT
+            | STABILITY_CHECK
+            | QUESTION
     )
 }
 

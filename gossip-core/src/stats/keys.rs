@@ -1,7 +1,7 @@
 //! Key-value store counters.
 
 use super::counters::{counters, message_counters};
-use crate::wire::kind::{CLOCK, HISTORY, KEY, KEY_WANT, PIECE, PIECE_WANT};
+use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, KEY_WANT, PIECE, PIECE_WANT};
 
 counters! {
     /// Key-value store counters.
@@ -46,5 +46,9 @@ message_counters! {
         key_piece_want = PIECE_WANT,
         /// Chunks of large values.
         key_piece = PIECE,
+        /// Requests that a zone's gateway import keys from another zone.
+        key_import = IMPORT,
+        /// Responses to those requests.
+        key_import_status = IMPORT_STATUS,
     }
 }

@@ -3,10 +3,8 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use smallvec::SmallVec;
-
 use super::draft::{
-    Content, DetectorDraft, DirectDraft, Draft, QueryDraft, RepairDraft, RumorDraft,
+    Content, DetectorDraft, DirectDraft, Draft, KeysDraft, QueryDraft, RepairDraft, RumorDraft,
 };
 use super::slots::{SlotKind, Slots};
 use crate::id::{ShortId, ShortIds};
@@ -14,6 +12,7 @@ use crate::member::{Slot, Table};
 use crate::replica::Set;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
+use crate::wire::keys::PieceWant;
 use crate::wire::{Channel, SealTag};
 use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
 
@@ -68,8 +67,10 @@ pub(crate) enum RequestKind {
     Sync { set: Set, first: ShortId, last: ShortId, next: Option<ShortId>, retries_left: u8 },
     /// Delivery of these records.
     Records(Set, ShortIds),
-    /// The delivery of a key by its receiver, because its value is too large for a datagram.
-    Fetch(ShortId),
+    /// A download of keys whose values are too large for a datagram.
+    Fetch(ShortIds),
+    /// A download of a part of one such value.
+    Part(PieceWant),
     /// Delivery of a call that is too large for a datagram.
     Question(u32),
     /// Delivery of an answer that is too large for a datagram.
@@ -113,8 +114,9 @@ impl RequestKind {
             Self::Records(set, items) => {
                 Draft::Rumor(RumorDraft::Records(*set, core::mem::take(items)))
             }
-            Self::Fetch(key) => {
-                let items = SmallVec::from_slice(&[*key]);
+            Self::Part(want) => Draft::Keys(KeysDraft::WantPieces(*want)),
+            Self::Fetch(keys) => {
+                let items = core::mem::take(keys);
                 Draft::Rumor(RumorDraft::Want { set: Set::Keys, items, padded: false })
             }
             &mut Self::Question(id) => Draft::Query(QueryDraft::Question { id }),

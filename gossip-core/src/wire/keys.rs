@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::reader::Reader;
+use crate::NodeId;
 use crate::id::ShortId;
 
 /// The versions that one writer numbers: those of the keys that it owns in one generation, or those of the shared keys
@@ -46,12 +47,59 @@ impl HistoryPosition {
     };
 }
 
-/// A place in the value of a key. As a message it requests the pieces of a large value from there on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PieceWant {
+/// A position in the value of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct ValuePosition {
     pub(crate) of: ShortId,
     /// Number of bytes before it.
     pub(crate) first: u32,
+}
+
+impl ValuePosition {
+    pub(crate) fn take(reader: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { of: ShortId(reader.fixed32()?), first: reader.varint32()? })
+    }
+}
+
+/// A request for a part of a large value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct PieceWant {
+    pub(crate) at: ValuePosition,
+    /// Number of bytes, from the minor version 3 on.
+    #[serde(serialize_with = "serialize_appended")]
+    pub(crate) len: Option<u32>,
+}
+
+impl PieceWant {
+    pub(crate) fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        Some(Self { at: ValuePosition::take(&mut reader)?, len: reader.varint32() })
+    }
+}
+
+/// A request that a gateway import the keys of a member, or one large value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Import {
+    pub(crate) source: NodeId,
+    pub(crate) key: Option<ShortId>,
+}
+
+/// The response to an [`Import`] with this `key`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ImportStatus {
+    pub(crate) is_importing: bool,
+    pub(crate) key: Option<ShortId>,
+}
+
+/// Serialises a field that a minor version has appended. `None` takes no bytes.
+fn serialize_appended<T: Serialize, S: Serializer>(
+    field: &Option<T>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    match field {
+        None => serializer.serialize_unit(),
+        Some(value) => value.serialize(serializer),
+    }
 }
 
 /// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
@@ -66,9 +114,6 @@ impl ClockReading {
 
 impl Serialize for ClockReading {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.0 {
-            None => ().serialize(serializer),
-            Some(stamp) => stamp.to_le_bytes().serialize(serializer),
-        }
+        serialize_appended(&self.0.map(u64::to_le_bytes), serializer)
     }
 }

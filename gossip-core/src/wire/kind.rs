@@ -63,6 +63,8 @@ pub(crate) const HISTORY: u8 = KEY_KINDS | 2;
 pub(crate) const CLOCK: u8 = KEY_KINDS | 3;
 pub(crate) const PIECE_WANT: u8 = KEY_KINDS | 4;
 pub(crate) const PIECE: u8 = KEY_KINDS | 5;
+pub(crate) const IMPORT: u8 = KEY_KINDS | 6;
+pub(crate) const IMPORT_STATUS: u8 = KEY_KINDS | 7;
 
 /// Messages to all members.
 pub(crate) const BROADCAST_KINDS: u8 = 0x90;

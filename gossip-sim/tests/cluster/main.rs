@@ -51,6 +51,7 @@ mod send;
 mod shared_links;
 mod signed;
 mod silence;
+mod sites;
 mod stalls;
 mod swarm;
 mod topics;

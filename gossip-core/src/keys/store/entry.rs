@@ -29,7 +29,7 @@ pub(crate) struct StoredKey {
     data: Box<[u8]>,
     share: u64,
     /// The version: the counter of the owner, or the stamp of the last writer.
-    pub(super) stamp: u64,
+    pub(crate) stamp: u64,
     /// Index of the owner, or of the last writer, in the store, with the flags.
     writer: u32,
     short: ShortId,

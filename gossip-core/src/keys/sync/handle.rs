@@ -206,14 +206,21 @@ impl ReplicatedKeys {
             self.sync.due = Some(base.state.now + base.state.timing.repair_interval());
             return;
         }
-        let (is_quiet, is_syncing) =
-            (self.are_keys_quiet(base), base.state.transport.requests.is_syncing(Set::Keys));
+        let sweep = self.sync.round.as_ref().and_then(|round| round.sweep.as_ref());
+        if sweep.is_some_and(|sweep| self.downloads.keys().any(|key| sweep.contains(key)))
+            && !self.sync.is_handing_over()
+        {
+            // The peer is not at fault, and the download has its own retries.
+            return self.advance_round(base);
+        }
+        let is_quiet = self.are_keys_quiet(base);
+        let is_syncing = base.state.transport.requests.is_syncing(Set::Keys);
         if self.sync.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing) {
             self.advance_round(base);
         }
     }
 
-    fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
+    pub(super) fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(step) = self.sync.advance(&mut StoreContext::new(base, &self.store)) {
             match step {
                 Step::Swept(peer) => {

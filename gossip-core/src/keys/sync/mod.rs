@@ -10,6 +10,8 @@
 
 mod handle;
 pub(crate) mod history;
+mod import;
+mod repair;
 mod round;
 mod seed;
 mod state;
@@ -25,6 +27,7 @@ use sweep::Sweep;
 use super::context::StoreContext;
 use crate::member::Group;
 use crate::membership::dormant::Timer;
+use crate::membership::gateway::Gateway;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
 
@@ -70,6 +73,9 @@ pub(crate) struct Synchronizer {
     has_written: bool,
     handover: Option<Handover>,
     history: Exchange,
+    gateway: Gateway,
+    /// The earliest time at which this node, as a gateway, contacts another zone for a member.
+    next_import: Instant,
 }
 
 impl Synchronizer {
@@ -85,6 +91,8 @@ impl Synchronizer {
             has_written: false,
             handover: None,
             history: Exchange::new(now),
+            gateway: Gateway::default(),
+            next_import: now,
         }
     }
 
@@ -101,6 +109,7 @@ impl Synchronizer {
     /// Notes that peers may have keys that this node lacks.
     pub(crate) fn fall_behind<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
         self.state.become_stale();
+        self.gateway.reset();
         if self.handover.is_none() {
             self.round = None;
         }
@@ -150,6 +159,9 @@ impl Synchronizer {
         is_equal: bool,
     ) {
         self.state.release_seed(peer);
+        if is_equal {
+            self.gateway.on_agreement(cx, peer);
+        }
         if self.state.seed().is_none() && self.handover.is_none() {
             self.history.begin_if_due(cx, peer, is_equal);
         }
@@ -189,16 +201,24 @@ impl Synchronizer {
         };
         let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
         round.is_awaited |= self.has_pending_barrier();
+        round.uses_gateway =
+            self.handover.is_none() && (!round.is_awaited || self.state.is_catching_up());
         self.round = Some(round);
         self.covered_barrier = self.last_barrier;
         self.has_written = false;
+    }
+
+    /// Discards the round, and begins another when the gateway can be polled again.
+    fn restart_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
+        self.round = None;
+        self.due = Some(cx.now + cx.timing.probe_timeout());
     }
 
     /// Advances the round as far as it can without waiting, and restarts its timeout.
     fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<Step> {
         let required = self.required_peer(cx);
         let round = self.round.as_mut()?;
-        let step = round.advance(cx, &mut self.rng, required);
+        let step = round.advance(cx, &mut self.rng, &mut self.gateway, required);
         self.due = Some(cx.now + round.timeout(cx));
         match step {
             Some(Step::Finished) => self.finish_round(cx),

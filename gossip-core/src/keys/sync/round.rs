@@ -4,11 +4,13 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
+use super::import::is_direct;
 use super::sweep::Sweep;
 use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::member::{Group, Phase, Slot, Table};
 use crate::membership::effect::Effect;
+use crate::membership::gateway::Gateway;
 use crate::replica::Set;
 use crate::transport::requests::RequestKind;
 use crate::util::rng::Rng;
@@ -19,6 +21,9 @@ const MAX_TIMEOUTS: u8 = 4;
 
 /// Number of further peers that a round pings during a hand-over, or after a ping timed out.
 const SPARE_PEERS: usize = 2;
+
+/// Number of members of its zone among which a round looks for one that it has not asked.
+const MAX_DRAWS: usize = 8;
 
 type Peers = SmallVec<[NodeId; 4]>;
 
@@ -34,6 +39,9 @@ pub(super) struct Round {
     is_handover: bool,
     /// Whether the application waits for peers to get the keys of this node.
     pub(super) is_awaited: bool,
+    /// Whether sweeps in other zones are left to the gateway, and whether the round waits for its status.
+    pub(super) uses_gateway: bool,
+    pub(super) awaits_gateway: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
     /// Whether one of them has the keys of this node.
@@ -68,6 +76,8 @@ impl Round {
             quorum,
             is_handover,
             is_awaited: is_handover,
+            uses_gateway: false,
+            awaits_gateway: false,
             confirmed: Peers::new(),
             is_delivered: false,
             differing: Peers::new(),
@@ -126,6 +136,7 @@ impl Round {
         &mut self,
         cx: &mut StoreContext<'_, A>,
         rng: &mut Rng,
+        gateway: &mut Gateway,
         required: Option<NodeId>,
     ) -> Option<Step> {
         if let Some(sweep) = self.sweep.take_if(|sweep| sweep.is_done())
@@ -142,7 +153,8 @@ impl Round {
         let is_full = !self.is_handover && cx.store.records.is_overflowing();
         if self.was_full && !is_full {
             // The peers were not at fault.
-            (self.timeouts, self.failures) = (0, 0);
+            self.timeouts = 0;
+            self.failures = 0;
         }
         self.was_full = is_full;
         // Unreachable or full peers must not block the round. A full local store does.
@@ -155,13 +167,48 @@ impl Round {
                 return Some(Step::Finished);
             }
             self.differing.retain(|peer| missing > 0 || Some(*peer) == required);
-            self.sweep = self.differing.pop().map(|with| Sweep::new(cx, with, self.is_handover));
-            if self.sweep.is_none() && self.unanswered == 0 && self.timeouts == 0 {
+            let peer = self.next_peer(cx, rng, gateway, required);
+            self.sweep = peer.map(|with| Sweep::new(cx, with, self.is_handover));
+            self.awaits_gateway = peer.is_none() && !self.differing.is_empty();
+            if peer.is_none() && !self.awaits_gateway && self.unanswered == 0 && self.timeouts == 0
+            {
                 self.ping(cx, rng, required);
             }
         }
-        self.sweep.as_mut()?.request_parts(cx, false);
+        let sweep = self.sweep.as_mut()?;
+        if !self.is_awaited && cx.table.is_remote(&sweep.with) {
+            sweep.stop_bulk_push();
+        }
+        sweep.request_parts(cx, false);
         None
+    }
+
+    /// Takes the next peer to sweep, in this zone first. A peer in another zone waits until the gateway is idle, and is
+    /// then replaced by a member of this zone unless it is `required`.
+    fn next_peer<A: Address>(
+        &mut self,
+        cx: &mut StoreContext<'_, A>,
+        rng: &mut Rng,
+        gateway: &mut Gateway,
+        required: Option<NodeId>,
+    ) -> Option<NodeId> {
+        if let Some(index) = self.differing.iter().rposition(|peer| !cx.table.is_remote(peer)) {
+            return Some(self.differing.remove(index));
+        }
+        let peer = *self.differing.last()?;
+        if !self.uses_gateway || is_direct(cx, gateway, peer) {
+            return self.differing.pop();
+        }
+        if !gateway.is_idle() {
+            return None;
+        }
+        self.differing.pop();
+        if required == Some(peer) || self.failures > 0 {
+            return Some(peer);
+        }
+        let zone = cx.table.zones.before(cx.table.own_zone());
+        let mut near = (0..MAX_DRAWS).filter_map(|_| cx.table.sample_in(rng, zone, None));
+        near.find(|id| cx.table.get(id).is_some_and(|slot| self.is_candidate(slot))).or(Some(peer))
     }
 
     /// Retransmits unanswered requests. `is_syncing` is whether a request is transferring keys. Returns a peer that the
@@ -173,15 +220,13 @@ impl Round {
         required: Option<NodeId>,
         is_syncing: bool,
     ) -> Option<NodeId> {
-        // A peer that lacks many keys fetches them itself. A second transfer would share its link.
         if let Some(sweep) = &mut self.sweep
             && !self.is_awaited
-            && sweep.missing_at_peer() >= BULK_THRESHOLD
         {
-            sweep.stop_pushing();
+            sweep.stop_bulk_push();
         }
         let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK_THRESHOLD);
-        if is_bulk && is_syncing {
+        if self.awaits_gateway || (is_bulk && is_syncing) {
             return None;
         }
         self.timeouts = self.timeouts.saturating_add(1);
@@ -192,11 +237,12 @@ impl Round {
         };
         let with = sweep.with;
         if is_timed_out || !cx.table.is_live_in(&with, Group::Keys) {
-            (self.sweep, self.unanswered) = (None, 0);
+            self.sweep = None;
+            self.unanswered = 0;
             self.failures = self.failures.saturating_add(1);
             return Some(with);
         }
-        if !is_syncing && (is_bulk || self.timeouts > 1 && sweep.pushes) {
+        if !is_syncing && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {
             cx.push(Effect::Exchange { set: Set::Keys, with, prefer_request: true });
         }
         sweep.retry(cx);

@@ -93,6 +93,10 @@ impl SyncState {
         self.freshness == Freshness::Stale
     }
 
+    pub(super) fn is_catching_up(&self) -> bool {
+        self.is_stale() || !self.has_joined()
+    }
+
     /// Returns whether this node had the keys of its peers recently.
     pub(super) fn is_caught_up(&self, now: Instant, do_digests_agree: bool) -> bool {
         let is_trusted = match self.freshness {

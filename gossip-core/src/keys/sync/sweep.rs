@@ -21,6 +21,7 @@ use crate::id::{ShortId, ShortIds};
 use crate::keys::context::StoreContext;
 use crate::keys::message::KeyRecord;
 use crate::keys::store::{Scope, Store, WriterId};
+use crate::keys::transfer::BULK_THRESHOLD;
 use crate::membership::repair::encode::LIST_THRESHOLD;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
@@ -90,8 +91,9 @@ pub(super) struct Sweep {
 impl Sweep {
     pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_handover: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * DEADLINE_INTERVALS;
-        let (parts, keys) = (Vec::new(), Vec::new());
-        let mut sweep = Self { with, deadline, is_handover, pushes: true, parts, keys };
+
+        let mut sweep =
+            Self { with, deadline, is_handover, pushes: true, parts: Vec::new(), keys: Vec::new() };
         sweep.descend(Prefix::ROOT, u16::MAX);
         sweep
     }
@@ -105,15 +107,18 @@ impl Sweep {
         self.keys.len()
     }
 
-    /// Returns how many of them the peer lacks entirely.
-    pub(super) fn missing_at_peer(&self) -> usize {
-        self.keys.iter().filter(|key| !key.is_listed).count()
+    /// Returns whether a key is being exchanged.
+    pub(super) fn contains(&self, key: ShortId) -> bool {
+        self.find(key).is_ok()
     }
 
-    /// Leaves the keys that the peer lacks entirely to the peer. This node still gets all keys of the peer.
-    pub(super) fn stop_pushing(&mut self) {
-        self.pushes = false;
-        self.keys.retain(|key| key.is_listed);
+    /// Stops pushing if the peer lacks many keys entirely. It fetches them itself, and a second transfer would share
+    /// its link. This node still gets all keys of the peer.
+    pub(super) fn stop_bulk_push(&mut self) {
+        if self.keys.iter().filter(|key| !key.is_listed).count() >= BULK_THRESHOLD {
+            self.pushes = false;
+            self.keys.retain(|key| key.is_listed);
+        }
     }
 
     /// Requests the next parts, as far as the window allows.

@@ -4,8 +4,8 @@
 //! the same values would share its link and time out together.
 //!
 //! A *pass* synchronises all short ids with one source, page by page. It starts where the previous pass stopped, and
-//! wraps around. A pass also starts when a sync request lists eight or more keys that the node wants, or when more
-//! large values are missing than the node fetches concurrently.
+//! wraps around. A pass also starts when a sync request lists eight or more keys that the node wants. Pages only
+//! offer [large values](super::values), unless the source runs an older release.
 //!
 //! Short ids are hashes, so a page's width determines the size of its reply, with peers of any version. The first page
 //! covers 1/256 of the short ids. Each further page is at most 16 times as wide, and sized so that its reply takes a
@@ -18,8 +18,7 @@
 //! KiB/s. During an exclusive pass, except towards a leaving member, the node:
 //!
 //! - omits the want from its reply to a key sync, and sets `more` if that leaves the reply without records;
-//! - ignores key roots, digests and syncs in datagrams, unless they answer its own sweep;
-//! - fetches large values only for rumours.
+//! - ignores key roots, digests and syncs in datagrams, unless they answer its own sweep.
 //!
 //! Rumours and a leaving member's keys therefore never wait for a transfer, but the sweeps of peers do.
 //!
@@ -27,9 +26,10 @@
 //!
 //! After `requests.timeout`, the last other member whose roots differed becomes the source and continues the pass. A
 //! stalled or hostile source therefore costs at most two timeouts. A failed page restarts the pass at a width of 1/256.
-//! If the first page fails, the node falls back to datagrams and lets peers push.
+//! If the first page fails, the node falls back to datagrams and lets peers push. Further passes back off with jitter,
+//! and each starts with a quarter of the width.
 
-mod handle;
+mod request;
 #[cfg(test)]
 mod tests;
 
@@ -37,6 +37,7 @@ use core::time::Duration;
 
 use crate::id::ShortId;
 use crate::transport::requests::Delivered;
+use crate::util::rng::Rng;
 use crate::{Config, Instant, NodeId};
 
 /// Number of keys from which a pass transfers them better than datagrams or pushes.
@@ -55,12 +56,21 @@ const MIN_REPLY: u64 = 32 << 10;
 /// Bytes per second that a pass must deliver to stay exclusive.
 const MIN_RATE: u64 = 16 << 10;
 
+/// Number of failed passes up to which the backoff doubles.
+const MAX_DOUBLINGS: u8 = 7;
+
 /// The bulk transfer of keys to one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Transfer {
     /// The first short id of the current page. It wraps around and outlives a pass, so the next source resumes here.
     cursor: ShortId,
     stage: Stage,
+    rng: Rng,
+    /// Number of passes in a row without a reply, and the end of their backoff.
+    failures: u8,
+    retry_at: Instant,
+    /// Until when the node counts as importing keys from another zone.
+    importing_until: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,8 +113,31 @@ pub(crate) struct Page {
 }
 
 impl Transfer {
-    pub(crate) fn new(now: Instant) -> Self {
-        Self { cursor: ShortId(0), stage: Stage::Cooldown { until: now } }
+    pub(crate) fn new(now: Instant, entropy: &[u8; 32]) -> Self {
+        Self {
+            cursor: ShortId(0),
+            stage: Stage::Cooldown { until: now },
+            rng: Rng::new(entropy, "transfer"),
+            failures: 0,
+            retry_at: now,
+            importing_until: now,
+        }
+    }
+
+    /// Notes a key that anti-entropy has brought from another zone.
+    pub(crate) fn on_imported(&mut self, now: Instant, config: &Config) {
+        match self.stage {
+            Stage::Running(_) => self.importing_until = now + config.requests.timeout,
+            Stage::Failed { until } if now < until => {
+                self.importing_until = now + config.detector.probe_interval
+            }
+            Stage::Failed { .. } | Stage::Cooldown { .. } => {}
+        }
+    }
+
+    /// Returns whether a pass, or its fallback to datagrams, is bringing keys from another zone.
+    pub(crate) fn is_importing(&self, now: Instant) -> bool {
+        now < self.importing_until
     }
 
     /// Returns the current page, if a pass is running.
@@ -115,18 +148,18 @@ impl Transfer {
     }
 
     /// Returns the source of the pass, if that is exclusive.
-    fn exclusive_source(&self, now: Instant) -> Option<NodeId> {
+    pub(crate) fn exclusive_source(&self, now: Instant) -> Option<NodeId> {
         let Stage::Running(pass) = &self.stage else { return None };
         (pass.lacks_keys && now < pass.due).then_some(pass.source)
     }
 
     /// Returns whether a peer may cause a pass to begin.
-    fn may_begin(&self, now: Instant) -> bool {
+    pub(crate) fn may_begin(&self, now: Instant) -> bool {
         matches!(self.stage, Stage::Cooldown { until } | Stage::Failed { until } if until <= now)
     }
 
     /// Returns whether this node seems able to pull keys, so that no peer needs to push them.
-    fn can_pull(&self, now: Instant) -> bool {
+    pub(crate) fn can_pull(&self, now: Instant) -> bool {
         match self.stage {
             Stage::Cooldown { .. } => true,
             Stage::Running(pass) => pass.has_reply || now < pass.due,
@@ -141,7 +174,7 @@ impl Transfer {
             successor: None,
             turn_ends: now + config.requests.timeout,
             left: ID_SPACE,
-            width: FIRST_WIDTH,
+            width: FIRST_WIDTH >> (2 * self.failures),
             requested_at: now,
             due: if self.can_pull(now) { now + page_timeout(config, MIN_REPLY) } else { now },
             has_reply: false,
@@ -150,7 +183,7 @@ impl Transfer {
     }
 
     /// Notes that this node lacks many keys.
-    fn on_missing_keys(&mut self) {
+    pub(crate) fn on_missing_keys(&mut self) {
         if let Stage::Running(pass) = &mut self.stage {
             pass.lacks_keys = true;
         }
@@ -166,10 +199,17 @@ impl Transfer {
     }
 
     /// Moves on after a reply. If the page is unfinished, the next one begins at `rest`.
-    fn on_reply(&mut self, now: Instant, config: &Config, reply: Delivered, rest: Option<ShortId>) {
+    pub(crate) fn on_reply(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        reply: Delivered,
+        rest: Option<ShortId>,
+    ) {
         let Stage::Running(mut pass) = self.stage else { return };
         let width = pass.width_from(self.cursor);
         let done = rest.map_or(width, |rest| u64::from(rest.0 - self.cursor.0));
+        self.failures = 0;
         self.advance(done);
         pass.left -= done;
         pass.adapt(now, config, reply, if done == 0 { width } else { done });
@@ -186,14 +226,14 @@ impl Transfer {
     }
 
     /// Handles a source that declines this node's keys. A pass that expects none in return ends.
-    fn on_declined(&mut self, now: Instant, config: &Config) {
+    pub(crate) fn on_declined(&mut self, now: Instant, config: &Config) {
         if matches!(self.stage, Stage::Running(Pass { lacks_keys: false, .. })) {
             self.begin_cooldown(now, config);
         }
     }
 
     /// Handles the failure of a page. A pass that had a reply starts again with narrow pages.
-    fn on_failure(&mut self, now: Instant, config: &Config) {
+    pub(crate) fn on_failure(&mut self, now: Instant, config: &Config) {
         let Stage::Running(pass) = self.stage else { return };
         if pass.has_reply {
             return self.begin(now, config, pass.successor.unwrap_or(pass.source), pass.lacks_keys);
@@ -201,6 +241,8 @@ impl Transfer {
         // The page may hold a value that is too large for the link. It comes last in the next pass.
         self.advance(pass.width_from(self.cursor));
         self.stage = Stage::Failed { until: now + config.requests.timeout };
+        self.retry_at = now + self.rng.backoff(config.repair.interval, self.failures);
+        self.failures = (self.failures + 1).min(MAX_DOUBLINGS);
     }
 
     fn advance(&mut self, width: u64) {
@@ -208,6 +250,7 @@ impl Transfer {
     }
 
     fn begin_cooldown(&mut self, now: Instant, config: &Config) {
+        self.importing_until = now;
         self.stage = Stage::Cooldown { until: now + config.detector.probe_interval };
     }
 }

@@ -15,7 +15,7 @@ struct Running {
 impl Running {
     fn new(lacks_keys: bool) -> Self {
         let now = Instant::ORIGIN;
-        let mut transfer = Transfer::new(now);
+        let mut transfer = Transfer::new(now, &[0; 32]);
         transfer.begin(now, &CONFIG, id(1), lacks_keys);
         Self { transfer, now }
     }
@@ -125,6 +125,7 @@ fn failed_page_is_narrowed_and_then_skipped() {
     running.transfer.begin(running.now, &CONFIG, id(2), true);
     assert_eq!(running.page().first.0, first.0 + FIRST_WIDTH as u32);
     assert!(!running.is_exclusive_after(Duration::ZERO), "streams are in doubt");
+    assert_eq!(running.width(), FIRST_WIDTH / 4);
 }
 
 #[test]

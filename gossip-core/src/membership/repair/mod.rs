@@ -17,4 +17,4 @@ mod reconcile;
 mod tests;
 
 pub(crate) use descent::{Difference, differing_digits};
-pub(crate) use reconcile::Reconciler;
+pub(crate) use reconcile::{Method, Reconciler};

@@ -53,6 +53,21 @@ const MAX_EXCHANGES: usize = 16;
 /// Time after which it may exchange them once more, since any datagram may be lost.
 const EXCHANGE_WINDOW: Duration = Duration::from_secs(60);
 
+/// A repair of the differences below some first digits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Repair {
+    digits: u16,
+    pub(crate) method: Method,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    /// Descends the digest tree by datagram.
+    Descent,
+    /// Exchanges the whole set: by request if that is preferred, or if the set is large.
+    Exchange { prefer_request: bool },
+}
+
 /// The reconciler of one node, for one set of records.
 #[derive(Clone, Debug)]
 pub(crate) struct Reconciler {
@@ -200,6 +215,19 @@ impl Reconciler {
         differing: u16,
         hot: u16,
     ) {
+        if let Some(repair) = self.plan_repair(cx, view, differing, hot) {
+            self.begin_repair(cx, view, with, repair);
+        }
+    }
+
+    /// Notes differing roots as [`on_roots`](Self::on_roots) does, but only returns the repair that is due.
+    pub(crate) fn plan_repair<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        view: View<'_>,
+        differing: u16,
+        hot: u16,
+    ) -> Option<Repair> {
         let lacks_room = view.is_overflowing();
         let catching_up = self.next_catch_up.is_some();
         // The roots are short hashes. If they hide a difference, it may be anywhere.
@@ -214,26 +242,44 @@ impl Reconciler {
             self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
         }
         if again == 0 || cx.now < self.next_repair || self.is_paused(cx) {
-            return;
+            return None;
         }
-        let fingerprint = view.fingerprint();
-        if self.repair_fingerprint != fingerprint {
-            (self.repair_fingerprint, self.repairs) = (fingerprint, 0);
+        if self.repair_fingerprint != view.fingerprint() {
+            self.repair_fingerprint = view.fingerprint();
+            self.repairs = 0;
         }
+        let method = if self.repairs >= MAX_DATAGRAM_REPAIRS {
+            Method::Exchange { prefer_request: true }
+        } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
+            Method::Exchange { prefer_request: false }
+        } else {
+            Method::Descent
+        };
+        Some(Repair { digits: again, method })
+    }
+
+    pub(crate) fn begin_repair<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        view: View<'_>,
+        with: NodeId,
+        repair: Repair,
+    ) {
         // A set that lacks room stays different. What it misses of its own records still has to come.
-        let failed_repairs = if lacks_room { u8::MAX } else { self.repairs };
+        let failed_repairs = if view.is_overflowing() { u8::MAX } else { self.repairs };
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
-        let compared = view.order().len() * again.count_ones() as usize / 16;
+        let compared = view.order().len() * repair.digits.count_ones() as usize / 16;
         self.next_repair = cx.now + cx.timing.repair_pause(compared, doublings);
         self.repairs = self.repairs.saturating_add(1);
-        if self.repairs > MAX_DATAGRAM_REPAIRS {
-            cx.push(Effect::Exchange { set: self.set, with, prefer_request: true });
-        } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
-            cx.push(Effect::Exchange { set: self.set, with, prefer_request: false });
-        } else {
-            let content = Content::Descend(Prefix::ROOT.children(again));
-            cx.send(with, RepairDraft { set: self.set, content });
-            cx.stats.repair.syncs += 1;
+        match repair.method {
+            Method::Exchange { prefer_request } => {
+                cx.push(Effect::Exchange { set: self.set, with, prefer_request })
+            }
+            Method::Descent => {
+                let content = Content::Descend(Prefix::ROOT.children(repair.digits));
+                cx.send(with, RepairDraft { set: self.set, content });
+                cx.stats.repair.syncs += 1;
+            }
         }
     }
 

@@ -37,12 +37,14 @@ use crate::replica::{Advert, Entry, Set, View, Want};
 use crate::seal::message::{KeyShare, SealMessage};
 use crate::topics::query::message::{Answer, Call, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
-use crate::wire::keys::{ClockReading, HistoryPosition, PieceWant};
+use crate::wire::keys::{
+    ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, ValuePosition,
+};
 use crate::wire::kind::{
-    ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, INDIRECT_ACK, JOIN, KEY,
-    KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING, PING_REQUEST, QUESTION, RECEIVED,
-    RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING, SYNC, SYNC_END, WANT, WELCOME,
-    WIDE_RECORD,
+    ACK, ADVERTS, ANSWER, ASK, CLOCK, COPY, DIGESTS, HAVE, HEADS, HISTORY, IMPORT, IMPORT_STATUS,
+    INDIRECT_ACK, JOIN, KEY, KEY_SHARE, KEY_WANT, NACK, PAYLOAD, PIECE, PIECE_WANT, PING,
+    PING_REQUEST, QUESTION, RECEIVED, RECORD, ROOTS, STABILITY_ANSWER, STABILITY_CHECK, STANDING,
+    SYNC, SYNC_END, WANT, WELCOME, WIDE_RECORD,
 };
 use crate::wire::vector::{check_written, hex, parse};
 use crate::wire::{Bytes, CHECKSUM, ENVELOPE, Items, Rest, SEAL, VERSION, Writer, open};
@@ -606,6 +608,8 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Store(KeysMessage::Clock(body)) => writer.put(CLOCK, body),
         Message::Store(KeysMessage::PieceWant(body)) => writer.put(PIECE_WANT, body),
         Message::Store(KeysMessage::Piece(body)) => writer.put(PIECE, body),
+        Message::Store(KeysMessage::Import(body)) => writer.put(IMPORT, body),
+        Message::Store(KeysMessage::ImportStatus(body)) => writer.put(IMPORT_STATUS, body),
         Message::Broadcast(BroadcastMessage::Copy(copy)) => writer.put(COPY, &(copy, copy.surplus)),
         Message::Broadcast(BroadcastMessage::Received(body, load)) => {
             writer.put(RECEIVED, &(body, load))
@@ -664,7 +668,7 @@ fn every_message<'a>(
         value: Value::Whole(bytes),
         ..owned
     };
-    let at = PieceWant { of: short, first: target_tag / 2 };
+    let at = ValuePosition { of: short, first: target_tag / 2 };
     let absent = KeyRecord { value: Value::Absent(u32::MAX), ..shared };
     let sequence = u64::from(nonce) + 1;
     let whole = MessageCopy {
@@ -755,8 +759,19 @@ fn every_message<'a>(
             asks: flag,
             stamp,
         })),
-        Message::Store(KeysMessage::PieceWant(at)),
-        Message::Store(KeysMessage::Piece(Piece { at, bytes, record: absent, signature: &[] })),
+        Message::Store(KeysMessage::PieceWant(PieceWant { at, len: flag.then_some(nonce) })),
+        Message::Store(KeysMessage::Import(Import { source: id, key: flag.then_some(short) })),
+        Message::Store(KeysMessage::ImportStatus(ImportStatus {
+            is_importing: flag,
+            key: Some(short),
+        })),
+        Message::Store(KeysMessage::Piece(Piece {
+            at,
+            bytes,
+            record: absent,
+            signature: &[],
+            version: flag.then_some(nonce.to_le_bytes()),
+        })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),
         Message::Broadcast(BroadcastMessage::Copy(fragment)),
         Message::Broadcast(BroadcastMessage::Copy(MessageCopy { part: Part::Answer, ..whole })),

@@ -12,7 +12,7 @@ use crate::membership::testing::in_order;
 use crate::node::decode::{Message, messages};
 use crate::replica::{Entry, Set};
 use crate::wire::Bytes;
-use crate::wire::keys::PieceWant;
+use crate::wire::keys::ValuePosition;
 use crate::wire::kind::{ASK, PIECE_WANT, RECEIVED};
 use crate::{Config, Order, Scope, Topic, wire};
 
@@ -112,7 +112,7 @@ fn datagram_full_of_questions_gets_few_answers() {
     let of_another_life = Ping { target_tag: target_tag + 1, ..ping };
     assert_eq!(answers_to(&mut node, PING, &of_another_life), 1);
     let of = in_order(&node.store().records).next().unwrap().short();
-    let pieces = answers_to(&mut node, PIECE_WANT, &PieceWant { of, first: 0 });
+    let pieces = answers_to(&mut node, PIECE_WANT, &ValuePosition { of, first: 0 });
     assert_eq!(pieces, 4 * 16);
     assert!(node.stats().traffic.replies_limited > 10_000);
 }

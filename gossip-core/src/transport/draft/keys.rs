@@ -2,7 +2,8 @@
 
 use alloc::vec::Vec;
 
-use crate::wire::keys::{HistoryPosition, PieceWant};
+use crate::id::ShortIds;
+use crate::wire::keys::{HistoryPosition, Import, ImportStatus, PieceWant, ValuePosition};
 
 /// A message about histories, clocks or large values, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,9 +25,14 @@ pub(crate) enum KeysDraft {
     /// The record of a key that has expired here, with its signature, for the owner.
     Expired(Vec<u8>),
     WantPieces(PieceWant),
-    /// The `next` pieces of a value, and how many are left to send.
+    /// The pieces of a value from `next` up to the offset `end`, in at most `left` datagrams or frames.
     Pieces {
-        next: PieceWant,
+        next: ValuePosition,
+        end: u32,
         left: u8,
     },
+    /// An empty piece of each of these values.
+    Offers(ShortIds),
+    Import(Import),
+    ImportStatus(ImportStatus),
 }

@@ -48,6 +48,7 @@ impl Draft {
             Self::Detector(DetectorDraft::Ack { .. }) => Some(2 * ENVELOPE + 120 + proof),
             Self::Detector(DetectorDraft::Ping { .. }) => Some(ENVELOPE + 19 + CHECKSUM),
             Self::Rumor(draft) => draft.reserve(is_signed),
+            Self::Keys(KeysDraft::ImportStatus(_)) => Some(ENVELOPE + 12 + CHECKSUM),
             Self::Claim(_) => Some(ENVELOPE + 140 + proof),
             Self::Broadcast(draft) => draft.reserve(),
             _ => None,

@@ -100,7 +100,7 @@ fn vector_wall_clock() {
 }
 
 fn piece_want() -> PieceWant {
-    PieceWant { of: KEY_SHORTS[0], first: 1_000 }
+    PieceWant { at: ValuePosition { of: KEY_SHORTS[0], first: 1_000 }, len: None }
 }
 
 #[test]
@@ -113,8 +113,13 @@ fn vector_key_piece_want() {
 #[test]
 fn vector_key_piece() {
     let vector = include_str!("../../../../tests/vectors/key_piece.hex");
-    let piece =
-        Piece { at: piece_want(), bytes: b"abc", record: key_without_value(), signature: &[] };
+    let piece = Piece {
+        at: piece_want().at,
+        bytes: b"abc",
+        record: key_without_value(),
+        signature: &[],
+        version: None,
+    };
     check_put(vector, PIECE, &piece, Message::Store(KeysMessage::Piece(piece)));
 }
 
@@ -209,4 +214,39 @@ fn vector_key_hashes() {
     ];
     let vector = include_str!("../../../../tests/vectors/key_hashes.hex");
     assert_eq!(hex(&computed.concat()), hex(&parse(vector)));
+}
+
+#[test]
+fn vector_key_piece_want_with_length() {
+    let vector = include_str!("../../../../tests/vectors/key_piece_want_with_length.hex");
+    let want = PieceWant { len: Some(32_768), ..piece_want() };
+    check_put(vector, PIECE_WANT, &want, Message::Store(KeysMessage::PieceWant(want)));
+}
+
+#[test]
+fn vector_key_piece_with_version() {
+    let vector = include_str!("../../../../tests/vectors/key_piece_with_version.hex");
+    let version = Some([1, 2, 3, 4]);
+    let piece = Piece {
+        at: piece_want().at,
+        bytes: b"abc",
+        record: key_without_value(),
+        signature: &[],
+        version,
+    };
+    check_put(vector, PIECE, &piece, Message::Store(KeysMessage::Piece(piece)));
+}
+
+#[test]
+fn vector_key_import() {
+    let vector = include_str!("../../../../tests/vectors/key_import.hex");
+    let import = Import { source: BOB, key: Some(KEY_SHORTS[0]) };
+    check_put(vector, IMPORT, &import, Message::Store(KeysMessage::Import(import)));
+}
+
+#[test]
+fn vector_key_import_status() {
+    let vector = include_str!("../../../../tests/vectors/key_import_status.hex");
+    let status = ImportStatus { is_importing: true, key: None };
+    check_put(vector, IMPORT_STATUS, &status, Message::Store(KeysMessage::ImportStatus(status)));
 }

@@ -1,0 +1,107 @@
+//! Imports: how members and their [gateway](crate::membership::gateway) bring the keys of other zones into their own.
+
+use crate::id::ShortIds;
+use crate::keys::ReplicatedKeys;
+use crate::keys::context::StoreContext;
+use crate::member::Group;
+use crate::membership::Membership;
+use crate::membership::context::Context;
+use crate::membership::gateway::{Gateway, Route};
+use crate::replica::Set;
+use crate::transport::draft::{KeysDraft, RumorDraft};
+use crate::transport::source::{Reply, Source};
+use crate::wire::keys::{Import, ImportStatus};
+use crate::{Address, NodeId};
+
+/// Returns whether this node may exchange many keys with `source` once. Otherwise it polls the gateway.
+pub(super) fn is_direct<A: Address>(
+    cx: &mut Context<'_, A>,
+    gateway: &mut Gateway,
+    source: NodeId,
+) -> bool {
+    let route = gateway.route(cx, Group::Keys, source);
+    match route {
+        Route::Poll(to) => cx.send(to, KeysDraft::Import(Import { source, key: None })),
+        Route::Direct if cx.table.is_remote(&source) => gateway.reset(),
+        Route::Direct | Route::Wait => {}
+    }
+    route == Route::Direct
+}
+
+impl ReplicatedKeys {
+    /// Returns whether this node may fetch many keys from `source`. An import in progress continues.
+    pub(super) fn may_import<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        source: NodeId,
+    ) -> bool {
+        self.transfer.is_importing(base.state.now)
+            || is_direct(&mut base.cx(), &mut self.sync.gateway, source)
+    }
+
+    /// Handles a poll by a member of this zone. A node without room stays silent, so that the member tries another.
+    pub(crate) fn on_import<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        import: Import,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let cx = &mut base.cx();
+        if source.member.is_none() || self.store.records.is_overflowing() {
+            return;
+        }
+        let is_importing = match import.key {
+            Some(key) => self.downloads.keys().any(|wanted| wanted == key),
+            None => {
+                self.sync.state.is_catching_up()
+                    || self.transfer.is_importing(cx.now)
+                    || self.downloads.has_remote_backlog()
+            }
+        };
+        let status = ImportStatus { is_importing, key: import.key };
+        cx.respond(source, reply, KeysDraft::ImportStatus(status).into());
+        if !source.is_verified {
+            return;
+        }
+        if !is_importing && let Some(key) = import.key {
+            cx.respond(
+                source,
+                reply,
+                RumorDraft::Records(Set::Keys, ShortIds::from_slice(&[key])).into(),
+            );
+        }
+        // All members of the zone may poll at once.
+        if self.sync.next_import <= cx.now && !(is_importing && import.key.is_some()) {
+            self.sync.next_import = cx.now + cx.timing.repair_interval();
+            match import.key {
+                Some(key) => cx.send(import.source, RumorDraft::want(Set::Keys, key)),
+                None => cx.compare_digests(import.source),
+            }
+        }
+    }
+
+    pub(crate) fn on_import_status<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        status: ImportStatus,
+        source: &Source<'_, A>,
+    ) {
+        let Some(from) = source.member.filter(|id| base.state.table.is_live_at(id, source.address))
+        else {
+            return;
+        };
+        if status.key.is_some() {
+            self.downloads.gateway.on_status(from, status.is_importing);
+        } else if self.sync.gateway.on_status(from, status.is_importing)
+            && self.sync.round.as_ref().is_some_and(|round| round.awaits_gateway)
+        {
+            if status.is_importing {
+                // The peers that have confirmed lack these keys too.
+                self.sync.restart_round(&StoreContext::new(base, &self.store));
+            } else {
+                self.advance_round(base);
+            }
+        }
+    }
+}

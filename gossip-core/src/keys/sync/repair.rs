@@ -1,0 +1,185 @@
+//! Repair: whether this node exchanges keys with a member that differs, and how.
+//!
+//! | Difference | In the same zone, or without zones | In another zone |
+//! | --- | --- | --- |
+//! | A few keys | A descent by datagram | The same |
+//! | Many keys, or descents had no effect | A descent, or a [transfer](crate::keys::transfer) | The [gateway](super::import) transfers them. |
+//! | A member offers to push many keys | This node declines, and pulls them. | This node declines, and the gateway pulls them. |
+//!
+//! All of these only offer [large values](crate::keys::values).
+
+use crate::id::{ShortId, ShortIds};
+use crate::keys::ReplicatedKeys;
+use crate::keys::transfer::BULK_THRESHOLD;
+use crate::keys::values::upload::take_large;
+use crate::member::Group;
+use crate::membership::Membership;
+use crate::membership::repair::message::{RepairMessage, Roots, SyncEnd};
+use crate::membership::repair::{Method, differing_digits};
+use crate::membership::replication::{begin_exchange, exchange_by_datagram};
+use crate::replica::Set;
+use crate::transport::draft::{Content, KeysDraft};
+use crate::transport::requests::{Delivered, InFlight, MAX_RETRIES};
+use crate::transport::source::{Reply, Source, Via};
+use crate::{Address, NodeId};
+
+/// Number of the sixteen roots that differ if about [`BULK_THRESHOLD`] keys do.
+const BULK_DIGITS: u32 = 7;
+
+impl ReplicatedKeys {
+    /// Handles a message of anti-entropy, unless it is for the sweep or must wait for the transfer.
+    pub(crate) fn on_repair_message<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        message: RepairMessage<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let is_datagram = source.via == Via::Datagram;
+        if is_datagram && source.is_for_us && self.on_sweep_answer(base, source.member, &message) {
+            return;
+        }
+        if let RepairMessage::Roots(roots) = &message {
+            if source.has_answered
+                && let Some(with) = source.member
+            {
+                self.on_roots(base, with, roots);
+            }
+            return;
+        }
+        if is_datagram && self.defers_keys_of(base, source.member) {
+            return;
+        }
+        let answer =
+            self.replication.on_message(&mut base.cx(), &self.store, message, source, reply);
+        let Some(mut answer) = answer else { return };
+        if let Content::Answer { records, wants, more } = &mut answer.content {
+            if self.declines_push(base, source.member, wants) {
+                // `more` without a record ends the sender's sync, which would only list further keys.
+                *more |= records.is_empty() && !wants.is_empty();
+                wants.clear();
+            }
+            if let Some(member) = source.member.filter(|id| base.state.table.supports_parts(id)) {
+                reply.push(KeysDraft::Offers(take_large(&self.store, records, member)).into());
+            }
+        }
+        base.cx().respond(source, reply, answer.into());
+    }
+
+    fn on_roots<A: Address>(&mut self, base: &mut Membership<A>, with: NodeId, roots: &Roots) {
+        let table = &base.state.table;
+        let is_remote = table.is_remote(&with);
+        if self.transfer.page().is_some_and(|page| table.is_remote(&page.source) == is_remote) {
+            self.transfer.on_difference(with);
+        }
+        if self.defers_keys_of(base, Some(with)) {
+            return;
+        }
+        let differing = differing_digits(&self.store, roots);
+        let hot = self.replication.rumors.hot_digits(&self.store);
+        let planned =
+            self.replication.reconciler.plan_repair(&base.cx(), &self.store, differing, hot);
+        let Some(mut repair) = planned else { return };
+        if is_remote && (repair.method != Method::Descent || differing.count_ones() >= BULK_DIGITS)
+        {
+            if self.transfer.page().is_some() || !self.may_import(base, with) {
+                return;
+            }
+            // Datagrams have no congestion control, and a descent would also push.
+            repair.method = Method::Exchange { prefer_request: true };
+        }
+        self.replication.reconciler.begin_repair(&mut base.cx(), &self.store, with, repair);
+    }
+
+    /// Leaves the keys that a datagram has listed to the gateway, if they are many and in another zone.
+    pub(crate) fn limit_wants<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        source: &Source<'_, A>,
+    ) {
+        if self.replication.difference.wants.len() >= BULK_THRESHOLD
+            && source.is_verified
+            && source.member.is_some_and(|from| !self.may_import(base, from))
+        {
+            self.replication.difference.wants.clear();
+        }
+    }
+
+    /// Begins to exchange all keys that differ with a member.
+    pub(crate) fn begin_exchange<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        with: NodeId,
+        prefer_request: bool,
+    ) {
+        let records = (Set::Keys, self.store.records.len());
+        begin_exchange(&mut base.cx(), records, with, prefer_request, |cx| {
+            self.transfer.pull(cx, with, !prefer_request)
+        });
+    }
+
+    /// Handles the reply to a page.
+    pub(crate) fn on_page_reply<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        request: &InFlight,
+        end: Option<SyncEnd>,
+        reply: Delivered,
+    ) {
+        let cx = &mut base.cx();
+        let (first, retries_left) =
+            self.replication.on_page_reply(cx, &self.store, request, end).unzip();
+        self.transfer.on_reply(cx.now, cx.config, reply, first);
+        if end.is_none() {
+            self.transfer.on_declined(cx.now, cx.config);
+        }
+        self.transfer.request_page(cx, retries_left.unwrap_or(MAX_RETRIES));
+    }
+
+    /// Handles the failure of a page. Datagrams take over if the transfer cannot continue.
+    pub(crate) fn on_page_failed<A: Address>(&mut self, base: &mut Membership<A>, source: NodeId) {
+        let cx = &mut base.cx();
+        self.transfer.on_failure(cx.now, cx.config);
+        if !self.transfer.request_page(cx, MAX_RETRIES) {
+            exchange_by_datagram(cx, Set::Keys, source, ShortId(0));
+        }
+    }
+
+    /// Returns whether the keys of a member must wait for an exclusive pass. Those of a leaving member cannot wait.
+    fn defers_keys_of<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
+        let table = &base.state.table;
+        let source = self.transfer.exclusive_source(base.state.now);
+        source.is_some_and(|source| table.is_live_in(&source, Group::Keys))
+            && !member.is_some_and(|member| table.is_leaving(&member))
+    }
+
+    /// Handles a member that offers to push keys by request. Returns whether this node gets them in another way.
+    fn declines_push<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        member: Option<NodeId>,
+        keys: &ShortIds,
+    ) -> bool {
+        if self.defers_keys_of(base, member) {
+            return true;
+        }
+        let Some(member) = member.filter(|id| !keys.is_empty() && !base.state.table.is_leaving(id))
+        else {
+            return false;
+        };
+        if base.state.table.is_verified(&member) && !self.may_import(base, member) {
+            return true;
+        }
+        if keys.len() < BULK_THRESHOLD {
+            return self.downloads.keys().any(|key| keys.contains(&key));
+        }
+        if self.transfer.may_begin(base.state.now) {
+            let is_begun = base.state.table.is_verified(&member)
+                && self.transfer.pull(&mut base.cx(), member, true);
+            base.state.stats.repair.syncs += u64::from(is_begun);
+            return is_begun;
+        }
+        self.transfer.on_missing_keys();
+        self.transfer.can_pull(base.state.now)
+    }
+}

@@ -1,0 +1,402 @@
+//! The download queue: which values to request, and from whom.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::FIRST_PART;
+use super::peer::{Peer, Request};
+use super::wanted::{Offer, Wanted};
+use crate::id::{ShortId, ShortIds};
+use crate::keys::message::{KeyRecord, Piece};
+use crate::member::Group;
+use crate::membership::context::Context;
+use crate::membership::dormant::Timer;
+use crate::membership::gateway::{Gateway, Route};
+use crate::transport::draft::KeysDraft;
+use crate::transport::requests::{Delivered, RequestKind};
+use crate::util::rng::Rng;
+use crate::wire::keys::{Import, PieceWant, ValuePosition};
+use crate::{Address, Instant, NodeId, time};
+
+/// Number of values in the queue. One member can fill half of it, and anti-entropy finds the rest later.
+const MAX_WANTED: usize = 1_024;
+
+/// Number of members whose state is kept, of requests in flight, and of incomplete values in memory.
+const MAX_PEERS: usize = 32;
+const MAX_REQUESTS: usize = 2;
+const MAX_STARTED: usize = 4;
+
+/// Number of failures in a row after which a member's offers are dropped. The bytes that have arrived stay.
+const MAX_FAILURES: u8 = 8;
+
+/// Time for which a node downloads by datagram after a stream has failed.
+const FALLBACK_TIME: Duration = Duration::from_secs(60);
+
+/// Number of bytes below which a part by datagram counts as failed.
+const MIN_PROGRESS: usize = 64;
+
+/// How a request has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    Progress,
+    /// The member serves too many others.
+    Refused,
+    /// The member has nothing that this node lacks.
+    Obsolete,
+    Failed,
+}
+
+/// The downloads of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct Downloads {
+    rng: Rng,
+    /// Oldest first.
+    wanted: Vec<Wanted>,
+    /// Least recently used first.
+    peers: Vec<Peer>,
+    pub(crate) gateway: Gateway,
+    /// The value for which this node polls the gateway.
+    polled_key: Option<ShortId>,
+    datagrams_until: Instant,
+    due: Option<Instant>,
+}
+
+impl Downloads {
+    pub(crate) fn new(entropy: &[u8; 32]) -> Self {
+        Self {
+            rng: Rng::new(entropy, "downloads"),
+            wanted: Vec::new(),
+            peers: Vec::new(),
+            gateway: Gateway::default(),
+            polled_key: None,
+            datagrams_until: Instant::ORIGIN,
+            due: None,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.wanted.is_empty()
+    }
+
+    /// Iterates over the keys that have a source.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = ShortId> {
+        self.wanted.iter().filter(|wanted| !wanted.offers.is_empty()).map(|wanted| wanted.key)
+    }
+
+    /// Returns whether anti-entropy has found values in another zone that have yet to arrive.
+    pub(crate) fn has_remote_backlog(&self) -> bool {
+        self.wanted.iter().any(|wanted| wanted.is_remote() && !wanted.is_rumor())
+    }
+
+    /// Notes that a member has the value of a record.
+    pub(crate) fn on_offer<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        from: NodeId,
+        key: ShortId,
+        record: &KeyRecord<'_>,
+    ) {
+        let index = self.position(key).unwrap_or(self.wanted.len());
+        if index == self.wanted.len() {
+            if index == MAX_WANTED || self.offered_by(from).count() >= MAX_WANTED / 2 {
+                return;
+            }
+            self.wanted.push(Wanted::new(key));
+        }
+        let wanted = &mut self.wanted[index];
+        let is_remote = cx.table.is_remote(&from) && !cx.table.is_leaving(&from);
+        wanted.round = wanted.round.min(record.round);
+        wanted.add_offer(Offer { from, is_remote, stamp: record.stamp, len: record.value.len() });
+    }
+
+    /// Drops the offers that a whole record makes obsolete. Returns the age of their rumour, if there were any.
+    pub(crate) fn on_record(&mut self, key: ShortId, stamp: u64) -> Option<u8> {
+        let index = self.position(key)?;
+        let wanted = &mut self.wanted[index];
+        wanted.offers.retain(|offer| offer.stamp > stamp);
+        wanted.offers.is_empty().then(|| self.wanted.remove(index).round)
+    }
+
+    /// Handles a piece. Returns the value once it is complete.
+    pub(super) fn on_piece<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        from: NodeId,
+        piece: &Piece<'_>,
+    ) -> Option<Vec<u8>> {
+        let index = self.position(piece.at.of)?;
+        let request = self.peers.iter_mut().find(|peer| peer.id == from)?.request.as_mut()?;
+        if request.keys[..] != [piece.at.of] {
+            return None;
+        }
+        let is_last_datagram = request.on_piece(piece) && request.deadline.is_some();
+        let wanted = &mut self.wanted[index];
+        let value = if piece.bytes.is_empty() { None } else { wanted.add_piece(piece, from) };
+        if value.is_some() {
+            // The store may reject the value, and the same member would send it again.
+            wanted.offers.retain(|offer| offer.from != from || offer.stamp > piece.record.stamp);
+        }
+        if is_last_datagram {
+            let has_loss = wanted.partial.gap().is_some();
+            self.finish_datagrams(cx, from, has_loss);
+        }
+        value
+    }
+
+    /// Handles the end of a reply on a stream.
+    pub(crate) fn on_reply<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        from: NodeId,
+        reply: Delivered,
+    ) {
+        let Some((peer, request)) = self.take_request(from) else { return };
+        peer.on_reply(cx.config, reply.bytes, cx.now.saturating_duration_since(request.sent_at));
+        let outcome = match request.received {
+            _ if reply.is_progress => Outcome::Progress,
+            0 if request.is_refused => Outcome::Refused,
+            0 => Outcome::Obsolete,
+            received if received < request.len / 2 => Outcome::Failed,
+            _ => Outcome::Progress,
+        };
+        self.finish(cx, from, &request, outcome);
+    }
+
+    /// Handles the failure of a stream. Datagrams take over unless a smaller part may succeed.
+    pub(crate) fn on_failure<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId) {
+        let Some((_, request)) = self.take_request(from) else { return };
+        let can_shrink = request.len > FIRST_PART && cx.table.supports_parts(&from);
+        if !can_shrink && cx.table.is_live_in(&from, Group::Keys) {
+            self.datagrams_until = cx.now + FALLBACK_TIME;
+        }
+        self.finish(cx, from, &request, Outcome::Failed);
+    }
+
+    fn finish_datagrams<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId, has_loss: bool) {
+        let Some((peer, request)) = self.take_request(from) else { return };
+        peer.on_datagrams(cx.config, has_loss);
+        let outcome = if request.is_refused {
+            Outcome::Refused
+        } else if request.received >= MIN_PROGRESS.min(request.len) {
+            Outcome::Progress
+        } else {
+            Outcome::Failed
+        };
+        if outcome == Outcome::Failed && peer.failures >= MAX_FAILURES / 2 {
+            // The path may pass only streams.
+            self.datagrams_until = cx.now;
+        }
+        self.finish(cx, from, &request, outcome);
+    }
+
+    /// Updates a member's backoff after a request, and moves its downloads to other members if that is due.
+    fn finish<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        from: NodeId,
+        request: &Request,
+        outcome: Outcome,
+    ) {
+        let Some(index) = self.peers.iter().position(|peer| peer.id == from) else { return };
+        let mut peer = self.peers.remove(index);
+        if matches!(outcome, Outcome::Refused | Outcome::Failed) {
+            peer.back_off(cx.now, cx.config, &mut self.rng);
+        } else {
+            peer.failures = 0;
+            peer.ready_at = cx.now;
+        }
+        let has_turn_ended = peer.turn_ends <= cx.now;
+        if has_turn_ended {
+            peer.turn_ends = cx.now + cx.config.requests.timeout / 2;
+        }
+        for wanted in self.wanted.iter_mut().filter(|wanted| wanted.is_from(from)) {
+            if peer.failures >= MAX_FAILURES
+                || (outcome == Outcome::Obsolete && request.keys.contains(&wanted.key))
+            {
+                wanted.offers.remove(0);
+            } else if outcome == Outcome::Failed {
+                wanted.offers.rotate_left(1);
+                wanted.restarts = 0;
+            } else if outcome == Outcome::Refused || has_turn_ended {
+                wanted.switch_source();
+            }
+        }
+        self.peers.push(peer);
+    }
+
+    /// Handles timeouts, and sends the requests that are possible now.
+    pub(crate) fn advance<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let deadline = |peer: &Peer| peer.request.as_ref()?.deadline;
+        while let Some(peer) =
+            self.peers.iter().find(|peer| deadline(peer).is_some_and(|at| at <= cx.now))
+        {
+            self.finish_datagrams(cx, peer.id, true);
+        }
+        self.update_peers(cx);
+        let may_import = self.may_import(cx);
+        self.due = (!may_import).then(|| cx.now + cx.timing.probe_timeout());
+        for index in 0..self.peers.len() {
+            let in_flight = self.peers.iter().filter(|peer| peer.request.is_some()).count();
+            let peer = &self.peers[index];
+            let has_work = self.offered_by(peer.id).any(|wanted| may_import || !wanted.is_remote());
+            if has_work && peer.request.is_none() && in_flight < MAX_REQUESTS {
+                if peer.ready_at <= cx.now {
+                    self.send_request(cx, index);
+                }
+                let ready_at = Some(self.peers[index].ready_at).filter(|at| *at > cx.now);
+                self.due = time::earliest([self.due, ready_at]);
+            }
+            self.due = time::earliest([self.due, deadline(&self.peers[index])]);
+        }
+    }
+
+    /// Drops the offers of departed members and outdated measurements, and adds the members that are sources now.
+    fn update_peers<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
+        self.peers.retain(|peer| {
+            peer.request.is_some()
+                || (is_live(&peer.id) && cx.now < peer.ready_at + cx.config.requests.timeout)
+        });
+        for index in 0..self.wanted.len() {
+            if self.peers.iter().any(|peer| self.wanted[index].is_from(peer.id)) {
+                continue;
+            }
+            self.wanted[index].offers.retain(|offer| is_live(&offer.from));
+            if let Some(offer) = self.wanted[index].offers.first() {
+                self.add_peer(Peer::new(offer.from, cx.now, cx.config));
+            }
+        }
+        self.wanted.retain(|wanted| wanted.is_started() || !wanted.offers.is_empty());
+        if self.wanted.is_empty() {
+            self.wanted.shrink_to(MAX_PEERS);
+        }
+    }
+
+    /// Adds a member if there is room, or if the least recently used one is idle.
+    fn add_peer(&mut self, peer: Peer) {
+        if self.peers.iter().any(|known| known.id == peer.id) {
+            return;
+        }
+        if self.peers.len() == MAX_PEERS {
+            let is_idle =
+                |peer: &Peer| peer.request.is_none() && self.offered_by(peer.id).next().is_none();
+            let Some(index) = self.peers.iter().position(is_idle) else { return };
+            self.peers.remove(index);
+        }
+        self.peers.push(peer);
+    }
+
+    /// Returns whether this node may download from other zones. Otherwise it polls the gateway for the oldest value.
+    fn may_import<A: Address>(&mut self, cx: &mut Context<'_, A>) -> bool {
+        let Some(wanted) = self.wanted.iter().find(|wanted| wanted.is_remote()) else {
+            self.gateway.reset();
+            return true;
+        };
+        if self.polled_key.replace(wanted.key).is_some_and(|key| key != wanted.key) {
+            self.gateway.reset();
+        }
+        let source = wanted.offers[0].from;
+        match self.gateway.route(cx, Group::Keys, source) {
+            Route::Direct => self.polled_key = None,
+            Route::Poll(to) => {
+                cx.send(to, KeysDraft::Import(Import { source, key: self.polled_key }))
+            }
+            Route::Wait => {}
+        }
+        self.polled_key.is_none()
+    }
+
+    /// Requests whole values from a peer, or else a part of one.
+    fn send_request<A: Address>(&mut self, cx: &mut Context<'_, A>, index: usize) {
+        let has_room = self.make_room();
+        let peer = &self.peers[index];
+        let has_streams = self.datagrams_until <= cx.now;
+        let has_parts = cx.table.supports_parts(&peer.id);
+        let is_whole = |wanted: &Wanted| {
+            has_streams && !wanted.is_started() && (wanted.offers[0].len <= peer.part || !has_parts)
+        };
+        let possible = self
+            .offered_by(peer.id)
+            .filter(|wanted| has_room || wanted.is_started() || is_whole(wanted));
+        // Rumours overtake a backlog, and a peer finishes one value before it starts the next.
+        let Some(next) = possible.min_by_key(|wanted| (!wanted.is_started(), !wanted.is_rumor()))
+        else {
+            return;
+        };
+        let mut request = Request {
+            keys: ShortIds::from_slice(&[next.key]),
+            offset: next.partial.prefix.len(),
+            len: next.offers[0].len,
+            sent_at: cx.now,
+            deadline: None,
+            received: 0,
+            is_refused: false,
+        };
+        let gap = next.partial.gap().unwrap_or(usize::MAX);
+        let at = ValuePosition { of: next.key, first: request.offset as u32 };
+        let is_sent = if is_whole(next) {
+            for wanted in
+                self.offered_by(peer.id).filter(|wanted| wanted.key != next.key && is_whole(wanted))
+            {
+                if request.len + wanted.offers[0].len <= peer.part {
+                    request.len += wanted.offers[0].len;
+                    request.keys.push(wanted.key);
+                }
+            }
+            cx.request(peer.id, RequestKind::Fetch(request.keys.clone()))
+        } else if has_streams && has_parts {
+            request.len =
+                peer.part.saturating_mul(1 << next.restarts).min(cx.config.requests.max_frame);
+            cx.request(peer.id, RequestKind::Part(PieceWant { at, len: Some(request.len as u32) }))
+        } else {
+            if has_parts {
+                request.len = peer.window.min(gap);
+            }
+            request.deadline =
+                Some(cx.now + cx.timing.probe_timeout() * (1 << peer.failures.min(2)));
+            cx.send(
+                peer.id,
+                KeysDraft::WantPieces(PieceWant { at, len: Some(request.len as u32) }),
+            );
+            true
+        };
+        let peer = &mut self.peers[index];
+        if !is_sent {
+            return peer.back_off(cx.now, cx.config, &mut self.rng);
+        }
+        if request.deadline.is_none() && request.offset == 0 {
+            cx.stats.keys.fetched += request.keys.len() as u64;
+        }
+        peer.request = Some(request);
+    }
+
+    /// Returns whether another incomplete value fits into memory. Evicts one that has no source, if necessary.
+    fn make_room(&mut self) -> bool {
+        if self.wanted.iter().filter(|wanted| wanted.is_started()).count() < MAX_STARTED {
+            return true;
+        }
+        let orphan = self.wanted.iter().position(|wanted| wanted.offers.is_empty());
+        orphan.map(|index| self.wanted.remove(index)).is_some()
+    }
+
+    fn position(&self, key: ShortId) -> Option<usize> {
+        self.wanted.iter().position(|wanted| wanted.key == key)
+    }
+
+    /// Iterates over the values whose current source is a member.
+    fn offered_by(&self, member: NodeId) -> impl Iterator<Item = &Wanted> {
+        self.wanted.iter().filter(move |wanted| wanted.is_from(member))
+    }
+
+    fn take_request(&mut self, from: NodeId) -> Option<(&mut Peer, Request)> {
+        let peer = self.peers.iter_mut().find(|peer| peer.id == from)?;
+        let request = peer.request.take()?;
+        Some((peer, request))
+    }
+}
+
+impl Timer for Downloads {
+    fn next_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+}

@@ -1,0 +1,96 @@
+//! Messages about large values.
+
+use super::upload::longest;
+use super::{FIRST_PART, MAX_PIECES};
+use crate::Address;
+use crate::id::{ShortId, ShortIds};
+use crate::keys::ReplicatedKeys;
+use crate::keys::message::{KeyRecord, Piece, Value};
+use crate::membership::Membership;
+use crate::replica::Entry;
+use crate::transport::draft::KeysDraft;
+use crate::transport::source::{Reply, Source, Via};
+use crate::wire::Reader;
+use crate::wire::keys::PieceWant;
+
+impl ReplicatedKeys {
+    /// Queues the download of a record's value, if its sender has proven its address.
+    pub(crate) fn on_offer<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        key: ShortId,
+        record: &KeyRecord<'_>,
+        source: &Source<'_, A>,
+    ) {
+        let is_proven = match source.via {
+            Via::Datagram => source.is_verified || source.has_answered,
+            Via::Request => false,
+            Via::Reply => true,
+        };
+        if is_proven && let Some(from) = source.member {
+            self.downloads.on_offer(&base.cx(), from, key, record);
+        }
+    }
+
+    /// Sends a part of a value, or only offers it if all upload slots are taken.
+    pub(crate) fn on_piece_want<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        want: PieceWant,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let Some(member) = source.member else { return };
+        let Some(slot) = longest(&self.store, want.at.of) else { return };
+        if source.via != Via::Request && !source.is_verified {
+            return;
+        }
+        let cx = &mut base.cx();
+        let len = self.store.records.slot(slot).value().len();
+        let datagrams = cx.config.datagram_budget as u32 * u32::from(MAX_PIECES);
+        let end = want.at.first.saturating_add(want.len.unwrap_or(datagrams));
+        let draft = if len <= FIRST_PART || self.uploads.admit(cx.now, cx.config, member) {
+            KeysDraft::Pieces { next: want.at, end, left: MAX_PIECES }
+        } else {
+            KeysDraft::Offers(ShortIds::from_slice(&[want.at.of]))
+        };
+        if end as usize >= len {
+            self.uploads.release(member);
+        }
+        cx.respond(source, reply, draft.into());
+    }
+
+    /// Adds a piece to its download, and merges the record after the last one.
+    pub(crate) fn on_piece<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        piece: &Piece<'_>,
+        source: &Source<'_, A>,
+        reply: &mut Reply,
+    ) {
+        let Piece { at, record, .. } = *piece;
+        let Some(from) = source.member else { return };
+        if piece.bytes.is_empty() {
+            self.on_signed_key(base, &record, || None, source, reply);
+        }
+        if self.max_value(base, record.key.len()).is_none_or(|limit| record.value.len() > limit) {
+            return;
+        }
+        let records = &self.store.records;
+        let slot =
+            records.slots_by_short(at.of).find(|&slot| records.slot(slot).key() == record.key);
+        if let Some(held) = slot.map(|slot| records.slot(slot)) {
+            if held.stamp > record.stamp || piece.version == Some(held.version().to_le_bytes()) {
+                return;
+            }
+            if held.stamp == record.stamp && piece.bytes.is_empty() {
+                // Only the values can order these two records.
+                self.on_offer(base, at.of, &record, source);
+            }
+        }
+        if let Some(value) = self.downloads.on_piece(&base.cx(), from, piece) {
+            let record = KeyRecord { value: Value::Whole(&value), ..record };
+            self.on_signed_key(base, &record, || Reader(piece.signature).array(), source, reply);
+        }
+    }
+}

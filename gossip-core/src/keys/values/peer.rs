@@ -1,0 +1,105 @@
+//! Congestion control for the downloads from one member.
+
+use core::time::Duration;
+
+use super::{FIRST_PART, MAX_PIECES};
+use crate::id::ShortIds;
+use crate::keys::message::Piece;
+use crate::util::rng::Rng;
+use crate::{Config, Instant, NodeId};
+
+/// Size below which parts on a stream do not shrink, and the greatest factor from one part to the next.
+const MIN_PART: usize = 8 << 10;
+const MAX_GROWTH: usize = 16;
+
+/// Number of parts that fit into `requests.timeout`. The margin is for other members that begin to share the link.
+const PARTS_PER_TIMEOUT: u32 = 5;
+
+/// The smallest congestion window for datagrams, and its growth per RTT.
+const MIN_WINDOW: usize = 2 << 10;
+
+const MAX_DOUBLINGS: u8 = 6;
+
+/// A request in flight.
+#[derive(Clone, Debug)]
+pub(super) struct Request {
+    pub(super) keys: ShortIds,
+    /// The requested range of the value. For whole values, `len` is their sum.
+    pub(super) offset: usize,
+    pub(super) len: usize,
+    pub(super) sent_at: Instant,
+    /// The timeout of a request by datagram. The transport times those on streams.
+    pub(super) deadline: Option<Instant>,
+    /// Number of bytes that have arrived in pieces.
+    pub(super) received: usize,
+    /// Whether the member had no upload slot.
+    pub(super) is_refused: bool,
+}
+
+impl Request {
+    /// Counts a piece. Returns whether it is the last one that the member sends.
+    pub(super) fn on_piece(&mut self, piece: &Piece<'_>) -> bool {
+        let len = piece.bytes.len();
+        self.is_refused = len == 0;
+        self.received += len;
+        if len > 0 {
+            let rest = piece.record.value.len().saturating_sub(self.offset);
+            self.len = self.len.min(rest);
+        }
+        let sent = self.len.min(len * usize::from(MAX_PIECES));
+        self.is_refused || piece.at.first as usize + len >= self.offset + sent
+    }
+}
+
+/// A member that offers values. At most one request to it is in flight.
+#[derive(Clone, Debug)]
+pub(super) struct Peer {
+    pub(super) id: NodeId,
+    pub(super) request: Option<Request>,
+    /// The earliest time of the next request.
+    pub(super) ready_at: Instant,
+    /// When its downloads try other members, which may be faster.
+    pub(super) turn_ends: Instant,
+    /// Number of requests in a row that failed or were refused.
+    pub(super) failures: u8,
+    /// Bytes to request at a time: on a stream, and by datagram.
+    pub(super) part: usize,
+    pub(super) window: usize,
+}
+
+impl Peer {
+    pub(super) fn new(id: NodeId, now: Instant, config: &Config) -> Self {
+        Self {
+            id,
+            request: None,
+            ready_at: now,
+            turn_ends: now + config.requests.timeout / 2,
+            failures: 0,
+            part: FIRST_PART,
+            window: 4 * MIN_WINDOW,
+        }
+    }
+
+    /// Sizes the next part, given the time that a reply of `bytes` took.
+    pub(super) fn on_reply(&mut self, config: &Config, bytes: usize, took: Duration) {
+        let target = config.requests.timeout / PARTS_PER_TIMEOUT;
+        let fitting = (bytes as u64).saturating_mul(target.as_micros() as u64)
+            / (took.as_micros() as u64).max(1);
+        let limit = bytes.saturating_mul(MAX_GROWTH).min(config.requests.max_frame);
+        // A short reply in good time shows the latency, and no limit on the bandwidth.
+        let floor = if took < target { self.part } else { MIN_PART };
+        self.part = (fitting.min(limit as u64) as usize).max(floor);
+    }
+
+    /// Adapts the congestion window after a part by datagram (AIMD).
+    pub(super) fn on_datagrams(&mut self, config: &Config, has_loss: bool) {
+        let window = if has_loss { self.window / 2 } else { self.window + MIN_WINDOW };
+        self.window = window.min(config.datagram_budget * usize::from(MAX_PIECES)).max(MIN_WINDOW);
+    }
+
+    pub(super) fn back_off(&mut self, now: Instant, config: &Config, rng: &mut Rng) {
+        self.ready_at = now + rng.backoff(config.rumors.interval, self.failures.min(MAX_DOUBLINGS));
+        self.failures = self.failures.saturating_add(1);
+        self.part = self.part.min(FIRST_PART);
+    }
+}

@@ -1,0 +1,103 @@
+//! A large value that this node lacks, and the members that offer it.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use super::partial::{Identity, Partial};
+use crate::NodeId;
+use crate::id::ShortId;
+use crate::keys::message::Piece;
+use crate::wire::NOT_A_RUMOR;
+
+/// Number of members that a node remembers for each value.
+const MAX_OFFERS: usize = 4;
+
+/// Number of times that the parts of a changing value double in size.
+const MAX_RESTARTS: u8 = 5;
+
+/// A member's version of a value.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Offer {
+    pub(super) from: NodeId,
+    pub(super) is_remote: bool,
+    pub(super) stamp: u64,
+    pub(super) len: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) key: ShortId,
+    /// The lowest rumour age among the offers. The rumour continues at that age once the value has arrived.
+    pub(super) round: u8,
+    /// The current source first.
+    pub(super) offers: Vec<Offer>,
+    identity: Option<Identity>,
+    pub(super) partial: Partial,
+    /// How often the value has changed during the download. Each time doubles the parts, until one holds all of it.
+    pub(super) restarts: u8,
+}
+
+impl Wanted {
+    pub(super) fn new(key: ShortId) -> Self {
+        Self {
+            key,
+            round: NOT_A_RUMOR,
+            offers: Vec::new(),
+            identity: None,
+            partial: Partial::default(),
+            restarts: 0,
+        }
+    }
+
+    pub(super) fn is_from(&self, member: NodeId) -> bool {
+        self.offers.first().is_some_and(|offer| offer.from == member)
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        self.offers.first().is_some_and(|offer| offer.is_remote)
+    }
+
+    pub(super) fn is_started(&self) -> bool {
+        self.identity.is_some()
+    }
+
+    pub(super) fn is_rumor(&self) -> bool {
+        self.round != NOT_A_RUMOR
+    }
+
+    /// Adds an offer. It displaces the current source only if that is in another zone and the offer is not.
+    pub(super) fn add_offer(&mut self, offer: Offer) {
+        if let Some(known) = self.offers.iter_mut().find(|known| known.from == offer.from) {
+            *known = offer;
+            return;
+        }
+        let is_first = self.offers.is_empty() || (self.is_remote() && !offer.is_remote);
+        self.offers.insert(usize::from(!is_first), offer);
+        self.offers.truncate(MAX_OFFERS);
+    }
+
+    /// Switches to another member that can continue the download, and is no further away.
+    pub(super) fn switch_source(&mut self) {
+        let current = self.offers[0];
+        let fits =
+            |offer: &Offer| offer.stamp == current.stamp && offer.is_remote <= current.is_remote;
+        if let Some(index) = self.offers[1..].iter().position(fits) {
+            self.offers.rotate_left(index + 1);
+        }
+    }
+
+    /// Adds a piece. Returns the value once it is complete.
+    pub(super) fn add_piece(&mut self, piece: &Piece<'_>, from: NodeId) -> Option<Vec<u8>> {
+        let identity = Identity::of(piece, from);
+        if self.identity.replace(identity).is_some_and(|known| known != identity) {
+            self.partial = Partial::default();
+            self.restarts = (self.restarts + 1).min(MAX_RESTARTS);
+        }
+        self.partial.add(piece.at.first as usize, piece.bytes);
+        if self.partial.prefix.len() < piece.record.value.len() {
+            return None;
+        }
+        self.identity = None;
+        Some(mem::take(&mut self.partial).prefix)
+    }
+}

@@ -1,0 +1,141 @@
+//! The choice of a source for repairs, so that data enters a zone about once.
+//!
+//! A node that lacks data of another zone does not fetch it. It polls its zone's [gateway](crate::member::Table::gateways)
+//! every `detector.probe_timeout`, which makes the gateway import the data, and then repairs within the zone.
+//!
+//! | The gateway | The node |
+//! | --- | --- |
+//! | is dead, leaving or of an older release | skips it. |
+//! | is silent, full or idle for four polls | polls the next candidate. After three, it fetches the data itself. |
+//! | is still importing after 3 × `requests.timeout` | helps if it is the second candidate. The third waits twice as long. |
+//! | is still importing after 30 × `requests.timeout` | fetches the data itself. |
+
+use smallvec::SmallVec;
+
+use super::context::Context;
+use crate::member::Group;
+use crate::member::zone::label::Zone;
+use crate::{Address, Instant, NodeId};
+
+/// Number of members that a node tries as its gateway.
+const CANDIDATES: usize = 3;
+
+/// Number of polls without an import after which it tries the next one.
+const MAX_POLLS: u8 = 4;
+
+/// Request timeouts for which each candidate imports alone, and for which the other members wait.
+const CANDIDATE_TIMEOUTS: u32 = 3;
+const MEMBER_TIMEOUTS: u32 = 30;
+
+/// How to get the data of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// Fetch it from that member.
+    Direct,
+    /// Ask this gateway to import it.
+    Poll(NodeId),
+    /// The gateway was polled recently.
+    Wait,
+}
+
+/// One node's wait for its gateway.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Gateway(Option<Wait>);
+
+#[derive(Clone, Debug)]
+struct Wait {
+    /// The zone whose data this node lacked first.
+    zone: Zone,
+    began: Instant,
+    next_poll: Instant,
+    /// The index of the current candidate, and the number of its polls since it last reported an import.
+    candidate: usize,
+    polls: u8,
+    /// The member that was polled last, and its answer.
+    polled: Option<NodeId>,
+    is_importing: Option<bool>,
+}
+
+impl Gateway {
+    /// Returns how to get the data of `source`. That of a leaving member cannot wait.
+    pub(crate) fn route<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        group: Group,
+        source: NodeId,
+    ) -> Route {
+        if !cx.table.is_remote(&source) || cx.table.is_leaving(&source) {
+            return Route::Direct;
+        }
+        let timeout = cx.config.requests.timeout;
+        self.0.take_if(|wait| wait.next_poll + timeout * CANDIDATE_TIMEOUTS < cx.now);
+        let wait = self.0.get_or_insert(Wait {
+            zone: cx.table.zone(&source),
+            began: cx.now,
+            next_poll: cx.now,
+            candidate: 0,
+            polls: 0,
+            polled: None,
+            is_importing: None,
+        });
+        let is_poll_due = wait.next_poll <= cx.now;
+        if is_poll_due {
+            wait.on_poll(cx.now + cx.timing.probe_timeout());
+        }
+        let gateways = cx.table.gateways(cx.table.own_zone(), group);
+        let capable = gateways.filter(|member| member.claim.supports_parts());
+        let candidates: SmallVec<[NodeId; 4]> =
+            capable.take(CANDIDATES).map(|member| member.id).collect();
+        let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
+        let timeouts = rank.map_or(MEMBER_TIMEOUTS, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
+        if wait.candidate >= rank.unwrap_or(candidates.len())
+            || wait.began + timeout * timeouts <= cx.now
+        {
+            return Route::Direct;
+        }
+        if !is_poll_due {
+            return Route::Wait;
+        }
+        Route::Poll(*wait.polled.insert(candidates[wait.candidate]))
+    }
+
+    /// Handles the answer to a poll. Returns whether it was expected.
+    pub(crate) fn on_status(&mut self, from: NodeId, is_importing: bool) -> bool {
+        let Some(wait) = self.0.as_mut().filter(|wait| wait.polled == Some(from)) else {
+            return false;
+        };
+        wait.polled = None;
+        wait.is_importing = Some(is_importing);
+        if is_importing {
+            wait.polls = 0;
+        }
+        true
+    }
+
+    /// Returns whether the gateway has answered the last poll, and was importing nothing.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.0.as_ref().is_some_and(|wait| wait.is_importing == Some(false))
+    }
+
+    /// Handles a member with the same data as this node, which ends a wait for its zone.
+    pub(crate) fn on_agreement<A: Address>(&mut self, cx: &Context<'_, A>, with: NodeId) {
+        self.0.take_if(|wait| wait.zone == cx.table.zone(&with));
+    }
+
+    /// Ends the wait, so that the next repair tries the first candidate again.
+    pub(crate) fn reset(&mut self) {
+        self.0 = None;
+    }
+}
+
+impl Wait {
+    fn on_poll(&mut self, next_poll: Instant) {
+        if self.polls == MAX_POLLS {
+            self.candidate = (self.candidate + 1).min(CANDIDATES);
+            self.polls = 0;
+        }
+        self.polls += 1;
+        self.next_poll = next_poll;
+        self.is_importing = None;
+    }
+}
