@@ -93,11 +93,14 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Repair(_, message) => of_repair(fields, message),
         Read::Join(JoinMessage::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
-        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, stamp })) => {
+        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, stamp, status })) => {
             fields.hash("nonce", nonce);
             fields.id("sender", &id);
             fields.flag("admitted", admitted);
             reading(fields, stamp);
+            if !status.is_joined() {
+                fields.variant("join status", status);
+            }
         }
         Read::Direct(DirectMessage::Payload(it)) => {
             let direct::Payload { from, target_tag, bytes, number } = it;

@@ -46,9 +46,10 @@ use values::upload::Uploads;
 use crate::id::ShortId;
 use crate::member::{Change, Group};
 use crate::membership::Membership;
-use crate::membership::context::State;
+use crate::membership::context::{Context, State};
 use crate::membership::detector::message::Ack;
 use crate::membership::dormant::Dormant;
+use crate::membership::join::encode::KeysStatus;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::membership::repair::message::RepairMessage;
 use crate::membership::replication::Replication;
@@ -124,9 +125,7 @@ impl ReplicatedKeys {
         }
         self.remove_stale_keys(base, id);
         if change.before.is_none() && change.after.is_live() {
-            if !has_keys {
-                self.on_peer_without_keys(base);
-            }
+            self.on_new_peer(base, has_keys);
             self.forget_owner_history(base, &id);
         }
     }
@@ -197,7 +196,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 }
                 _ => {}
             },
-            Notice::Joined { seed, stamp } => self.on_joined(base, seed, stamp),
+            Notice::Joined { seed, stamp, status } => self.on_joined(base, seed, stamp, status),
             Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
@@ -284,8 +283,8 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         Some((&self.store, &self.replication.rumors))
     }
 
-    fn clock_reading(&self, now: Instant) -> Option<u64> {
-        self.welcome_reading(now)
+    fn keys_status(&self, cx: &Context<'_, A>, to: Option<NodeId>) -> Option<KeysStatus> {
+        Some(self.status_for(cx, to))
     }
 
     fn has_undelivered_data(&self, _: Instant) -> bool {

@@ -5,6 +5,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::join::message::JoinStatus;
 use crate::member::{Accusation, Annotation};
 use crate::replica::Set;
 use crate::transport::draft::Draft;
@@ -28,7 +29,7 @@ pub(crate) enum Effect<A> {
     /// Exchange all records that differ with a member, by request if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.
-    CatchUp { seed: NodeId, stamp: ClockReading },
+    CatchUp { seed: NodeId, stamp: ClockReading, status: JoinStatus },
     /// Merge an accusation of this node.
     Accuse { id: NodeId, accusation: Accusation },
     /// Merge the verdict of another node, which this node has verified.

@@ -190,8 +190,8 @@ impl<A: Address> Membership<A> {
                 }
             }
             Draft::Join(draft) => {
-                let reading = replica.and_then(|_| protocols.clock_reading(cx.now));
-                draft.write(cx, reading, &mut self.seeds.rng, to, writer);
+                let keys = replica.and_then(|_| protocols.keys_status(cx, to));
+                draft.write(cx, keys, &mut self.seeds, to, writer);
             }
             Draft::Direct(draft) => draft.write(cx, replica, writer),
             Draft::Claim(draft) => draft.write(cx, writer),

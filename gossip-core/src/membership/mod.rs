@@ -155,6 +155,11 @@ impl<A: Address> Membership<A> {
         !self.seeds.is_idle()
     }
 
+    /// Returns whether this node has peers, but still waits for its first seed.
+    pub(crate) fn awaits_seed(&mut self) -> bool {
+        self.seeds.is_waiting(&self.state.cx())
+    }
+
     /// Returns whether the last few peers had the same members as this node.
     pub(crate) fn has_all_members(&self) -> bool {
         self.replication.reconciler.is_settled(self.state.table.live().len())

@@ -3,8 +3,10 @@
 use core::time::Duration;
 
 use super::Membership;
-use super::context::State;
+use super::context::{Context, State};
 use super::detector::message::Ack;
+use super::join::encode::KeysStatus;
+use super::join::message::JoinStatus;
 use super::repair::message::SyncEnd;
 use super::rumor::Rumors;
 use crate::member::{Annotation, Change};
@@ -80,8 +82,8 @@ pub(crate) trait Protocol<A> {
         None
     }
 
-    /// Returns the reading of a hybrid clock for the welcome of a newcomer.
-    fn clock_reading(&self, _now: Instant) -> Option<u64> {
+    /// Returns the state of that set for the welcome of a newcomer.
+    fn keys_status(&self, _: &Context<'_, A>, _to: Option<NodeId>) -> Option<KeysStatus> {
         None
     }
 
@@ -117,7 +119,7 @@ pub(crate) enum Notice<'a> {
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
     /// A seed has admitted this node, and sent the reading of its hybrid clock.
-    Joined { seed: NodeId, stamp: ClockReading },
+    Joined { seed: NodeId, stamp: ClockReading, status: JoinStatus },
     /// This node has begun a new generation.
     NewGeneration,
     /// This node has just paused, so other members get as much more time.
@@ -150,8 +152,12 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter().flatten().find_map(|protocol| protocol.replica())
     }
 
-    pub(super) fn clock_reading(&self, now: Instant) -> Option<u64> {
-        self.0.iter().flatten().find_map(|protocol| protocol.clock_reading(now))
+    pub(super) fn keys_status(
+        &self,
+        cx: &Context<'_, A>,
+        to: Option<NodeId>,
+    ) -> Option<KeysStatus> {
+        self.0.iter().flatten().find_map(|protocol| protocol.keys_status(cx, to))
     }
 
     pub(super) fn have_undelivered_data(&self, now: Instant) -> bool {

@@ -63,9 +63,9 @@ impl<A: Address> Membership<A> {
             Effect::Exchange { with, prefer_request, .. } => {
                 protocols.notify(self, Notice::Exchange { with, prefer_request });
             }
-            Effect::CatchUp { seed, stamp } => {
+            Effect::CatchUp { seed, stamp, status } => {
                 self.replication.reconciler.catch_up(&self.state.cx());
-                protocols.notify(self, Notice::Joined { seed, stamp });
+                protocols.notify(self, Notice::Joined { seed, stamp, status });
             }
             Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
             Effect::ApplyVerdict { id, verdict } => self.apply_verdict(protocols, id, &verdict),

@@ -30,6 +30,14 @@ impl<A: Address> Node<A> {
         self.command(now, |base, _| base.set_seeds(seeds.into_iter().map(A::canonical).collect()));
     }
 
+    /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.
+    ///
+    /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
+    /// for unresponsive addresses. See [`Keys::is_caught_up`](crate::Keys::is_caught_up).
+    pub fn expect_seeds(&mut self, are_expected: bool) {
+        self.membership.expect_seeds(are_expected);
+    }
+
     /// Starts a graceful leave, so that other members see this node as having left rather than failed.
     ///
     /// The node first waits until its reliable sends and calls have finished, all live members have its published

@@ -32,6 +32,10 @@ impl Gossip {
     /// If only some seeds are down, the node waits for them until
     /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). Choose a longer `timeout` than that.
     ///
+    /// A seed that is itself still joining does not count as the cluster. The node waits until that seed or another
+    /// member has joined, also for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good.
+    /// Nodes that list each other as seeds form a cluster without this delay.
+    ///
     /// # Errors
     ///
     /// After `timeout`, resolves to a [`NotReady`] that names the unfinished step. Resolves to [`NotReady::Stopped`] as
@@ -88,6 +92,9 @@ impl State {
     /// Updates the readiness after an input. Returns whether the node has something new to send.
     pub(crate) fn advance_readiness(&mut self, now: Instant) -> bool {
         let progress = self.join_progress();
+        if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
+            self.node.expect_seeds(self.has_other_seeds());
+        }
         self.readiness.advance(now, &mut self.node, progress)
     }
 

@@ -24,6 +24,7 @@ mod full_table;
 mod grace;
 mod isolation;
 mod join;
+mod joining_seeds;
 mod keys;
 mod keys_files;
 mod late_return;

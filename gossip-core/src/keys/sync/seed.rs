@@ -1,93 +1,177 @@
 //! Finding a seed that has the cluster's keys.
 //!
-//! A welcome shows whether the cluster has keys, and carries its clock reading. A seed without the key-value protocol
-//! knows neither, so the newcomer sends joins to random members that have the protocol. They may be newcomers too, so
-//! it continues until a welcome has a reading, or until it knows all members and they, or 16 of them, had none.
+//! A welcome shows whether the cluster has keys, and carries its clock reading. A seed knows neither if it lacks the
+//! key-value protocol or is still joining, so the newcomer then sends joins to random members that have the protocol.
+//! The search ends with the welcome of a member that has joined. It also ends once the newcomer knows all members, and
+//! they, or 16 of them, are searching too: nodes that only name each other are the whole cluster.
 //!
-//! A newcomer's own welcomes carry no reading until it has the keys of the seed that it found, because its early writes
-//! are not the cluster's keys.
+//! A member that waits for its own seed prolongs the search, by at most `join.timeout`.
+//!
+//! Older releases do not report that they are searching. So if some members lack the protocol, only a welcome with a
+//! reading ends the search early.
 
 use alloc::vec::Vec;
 
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
-use crate::member::{Group, Slot};
+use crate::member::{Group, Slot, Table};
 use crate::membership::Membership;
-use crate::membership::context::State;
+use crate::membership::context::{Context, State};
+use crate::membership::join::encode::KeysStatus;
+use crate::membership::join::message::JoinStatus;
 use crate::wire::keys::ClockReading;
 use crate::{Address, Instant, NodeId};
 
-/// Number of welcomes without a reading from which a large cluster is taken to have no keys.
-const MAX_EMPTY: usize = 16;
+/// Number of members without the cluster's keys after which a large cluster is taken to have none.
+const MAX_ASKED: usize = 16;
+
+const MAX_DOUBLINGS: u8 = 3;
 
 /// The search for a seed that has the keys of the cluster.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct SeedSearch {
-    /// When to ask again, while an answer is missing.
+    /// When to ask again.
     pub(super) retry_at: Option<Instant>,
-    /// The members whose welcome had no reading.
-    empty: Vec<NodeId>,
+    doublings: u8,
+    /// The members that did not have the cluster's keys.
+    asked: Vec<NodeId>,
+    /// A member that waits for its own seed, and until when this node waits with it.
+    waiting: Option<NodeId>,
+    deadline: Instant,
+    /// A member that was still joining, but had keys. It becomes the seed if no other is found.
+    fallback: Option<(NodeId, ClockReading)>,
+}
+
+impl SeedSearch {
+    fn new<A>(state: &State<A>) -> Self {
+        let deadline = state.now + state.config.join.timeout;
+        Self {
+            retry_at: None,
+            doublings: 0,
+            asked: Vec::new(),
+            waiting: None,
+            deadline,
+            fallback: None,
+        }
+    }
+
+    fn may_ask(&self, id: &NodeId) -> bool {
+        self.asked.len() < MAX_ASKED && !self.asked.contains(id)
+    }
 }
 
 impl ReplicatedKeys {
+    /// Handles a welcome.
     pub(crate) fn on_joined<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         seed: NodeId,
         stamp: ClockReading,
+        status: JoinStatus,
     ) {
-        if base.state.table.is_outside(&seed, Group::Keys) {
-            self.sync.state.begin_search(SeedSearch::default());
-            return self.request_welcome(base);
+        let State { now, ref config, ref table, .. } = base.state;
+        let sync = &mut *self.sync;
+        if seed == base.local_id() {
+            return;
         }
+        if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && sync.state.is_new()) {
+            sync.state.begin_search(SeedSearch::new(&base.state));
+        }
+        let is_conclusive = status.is_joined() && (stamp.0.is_some() || all_have_keys(table));
+        let search = match sync.state.search_mut() {
+            Some(search) if !is_conclusive => search,
+            _ => return self.accept_seed(base, seed, stamp),
+        };
         if stamp.0.is_some() {
-            let found = (seed != base.local_id()).then_some(seed);
-            self.sync.state.end_search(found);
-            self.sync.history.is_expected |= found.is_some();
-        } else if let Some(SeedSearch { retry_at, empty }) = self.sync.state.search_mut()
-            && empty.len() < MAX_EMPTY
-            && !empty.contains(&seed)
-        {
-            empty.push(seed);
-            *retry_at = None;
+            search.fallback = Some((seed, stamp));
         }
-        self.replication.reconciler.catch_up_if_different();
-        self.on_clock_reading(base, stamp);
-        self.sync.fall_behind(&StoreContext::new(base, &self.store));
+        if status == JoinStatus::Waiting && now < search.deadline {
+            search.waiting = Some(seed);
+            search.retry_at =
+                Some(now + sync.rng.backoff(config.repair.interval, search.doublings));
+            search.doublings = (search.doublings + 1).min(MAX_DOUBLINGS);
+        } else {
+            search.waiting.take_if(|waiting| *waiting == seed);
+            if search.may_ask(&seed) && !table.is_outside(&seed, Group::Keys) {
+                search.asked.push(seed);
+                if search.waiting.is_none() {
+                    search.retry_at = None;
+                }
+            }
+        }
         self.request_welcome(base);
     }
 
-    /// Begins the search if a new peer without keys may be a seed whose welcome was lost.
-    pub(crate) fn on_peer_without_keys<A: Address>(&mut self, base: &Membership<A>) {
+    /// Ends the search, if there is one, and catches up with a seed.
+    fn accept_seed<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        seed: NodeId,
+        stamp: ClockReading,
+    ) {
+        self.sync.state.end_search(stamp.0.and(Some(seed)));
+        self.sync.history.is_expected |= stamp.0.is_some();
+        self.replication.reconciler.catch_up_if_different();
+        self.on_clock_reading(base, stamp);
+        self.sync.fall_behind(&StoreContext::new(base, &self.store));
+    }
+
+    /// Begins the search if a new peer is not a seed, or has no keys and may be a seed whose welcome was lost.
+    pub(crate) fn on_new_peer<A: Address>(&mut self, base: &mut Membership<A>, has_keys: bool) {
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
-        if may_be_seed && !self.sync.history.is_expected {
-            self.sync.state.begin_search(SeedSearch::default());
+        if (!has_keys && may_be_seed && !self.sync.history.is_expected)
+            || (self.sync.state.is_new() && base.awaits_seed())
+        {
+            self.sync.state.begin_search(SeedSearch::new(&base.state));
         }
     }
 
-    /// Asks a member with keys for a welcome if that is due, or ends the search.
+    /// Asks members for a welcome if that is due, or ends the search.
     pub(crate) fn request_welcome<A: Address>(&mut self, base: &mut Membership<A>) {
-        let State { now, ref config, ref table, .. } = base.state;
-        if self.sync.state.has_joined() {
+        let now = base.state.now;
+        if self.sync.state.search().is_none_or(|search| search.retry_at > Some(now)) {
             return;
         }
         let sync = &mut *self.sync;
-        let Some(SeedSearch { retry_at, empty }) = sync.state.search_mut() else { return };
-        if retry_at.is_some_and(|at| at > now) {
+        let Some(search) = sync.state.search_mut() else { return };
+        let table = &base.state.table;
+        let is_overdue = search.deadline <= now;
+        search.waiting.take_if(|id| is_overdue || !table.is_live_in(id, Group::All));
+        let fits = |slot: &Slot<A>| {
+            search.may_ask(&slot.member.id) && Some(slot.member.id) != search.waiting
+        };
+        let mut peers = table.sample_of(Group::Keys, &mut sync.rng, 1, &fits);
+        peers.extend(search.waiting);
+        let gives_up = is_overdue && all_have_keys(table);
+        if gives_up || (peers.is_empty() && base.has_all_members() && !base.awaits_seed()) {
+            match search.fallback {
+                Some((seed, stamp)) => self.accept_seed(base, seed, stamp),
+                None => sync.state.end_search(None),
+            }
             return;
         }
-        let fits = |slot: &Slot<A>| empty.len() < MAX_EMPTY && !empty.contains(&slot.member.id);
-        let peer = table.sample_of(Group::Keys, &mut sync.rng, 1, &fits).pop();
-        *retry_at = peer.map(|_| now + config.detector.probe_timeout);
-        if let Some(peer) = peer {
+        search.retry_at = (!peers.is_empty()).then(|| now + base.state.timing.probe_timeout());
+        for peer in peers {
             base.rejoin(peer);
-        } else if base.has_all_members() {
-            sync.state.end_search(None);
         }
     }
 
-    /// Returns the clock reading for a welcome, which tells a newcomer that this node has the keys of the cluster.
-    pub(crate) fn welcome_reading(&self, now: Instant) -> Option<u64> {
-        if self.sync.state.is_newcomer() { None } else { self.store.clock_reading(now) }
+    /// Returns what a welcome says about the keys of this node.
+    pub(crate) fn status_for<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        to: Option<NodeId>,
+    ) -> KeysStatus {
+        let status = self.sync.state.join_status();
+        // An older release would end its search at a reading, and take this node's early writes for the cluster's keys.
+        let is_misleading = !status.is_joined()
+            && !all_have_keys(cx.table)
+            && !to.is_some_and(|to| cx.table.supports_parts(&to));
+        let stamp = if is_misleading { None } else { self.store.clock_reading(cx.now) };
+        KeysStatus { stamp: ClockReading(stamp), status }
     }
+}
+
+fn all_have_keys<A: Address>(table: &Table<A>) -> bool {
+    table.peer_count(Group::Keys) == table.peer_count(Group::All)
 }

@@ -5,9 +5,11 @@
 //!
 //! | From | Event | To |
 //! | --- | --- | --- |
-//! | `Joined`, `Fetching` | A seed does not know the cluster's keys. | `FindingSeed` |
-//! | `Joined`, `FindingSeed` | A welcome has a clock reading. | `Fetching` |
-//! | `FindingSeed` | No member has keys. | `Joined`, or `Fetching` from an earlier seed |
+//! | `New` | A seed is still joining, or a peer arrives before any seed. | `FindingSeed` |
+//! | any phase | A seed lacks the key-value protocol. | `FindingSeed` |
+//! | any phase | A seed that has joined has keys. | `Fetching` |
+//! | `New`, `FindingSeed` | A seed that has joined has none. | `Joined` |
+//! | `FindingSeed` | All members are searching, or `join.timeout` has passed. | `Fetching` if one had keys, else `Joined` |
 //! | `Fetching` | The seed has equal keys, was swept, or is gone. | `Joined` |
 //! | any freshness | A welcome arrives, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |
@@ -15,16 +17,19 @@
 //! | any freshness | A round finishes. | `Busy` |
 //! | any freshness | A round is due, but peers agree and no rumour is active. | `Quiet` |
 //!
-//! Only a `Joined` node is caught up, is settled, or passes a barrier.
+//! A node in `FindingSeed` or `Fetching` is not caught up, is not settled, and passes no barrier.
 
 use core::mem;
 
 use super::seed::SeedSearch;
+use crate::membership::join::message::JoinStatus;
 use crate::{Instant, NodeId};
 
-/// The progress of a join. `is_first` is whether the node is new to the cluster and has had to search for a seed.
+/// The progress of a join. `is_first` is whether the node is new to the cluster.
 #[derive(Clone, Debug)]
 enum Phase {
+    /// No seed has admitted the node. The first node of a cluster stays here.
+    New,
     /// The node looks for a member that knows the cluster's keys. It may still be fetching from an earlier `seed`.
     FindingSeed { search: SeedSearch, seed: Option<NodeId>, is_first: bool },
     /// The node waits for the keys of the member that admitted it, because all other peers may be new as well.
@@ -56,18 +61,28 @@ pub(crate) struct SyncState {
 /// Queries.
 impl SyncState {
     pub(super) const NEW: Self =
-        Self { phase: Phase::Joined, freshness: Freshness::Stale, needs_restamp: true };
+        Self { phase: Phase::New, freshness: Freshness::Stale, needs_restamp: true };
 
     pub(super) fn has_joined(&self) -> bool {
-        matches!(self.phase, Phase::Joined)
+        matches!(self.phase, Phase::New | Phase::Joined)
+    }
+
+    pub(super) fn is_new(&self) -> bool {
+        matches!(self.phase, Phase::New)
+    }
+
+    /// Returns the status for a welcome. A member that has had the cluster's keys before counts as joined.
+    pub(super) fn join_status(&self) -> JoinStatus {
+        match self.phase {
+            Phase::FindingSeed { is_first: true, .. } => JoinStatus::Searching,
+            Phase::Fetching { is_first: true, .. } => JoinStatus::Waiting,
+            _ => JoinStatus::Joined,
+        }
     }
 
     /// Returns whether the keys of this node may be only its own early writes.
-    pub(super) fn is_newcomer(&self) -> bool {
-        match self.phase {
-            Phase::FindingSeed { is_first, .. } | Phase::Fetching { is_first, .. } => is_first,
-            Phase::Joined => false,
-        }
+    fn is_newcomer(&self) -> bool {
+        self.needs_restamp || !self.join_status().is_joined()
     }
 
     /// Returns the seed whose keys this node waits for.
@@ -75,7 +90,7 @@ impl SyncState {
         match self.phase {
             Phase::FindingSeed { seed, .. } => seed,
             Phase::Fetching { seed, .. } => Some(seed),
-            Phase::Joined => None,
+            Phase::New | Phase::Joined => None,
         }
     }
 
@@ -118,7 +133,7 @@ impl SyncState {
 impl SyncState {
     pub(super) fn begin_search(&mut self, search: SeedSearch) {
         if self.search().is_none() {
-            let is_first = self.needs_restamp || self.is_newcomer();
+            let is_first = self.is_newcomer();
             self.phase = Phase::FindingSeed { search, seed: self.seed(), is_first };
         }
     }

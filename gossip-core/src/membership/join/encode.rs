@@ -1,6 +1,7 @@
 //! Encoding of joins and welcomes.
 
-use super::message::{Join, Welcome};
+use super::Seeds;
+use super::message::{Join, JoinStatus, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
@@ -14,13 +15,20 @@ use crate::{Address, NodeId};
 /// Number of members that a joiner is told about.
 const INITIAL_MEMBERS: usize = 24;
 
+/// What the key-value protocol contributes to a welcome.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeysStatus {
+    pub(crate) stamp: ClockReading,
+    pub(crate) status: JoinStatus,
+}
+
 impl JoinDraft {
     /// Writes the message. `receiver` is the joiner, if this node knows it.
     pub(crate) fn write<A: Address>(
         &self,
         cx: &Context<'_, A>,
-        clock_reading: Option<u64>,
-        rng: &mut Rng,
+        keys: Option<KeysStatus>,
+        seeds: &mut Seeds<A>,
         receiver: Option<NodeId>,
         writer: &mut Writer<'_>,
     ) {
@@ -33,10 +41,23 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                let stamp = ClockReading(clock_reading.filter(|_| admitted));
-                writer.put(WELCOME, &Welcome { nonce, id, admitted, stamp });
+                let mut welcome = Welcome {
+                    nonce,
+                    id,
+                    admitted,
+                    stamp: ClockReading(None),
+                    status: JoinStatus::Joined,
+                };
+                if admitted && let Some(keys) = keys {
+                    welcome.stamp = keys.stamp;
+                    welcome.status = keys.status;
+                }
+                if admitted && seeds.is_waiting(cx) {
+                    welcome.status = JoinStatus::Waiting;
+                }
+                writer.put(WELCOME, &welcome);
                 if admitted {
-                    write_initial_members(cx, rng, receiver, writer);
+                    write_initial_members(cx, &mut seeds.rng, receiver, writer);
                 }
             }
         }

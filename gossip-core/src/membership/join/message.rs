@@ -43,12 +43,35 @@ pub(crate) struct Welcome {
     pub(crate) admitted: bool,
     /// The reading of its hybrid clock, if it holds or has seen any key.
     pub(crate) stamp: ClockReading,
+    #[serde(skip_serializing_if = "JoinStatus::is_joined")]
+    pub(crate) status: JoinStatus,
+}
+
+/// How far the sender of a welcome has come with its own join. Members before the minor version 3 count as joined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum JoinStatus {
+    Joined,
+    /// Its seeds were still joining, so it asks other members.
+    Searching,
+    /// It waits for a seed to respond, or for that seed's keys.
+    Waiting,
+}
+
+impl JoinStatus {
+    pub(crate) fn is_joined(&self) -> bool {
+        *self == Self::Joined
+    }
 }
 
 impl Welcome {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        let (nonce, id, admitted) = (reader.fixed32()?, NodeId(reader.array()?), reader.flag()?);
-        Some(Self { nonce, id, admitted, stamp: ClockReading::take(&mut reader) })
+        Some(Self {
+            nonce: reader.fixed32()?,
+            id: NodeId(reader.array()?),
+            admitted: reader.flag()?,
+            stamp: ClockReading::take(&mut reader),
+            status: reader.value().unwrap_or(JoinStatus::Joined),
+        })
     }
 }

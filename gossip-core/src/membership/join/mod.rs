@@ -38,7 +38,7 @@ const MAX_RETRIED: usize = 8;
 /// The joins in progress, and the seeds that a node keeps contacting.
 #[derive(Clone, Debug)]
 pub(crate) struct Seeds<A> {
-    pub(crate) rng: Rng,
+    rng: Rng,
     joins: Vec<Join<A>>,
     join_count: u64,
     /// Addresses that the node contacts as long as no live member is there.
@@ -53,6 +53,10 @@ pub(crate) struct Seeds<A> {
     cursor: usize,
     /// Whether the next attempt goes to a seed, if there is a choice.
     prefers_seed: bool,
+    /// Whether the driver has seeds that it may not have resolved yet.
+    pub(super) are_expected: bool,
+    /// When this node stops waiting for its seeds. It is set once the node has a peer.
+    wait_ends: Option<Instant>,
     next: Instant,
 }
 
@@ -100,6 +104,8 @@ impl<A: Address> Seeds<A> {
             dead: ReconnectQueue::default(),
             cursor: 0,
             prefers_seed: false,
+            are_expected: false,
+            wait_ends: None,
             next,
         }
     }
@@ -127,6 +133,29 @@ impl<A: Address> Seeds<A> {
     /// Returns whether no join is in progress.
     pub(crate) fn is_idle(&self) -> bool {
         self.joins.is_empty()
+    }
+
+    /// Returns whether this node has seeds, but only peers that are not among them. Those seeds may be gone for good, so
+    /// the wait ends `join.timeout` after the first peer.
+    pub(crate) fn is_waiting(&mut self, cx: &Context<'_, A>) -> bool {
+        if self.wait_ends.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
+            return false;
+        }
+        let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
+        let own = &cx.table.local().member.claim.address;
+        let mut seeds = asked
+            .chain(&self.configured)
+            .chain(&self.silent)
+            .filter(|seed| *seed != own)
+            .peekable();
+        let has_seeds = self.are_expected || seeds.peek().is_some();
+        let is_waiting = has_seeds && !seeds.any(|seed| cx.table.at_address(seed).next().is_some());
+        if is_waiting {
+            self.wait_ends.get_or_insert(cx.now + cx.config.join.timeout);
+        } else {
+            self.wait_ends = Some(cx.now);
+        }
+        is_waiting
     }
 
     /// Returns the seeds of all joins in progress that have not admitted this node.
@@ -164,7 +193,12 @@ impl<A: Address> Seeds<A> {
             None => return,
         }
         if welcome.admitted {
-            cx.push(Effect::CatchUp { seed: welcome.id, stamp: welcome.stamp });
+            cx.push(Effect::CatchUp {
+                seed: welcome.id,
+                stamp: welcome.stamp,
+                status: welcome.status,
+            });
+            self.wait_ends = Some(cx.now);
         }
         self.try_joins(cx);
     }
@@ -257,6 +291,9 @@ impl<A: Address> Seeds<A> {
         self.try_joins(cx);
         if self.next <= cx.now {
             let mut interval = retry_interval(cx);
+            if self.is_waiting(cx) {
+                interval = interval.min(cx.config.detector.probe_interval);
+            }
             if cx.table.live().len() == 0 {
                 // Nodes that start together would overflow the same queue at each retry.
                 interval = interval / 2 + self.rng.within(interval);

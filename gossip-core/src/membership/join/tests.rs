@@ -10,11 +10,21 @@ fn seeds(world: &World) -> Seeds<u32> {
 }
 
 fn answer(nonce: u32, seed: u32, admitted: bool) -> Welcome {
-    Welcome { nonce, id: id(seed), admitted, stamp: ClockReading(None) }
+    Welcome {
+        nonce,
+        id: id(seed),
+        admitted,
+        stamp: ClockReading(None),
+        status: message::JoinStatus::Joined,
+    }
 }
 
 fn catch_up(seed: u32) -> Effect<u32> {
-    Effect::CatchUp { seed: id(seed), stamp: ClockReading(None) }
+    Effect::CatchUp {
+        seed: id(seed),
+        stamp: ClockReading(None),
+        status: message::JoinStatus::Joined,
+    }
 }
 
 /// Takes what the node asks of the seeds: address and nonce.

@@ -30,7 +30,7 @@ use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
 use crate::membership::direct::message::{DirectMessage, Payload};
-use crate::membership::join::message::{Join, JoinMessage, Welcome};
+use crate::membership::join::message::{Join, JoinMessage, JoinStatus, Welcome};
 use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
@@ -298,7 +298,13 @@ fn vector_join() {
 #[test]
 fn vector_welcome() {
     let vector = include_str!("../../../tests/vectors/welcome.hex");
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp: ClockReading(None) };
+    let welcome = Welcome {
+        nonce: NONCE,
+        id: ALICE,
+        admitted: true,
+        stamp: ClockReading(None),
+        status: JoinStatus::Joined,
+    };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
@@ -306,7 +312,8 @@ fn vector_welcome() {
 fn vector_welcome_with_stamp() {
     let vector = include_str!("../../../tests/vectors/welcome_with_stamp.hex");
     let stamp = ClockReading(Some(1_700_000_000_000 << 16 | 5));
-    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp };
+    let welcome =
+        Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp, status: JoinStatus::Joined };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
@@ -644,7 +651,7 @@ fn every_message<'a>(
     flag: bool,
     record: &Record<SocketAddr, &'static [u8]>,
     bytes: &'a [u8],
-) -> [Message<'a, SocketAddr>; 36] {
+) -> [Message<'a, SocketAddr>; 38] {
     let (id, record_incarnation) = (record.id, record.claim.incarnation);
     let mut record: Record<SocketAddr, &'a [u8]> = record.clone();
     record.claim.meta = &bytes[..bytes.len().min(MAX_META)];
@@ -715,7 +722,13 @@ fn every_message<'a>(
         Message::Rumor(RumorMessage::Adverts(set, Items(bytes))),
         Message::Member(MemberMessage::Want(Want { items: Items(bytes) })),
         Message::Join(JoinMessage::Join(Join { nonce })),
-        Message::Join(JoinMessage::Welcome(Welcome { nonce, id, admitted: flag, stamp })),
+        Message::Join(JoinMessage::Welcome(Welcome {
+            nonce,
+            id,
+            admitted: flag,
+            stamp,
+            status: JoinStatus::Waiting,
+        })),
         Message::Repair(
             set,
             RepairMessage::Sync(Sync {
