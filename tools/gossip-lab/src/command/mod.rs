@@ -73,7 +73,7 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
                 }
                 recovery::summarize(&runs)
             };
-            return run_seeds(options, scenario.runs, "recovery --runs 1", run);
+            return run_seeds(options, scenario.runs, scenario.replay_arguments(), run);
         }
         _ => {}
     }

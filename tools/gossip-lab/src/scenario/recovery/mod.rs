@@ -1,5 +1,6 @@
 //! A search for metastable failures: incidents after which a cluster does not return to its idle state.
 
+mod keys;
 mod plan;
 mod run;
 
@@ -12,6 +13,7 @@ use super::parallel::{CallOnDrop, in_parallel};
 use super::soak::Failure;
 use super::statistics::quantile;
 use super::{Curve, Error, Outcome};
+pub use plan::Load;
 use plan::Plan;
 use run::Measured;
 
@@ -21,11 +23,15 @@ pub struct Recovery {
     /// Number of runs, with consecutive seeds starting at --seed.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=1_000_000))]
     pub runs: u64,
+    /// Application traffic to add. It extends the deadline by twice the time that its backlog needs on the link.
+    #[arg(long)]
+    pub load: Option<Load>,
 }
 
-/// One run. It displays as a line with its conditions and its result.
+/// One run. It displays as a line with its conditions and its result, and under load with details below.
 pub struct Run {
     seed: u64,
+    load: Option<Load>,
     /// An error if the run violated an invariant.
     result: Result<Measured, Error>,
 }
@@ -40,14 +46,24 @@ struct Figures {
 }
 
 impl Recovery {
+    /// Returns the arguments that repeat one run, without its seed.
+    #[must_use]
+    pub const fn replay_arguments(&self) -> &'static str {
+        match self.load {
+            None => "recovery --runs 1",
+            Some(Load::Keys) => "recovery --load keys --runs 1",
+        }
+    }
+
     /// Runs all seeds from `first` on in several threads. Calls `done` after each.
     pub fn run(&self, first: u64, threads: usize, done: impl Fn() + Sync) -> Vec<Run> {
         let results = in_parallel(self.runs, threads, |number| {
             let _done = CallOnDrop(&done);
             let seed = first.wrapping_add(number);
-            Ok(run::measure(&Plan::draw(seed), seed))
+            Ok(run::measure(&Plan::draw(seed, self.load), seed))
         });
-        let run = |(number, result)| Run { seed: first.wrapping_add(number), result };
+        let run =
+            |(number, result)| Run { seed: first.wrapping_add(number), load: self.load, result };
         (0..).zip(results).map(run).collect()
     }
 }
@@ -85,10 +101,12 @@ pub fn summarize(runs: &[Run]) -> Result<(Outcome, Option<Failure>), Error> {
 
 impl Display for Run {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "seed {}: {}: ", self.seed, Plan::draw(self.seed))?;
+        write!(f, "seed {}: {}: ", self.seed, Plan::draw(self.seed, self.load))?;
         match self.check() {
             Ok(measured) => write!(f, "recovered after {}s", measured.recovered.as_secs()),
             Err(error) => write!(f, "FAILED: {error}"),
-        }
+        }?;
+        let mut details = self.result.iter().flat_map(|measured| &measured.details);
+        details.try_for_each(|line| write!(f, "\n    {line}"))
     }
 }

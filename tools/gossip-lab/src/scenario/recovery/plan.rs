@@ -4,9 +4,11 @@ use std::fmt::{self, Display, Formatter};
 use std::ops::Range;
 use std::time::Duration;
 
+use clap::ValueEnum;
 use gossip_sim::raw::Random;
 use gossip_sim::{Link, SharedLink};
 
+use super::keys::Workload;
 use crate::scenario::statistics::log_uniform;
 
 /// A random stream that no node uses.
@@ -18,6 +20,14 @@ const MIN_RATE: f64 = 8_000.0;
 /// The shortest queue in bytes: four full datagrams with their headers.
 const MIN_QUEUE_BYTES: f64 = 4.0 * 1_228.0;
 const MAX_QUEUE_SECONDS: f64 = 2.0;
+
+/// What the application does during a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum Load {
+    /// Steady writes, a batch with large values, and in some runs a site that joins.
+    Keys,
+}
 
 /// What happens to the cluster.
 #[derive(Clone, Debug)]
@@ -32,6 +42,24 @@ pub(super) enum Incident {
     MassRestart { members: Vec<usize>, downtime: Duration },
     /// The hosts of these members lose power, or only their processes end.
     MassCrash { members: Vec<usize>, loses_power: bool },
+    /// The members from this one on join a cluster that has data: the last site, or half of a single site.
+    SiteJoin(usize),
+}
+
+/// The sites at the ends of a link. Both ends of a bus are the same site.
+pub(super) struct Ends {
+    pub(super) near: Range<usize>,
+    pub(super) far: Range<usize>,
+}
+
+impl Ends {
+    pub(super) fn place(&self) -> SharedLink {
+        if self.near == self.far {
+            SharedLink::bus(self.near.clone())
+        } else {
+            SharedLink::between(self.near.clone(), self.far.clone())
+        }
+    }
 }
 
 /// The conditions of one run.
@@ -43,18 +71,19 @@ pub(super) struct Plan {
     pub(super) has_zones: bool,
     /// The one-way latency between two sites.
     pub(super) distance: Duration,
-    /// The share of each link that steady traffic uses, unless the link would be slower than [`MIN_RATE`].
+    /// The share of each link that steady traffic uses, unless [`MIN_RATE`] or the batch of keys needs a faster link.
     utilization: f64,
     /// The length of the queues on a logarithmic scale, from 0 for the shortest to 1 for the longest.
     queue: f64,
     pub(super) incident: Incident,
+    pub(super) keys: Option<Workload>,
 }
 
 impl Plan {
-    pub(super) fn draw(seed: u64) -> Self {
+    pub(super) fn draw(seed: u64, load: Option<Load>) -> Self {
         let random = &mut Random::new(seed, STREAM);
         let members = log_uniform(random, 6.0, 150.0).round() as usize;
-        Self {
+        let mut plan = Self {
             members,
             sites: draw_sites(random, members),
             has_zones: random.below(2) == 0,
@@ -62,7 +91,15 @@ impl Plan {
             utilization: (2 + random.below(29)) as f64 / 100.0,
             queue: random.below(101) as f64 / 100.0,
             incident: draw_incident(random, members),
+            keys: load.map(|Load::Keys| Workload::draw(random)),
+        };
+        if load.is_some() && random.below(4) == 0 {
+            plan.incident = Incident::SiteJoin(match &plan.sites[..] {
+                [_, .., last] => last.start,
+                _ => members / 2,
+            });
         }
+        plan
     }
 
     pub(super) fn site_of(&self, member: usize) -> usize {
@@ -70,29 +107,53 @@ impl Plan {
     }
 
     /// Returns a link for each pair of sites, or the bus of a single site.
-    pub(super) fn places(&self) -> Vec<SharedLink> {
+    pub(super) fn links(&self) -> Vec<Ends> {
         if let [site] = &self.sites[..] {
-            return vec![SharedLink::bus(site.clone())];
+            return vec![Ends { near: site.clone(), far: site.clone() }];
         }
-        let mut places = Vec::new();
+        let mut links = Vec::new();
         for (index, near) in self.sites.iter().enumerate() {
             for far in &self.sites[index + 1..] {
-                places.push(SharedLink::between(near.clone(), far.clone()));
+                links.push(Ends { near: near.clone(), far: far.clone() });
             }
         }
-        places
+        links
+    }
+
+    fn has_several_zones(&self) -> bool {
+        self.has_zones && self.sites.len() > 1
+    }
+
+    /// Returns how often a value should cross a link in one direction at most.
+    pub(super) fn copies(&self, ends: &Ends) -> usize {
+        if self.has_several_zones() { 1 } else { ends.near.len().max(ends.far.len()) }
+    }
+
+    /// Returns the bytes per second that the steady writes should need on a link. A measurement would reward a wasteful
+    /// protocol with a faster link.
+    pub(super) fn write_budget(&self, ends: &Ends) -> f64 {
+        match &self.keys {
+            None => 0.0,
+            Some(keys) if self.has_several_zones() => keys.zone_budget(),
+            Some(keys) => keys.member_budget(self.members) * self.copies(ends) as f64,
+        }
     }
 
     /// Returns the rate of a link with this steady traffic, both in bytes per second.
-    pub(super) fn rate(&self, steady: f64) -> f64 {
-        (steady / self.utilization).max(MIN_RATE)
+    pub(super) fn rate(&self, ends: &Ends, steady: f64) -> f64 {
+        let batch = self.keys.map_or(0.0, |keys| keys.batch_rate() * self.copies(ends) as f64);
+        (steady / self.utilization).max(MIN_RATE).max(batch)
     }
 
     /// Returns a link of `rate` bytes per second.
     pub(super) fn link(&self, rate: f64) -> Link {
+        Link::mbit(rate * 8.0 / 1e6).queue(self.queue(rate))
+    }
+
+    /// Returns the longest wait on a link of `rate` bytes per second.
+    pub(super) fn queue(&self, rate: f64) -> Duration {
         let shortest = MIN_QUEUE_BYTES / rate;
-        let queue = shortest * libm::pow(MAX_QUEUE_SECONDS / shortest, self.queue);
-        Link::mbit(rate * 8.0 / 1e6).queue(Duration::from_secs_f64(queue))
+        Duration::from_secs_f64(shortest * libm::pow(MAX_QUEUE_SECONDS / shortest, self.queue))
     }
 }
 
@@ -141,6 +202,9 @@ impl Display for Plan {
         let sizes: Vec<_> = self.sites.iter().map(|site| site.len().to_string()).collect();
         let tags = if self.has_zones { " with zone tags" } else { "" };
         write!(f, "{} members{tags}, ", sizes.join("+"))?;
+        if let Some(keys) = &self.keys {
+            write!(f, "{keys}, ")?;
+        }
         match &self.incident {
             Incident::Outage(duration) => write!(f, "outage of {duration:?}"),
             Incident::CompetingFlow(duration) => write!(f, "competing flow for {duration:?}"),
@@ -152,6 +216,7 @@ impl Display for Plan {
                 let verb = if *loses_power { "lose power" } else { "are killed" };
                 write!(f, "{} {verb}", members.len())
             }
+            Incident::SiteJoin(first) => write!(f, "{} join", self.members - first),
         }
     }
 }
