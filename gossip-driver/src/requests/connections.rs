@@ -75,8 +75,8 @@ impl Connections {
         listed: usize,
         peers: usize,
     ) -> Option<(ConnectionId, Arc<Signal>)> {
-        let is_credible = self.signals.len() < MAX_UNTRUSTED || self.members.has_served(ip);
-        let known = if is_credible { listed.max(self.members.members_at(ip)) } else { listed };
+        let counts_unlisted = self.signals.len() < MAX_UNTRUSTED || self.members.has_served(ip);
+        let known = if counts_unlisted { listed.max(self.members.members_at(ip)) } else { listed };
         let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
         let protected = self.admission.admit_protected(now, ip, known, now + self.max_timeout);
         let admitted = protected.or_else(|| self.admission.admit(now, ip, members))?;
@@ -105,8 +105,8 @@ impl Connections {
     ) -> bool {
         let is_trusted =
             is_listed || self.admission.peers.are_proxied || self.members.has_served(sender.ip);
-        let is_credible = is_trusted || self.signals.len() <= MAX_UNTRUSTED;
-        if !is_credible
+        let has_room = is_trusted || self.signals.len() <= MAX_UNTRUSTED;
+        if !has_room
             || !self.signals.contains_key(&id)
             || !self.members.insert(now, id, sender, is_trusted)
         {

@@ -84,8 +84,19 @@ fn untrusted_addresses_leave_room_for_members() {
     for number in 0..1_000 {
         test.request(Sender { ip: UNTRUSTED, ..sender(number) }, MAX_SMALL);
     }
-    assert!(!test.members.has_served(UNTRUSTED));
     assert!(test.is_served(sender(1), MIB));
+}
+
+#[test]
+fn address_counts_as_served_from_its_reply_until_its_connection_closes() {
+    let mut test = Test::new();
+    let id = test.request(Sender { ip: UNTRUSTED, ..sender(1) }, 100).unwrap();
+    assert_eq!(test.trailer(sender(2)), Some(Trailer::KeepAlive));
+    assert!(!test.members.has_served(UNTRUSTED));
+    test.members.begin_reply(test.now, id, 100);
+    assert!(test.members.has_served(UNTRUSTED));
+    test.members.remove(id);
+    assert!(!test.members.has_served(UNTRUSTED));
 }
 
 #[test]
