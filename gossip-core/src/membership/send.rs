@@ -60,7 +60,12 @@ impl<A: Address> Context<'_, A> {
             let timeout = end.saturating_duration_since(self.now) * 3 / 4;
             let timeout =
                 timeout.max(self.config.requests.timeout).min(self.config.requests.max_timeout());
-            self.request_until(to, kind, end.min(self.now + timeout));
+            // A late call still has its effect, but nobody reads a late answer.
+            let deadline = match kind {
+                RequestKind::Answer(_) => end.min(self.now + timeout),
+                _ => self.now + timeout,
+            };
+            self.request_until(to, kind, deadline);
         }
     }
 

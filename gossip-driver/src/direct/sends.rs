@@ -34,7 +34,7 @@ struct InFlight {
     ticket: Ticket<NodeId>,
     deadline: Instant,
     payload: Vec<u8>,
-    /// `None` once the caller has stopped waiting. The request continues until the deadline.
+    /// `None` once the caller has stopped waiting. The request continues until its own timeout.
     outcome: Option<SendOutcome>,
     is_refused: bool,
 }
@@ -87,7 +87,7 @@ impl Sends {
         let Self { waiting, in_flight, backoffs } = self;
         let next = waiting.start_next(|to, deadline, (payload, _)| {
             let backoff = backoffs.get(&to);
-            if deadline <= now || backoff.is_some_and(|backoff| backoff.until.is_some()) {
+            if backoff.is_some_and(|backoff| backoff.until.is_some()) {
                 return Err(Blocked::UpTo(to));
             }
             Blocked::check_requests(node, to)?;
@@ -97,7 +97,10 @@ impl Sends {
             if lens.reduce(|sum, len| sum + len).is_some_and(is_full) {
                 return Err(Blocked::UpTo(to));
             }
-            Ok(node.send_with_timeout(now, to, payload, deadline.saturating_duration_since(now)))
+            // A short timeout ends only the caller's wait.
+            let timeout =
+                deadline.saturating_duration_since(now).max(node.config().requests.timeout);
+            Ok(node.send_with_timeout(now, to, payload, timeout))
         });
         let Some(Started { ticket, deadline, operation: (payload, outcome), outcome: sent }) = next
         else {

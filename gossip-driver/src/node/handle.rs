@@ -480,8 +480,10 @@ impl Gossip {
     /// The member refuses the payload while it has no subscription, while an active subscription is full, or while it
     /// does not know this node yet. This node then retries with backoff until `timeout`. A send also waits while 16
     /// requests or 1 MiB are in flight to that member, or [fewer](gossip_core::Node::request_bottleneck) while many
-    /// members are busy. An attempt ends at `timeout`, after six times `requests.timeout`, or when the member dies.
-    /// [`leave`](Self::leave) waits for sends in progress.
+    /// members are busy. [`leave`](Self::leave) waits for sends in progress.
+    ///
+    /// An attempt gets the rest of `timeout`, but between one and six times `requests.timeout`, and ends when the
+    /// member dies. A payload that need not wait is therefore sent even with a zero timeout, and may arrive after it.
     ///
     /// # Errors
     ///

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Delivery, Event, MessageEvent};
+use gossip_core::{Config, Delivery, Event, MessageEvent, QueryEvent, Topic};
 use gossip_sim::{Fault, Link, SharedLink, Sim, SimConfig};
 
 /// Returns four nodes with a link of 100 kB/s.
@@ -50,6 +50,35 @@ fn each_direction_has_a_bounded_queue() {
 
     sim.end_faults();
     assert_eq!((send(&mut sim, flows), sim.log().len()), (0, 20));
+}
+
+#[test]
+fn streams_that_time_out_together_waste_the_link() {
+    let wan = SharedLink::between([0, 1], [2, 3]);
+    let mut sim = cluster(&wan, 100);
+    let to = sim.id(2);
+    // One payload alone needs half of the timeout.
+    let payload = vec![0; 500_000];
+    for from in [0, 1].repeat(4) {
+        sim.command(from, |node, now| node.send(now, to, &payload, Delivery::Request)).unwrap();
+    }
+    sim.run_for(Duration::from_secs(30));
+    let carried = sim.shared_link_stats(&wan).forward.bytes;
+    assert!((950_000..1_100_000).contains(&carried), "{carried}");
+    assert_eq!(sim.log().len(), 0);
+}
+
+#[test]
+fn large_call_arrives_after_its_timeout() {
+    let mut sim = cluster(&SharedLink::between([0, 1], [2, 3]), 100);
+    sim.record(|it| matches!(it.event, Event::Query(QueryEvent::Asked { .. })));
+    let topic = Topic::new("put");
+    let to = sim.id(2);
+    sim.command(2, |node, _| node.accept_queries(topic));
+    let timeout = Duration::from_millis(1);
+    sim.command(0, |node, now| node.call(now, to, topic, &[0; 10_000], timeout)).unwrap();
+    sim.run_for(Duration::from_secs(1));
+    assert_eq!(sim.log().len(), 1);
 }
 
 #[test]

@@ -40,10 +40,10 @@ fn lowered_limit_has_no_reserve() {
 }
 
 #[test]
-fn request_ends_at_its_callers_timeout() {
+fn request_deadline_follows_its_callers_timeout_within_bounds() {
     let mut node = taught(1, Config::lan());
     for (timeout, send_end, call_end) in
-        [(2, 2_001, 2_001), (20, 20_001, 15_001), (100, 60_001, 60_001)]
+        [(2, 2_001, 10_001), (20, 20_001, 15_001), (100, 60_001, 60_001)]
     {
         let timeout = Duration::from_secs(timeout);
         node.send_with_timeout(at(1), id(1), b"entry", timeout).unwrap();

@@ -56,9 +56,17 @@ fn payload_is_retried_until_a_full_subscriber_reads() {
 }
 
 #[test]
-fn expired_payload_is_reported_as_unsent() {
+fn payload_with_zero_timeout_arrives_unless_it_has_to_wait() {
     let nodes = cluster(2, &Config::lan());
-    let sent = gossip(&nodes, 0).send_reliable(gossip(&nodes, 1).id(), b"late", Duration::ZERO);
-    run(&nodes, STEP);
-    assert_eq!(sent.wait_timeout(Duration::ZERO), Some(Err(SendError::TimedOut)));
+    let receiver = gossip(&nodes, 1);
+    let mut events = receiver.events();
+    let send = || gossip(&nodes, 0).send_reliable(receiver.id(), b"job", Duration::ZERO);
+    let started = Vec::from_iter((0..16).map(|_| send()));
+    let queued = send();
+    run(&nodes, SECOND);
+    assert_eq!(count_payloads(&mut events), 16);
+    for sent in started {
+        assert_eq!(sent.wait_timeout(Duration::ZERO), Some(Err(SendError::Unconfirmed)));
+    }
+    assert_eq!(queued.wait_timeout(Duration::ZERO), Some(Err(SendError::TimedOut)));
 }
