@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use super::want::MAX_REQUESTS;
 use super::*;
 use crate::id::ShortId;
 use crate::keys::store::Scope;
@@ -9,10 +10,11 @@ use crate::member::Level;
 use crate::member::message::Record;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
-use crate::transport::draft::Draft;
+use crate::replica::Advert;
+use crate::transport::draft::{Draft, RumorDraft};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::kind::RECORD;
-use crate::wire::{frames, open};
+use crate::wire::{Writer, frames, open};
 use crate::{Config, keys};
 
 const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
