@@ -178,13 +178,14 @@ impl Rumors {
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
-        if self.next_push.is_some_and(|at| at <= cx.now) {
-            self.next_push = None;
-            self.push(cx);
-        }
         if self.next_round.is_some_and(|at| at <= cx.now) {
             self.next_round = None;
             self.advertise(cx);
+        }
+        // After the round, which would retire the rumours before their pushes are encoded.
+        if self.next_push.is_some_and(|at| at <= cx.now) {
+            self.next_push = None;
+            self.push(cx);
         }
         self.retry(cx, view);
     }

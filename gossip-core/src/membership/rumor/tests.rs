@@ -123,6 +123,16 @@ fn rumour_is_pushed_then_advertised_then_dropped() {
 }
 
 #[test]
+fn push_survives_a_round_that_is_due_with_it() {
+    let mut world = World::new(Config::lan(), 63);
+    let mut rumors = rumors();
+    spread(&mut world, &mut rumors, 9, 0, None);
+    world.wait(100);
+    world.with_members(|cx, view| rumors.on_timeout(cx, view));
+    assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [(id(9), 0)]);
+}
+
+#[test]
 fn sender_and_subject_receive_no_push() {
     let mut world = World::new(Config::lan(), 2);
     let mut rumors = rumors();
