@@ -223,9 +223,9 @@ impl<A: Address> Membership<A> {
     ) {
         let replica = self.shared_replica(protocols, to);
         let State { table, transport, .. } = &mut self.state;
-        self.replication.rumors.write_adverts(table, writer, &mut transport.scratch);
+        self.replication.rumors.piggyback(table, table, to, writer, &mut transport.scratch);
         if let Some((view, rumors)) = replica {
-            rumors.write_adverts(view, writer, &mut transport.scratch);
+            rumors.piggyback(table, view, to, writer, &mut transport.scratch);
         }
     }
 }

@@ -40,6 +40,11 @@ pub(crate) trait Replica {
     /// Returns the slots of the visible records with a short id, usually one, in an order that all nodes share.
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]>;
 
+    /// Returns an upper bound of the bytes that the record in a slot takes on the wire.
+    fn max_len(&self, _slot: u32) -> usize {
+        usize::MAX
+    }
+
     /// Appends the record in a slot. Returns whether it fits.
     fn write(&self, writer: &mut Writer<'_>, slot: u32, round: u8, now: Instant) -> bool;
 

@@ -8,7 +8,7 @@ use crate::id::ShortId;
 use crate::keys::message::{KeyRecord, Value};
 use crate::replica::{Advert, Entry, Prefix, Replica, Set, Trie};
 use crate::wire::kind::KEY;
-use crate::wire::{Rest, Writer};
+use crate::wire::{HEADER, Rest, Writer};
 
 impl Replica for Store {
     fn set(&self) -> Set {
@@ -45,6 +45,16 @@ impl Replica for Store {
 
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
         self.records.sorted_slots(short, Entry::fingerprint_share)
+    }
+
+    fn max_len(&self, slot: u32) -> usize {
+        self.records.get(slot).map_or(0, |held| {
+            HEADER
+                + KeyRecord::OVERHEAD
+                + held.key().len()
+                + held.value().len()
+                + held.signature().len()
+        })
     }
 
     fn write(&self, writer: &mut Writer<'_>, slot: u32, round: u8, now: Instant) -> bool {

@@ -4,11 +4,11 @@
 //! on the region, so one member per region, the *surveyor*, measures the RTTs to all regions and publishes them in a
 //! hidden key. Every node derives the surveyor from its zone index, so no election is needed.
 //!
-//! A broadcast enters each zone once, and an indirect probe uses a relay in its target's zone. None of this runs if no
-//! member has the tag.
+//! A broadcast or key write enters each zone once, and an indirect probe uses a relay in its target's zone. None of
+//! this runs if no member has the tag.
 //!
-//! Direct probes, rumours, anti-entropy and query responses ignore zones. When a member changes its tag, a message
-//! published at that moment may reach some members about a second late, through anti-entropy.
+//! Direct probes, member rumours, anti-entropy and query responses ignore zones. When a member changes its tag, a
+//! message published at that moment may reach some members about a second late, through anti-entropy.
 
 pub(crate) mod index;
 pub(crate) mod label;

@@ -3,13 +3,16 @@
 use alloc::vec::Vec;
 
 use super::message::write_advert_list;
+use super::receivers::verify;
+use super::topology::{GATEWAYS, Tier, Topology};
 use super::{Rumors, Stage, push_age_limit};
-use crate::Address;
-use crate::member::Group;
+use crate::member::Table;
+use crate::member::zone::label::Zone;
 use crate::membership::context::Context;
-use crate::replica::View;
+use crate::replica::{Set, View};
 use crate::transport::draft::RumorDraft;
 use crate::wire::Writer;
+use crate::{Address, NodeId};
 
 /// Number of rounds without a request after which a node stops advertising a rumour.
 const UNREQUESTED_ROUNDS: u8 = 3;
@@ -19,18 +22,19 @@ const UNREQUESTED_ROUNDS: u8 = 3;
 const DOUBLED_ROUNDS: u8 = 2;
 
 /// Maximum number of rounds in which a node advertises a rumour.
-const MAX_ROUNDS: u8 = 16;
+pub(super) const MAX_ROUNDS: u8 = 16;
 
 impl Rumors {
     /// Advertises the old rumours to a few members, and drops those that have been advertised enough.
     pub(super) fn advertise<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
-        self.retire(cx, push_age_limit);
+        let push_age_limit = self.age_limit(cx);
+        self.retire(cx);
         self.hot.retain(|rumor| {
             let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
-            rumor.stage == Stage::Fresh || is_wanted && rumor.age < push_age_limit + MAX_ROUNDS
+            rumor.is_pending() || is_wanted && rumor.age < push_age_limit + MAX_ROUNDS
         });
         if self.hot.is_empty() {
+            self.round = 0;
             return;
         }
         self.next_round = Some(cx.now + cx.timing.rumor_interval());
@@ -38,13 +42,50 @@ impl Rumors {
         if let Some(min) = old().map(|rumor| rumor.unrequested_rounds).min() {
             let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
             let count = times * usize::from(cx.config.rumors.fanout);
-            for to in self.sample_receivers(cx, count, None) {
-                cx.send(to, RumorDraft::Adverts(self.set));
+            let is_quiet = self.lossy_rounds == 0 && old().all(|rumor| rumor.is_direct);
+            let is_writer = old().any(|rumor| rumor.is_root && rumor.from_zone.is_none());
+            let is_gateway =
+                Topology::new(cx.table, self.set).is_gateway(if is_quiet { 1 } else { GATEWAYS });
+            if is_writer || is_gateway {
+                self.advertise_remotely(cx, count);
             }
+            if is_quiet && let Some(to) = self.successor(cx) {
+                verify(cx, to);
+                cx.send(to, RumorDraft::Adverts(self.set));
+            } else {
+                for to in self.sample_receivers(cx, Tier::Local, count, None) {
+                    cx.send(to, RumorDraft::Adverts(self.set));
+                }
+            }
+            self.round = self.round.wrapping_add(1);
+            self.lossy_rounds = self.lossy_rounds.saturating_sub(1);
         }
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Old) {
             rumor.age += 1;
             rumor.unrequested_rounds += 1;
+        }
+    }
+
+    /// Returns the member to advertise to after direct pushes: in turn the next few in the ring of ids. Every member
+    /// then gets an advert, while as many random ones would miss one in twenty.
+    fn successor<A: Address>(&self, cx: &Context<'_, A>) -> Option<NodeId> {
+        let peers = Topology::new(cx.table, self.set).small(Tier::Local)?;
+        let ids = || peers.iter().map(|member| member.id);
+        let steps = self.round % usize::from(UNREQUESTED_ROUNDS).min(peers.len()).max(1);
+        (0..=steps).try_fold(cx.table.local().member.id, |last, _| {
+            ids().filter(|id| *id > last).min().or_else(|| ids().min())
+        })
+    }
+
+    /// Advertises to `count` other zones. It alternates between their gateways and fallbacks, because a gateway may be
+    /// full, or dead and not yet suspected.
+    fn advertise_remotely<A: Address>(&mut self, cx: &mut Context<'_, A>, count: usize) {
+        let topology = Topology::new(cx.table, self.set);
+        for gateway in self.sample_receivers(cx, Tier::Remote, count, None) {
+            if let Some(to) = topology.gateway(cx.table.zone(&gateway), self.round % GATEWAYS) {
+                verify(cx, to.id);
+                cx.send(to.id, RumorDraft::Adverts(self.set));
+            }
         }
     }
 
@@ -54,17 +95,36 @@ impl Rumors {
     pub(crate) fn age_for_reply(&mut self, peers: usize, slot: u32) -> Option<u8> {
         let rumor = self.hot.iter_mut().find(|rumor| rumor.slot == slot)?;
         rumor.unrequested_rounds = 0;
-        Some(rumor.age.saturating_sub(1).max(push_age_limit(peers)))
+        self.lossy_rounds = MAX_ROUNDS;
+        // A key at the age limit would pass for a direct push.
+        let youngest = push_age_limit(peers) + u8::from(self.set == Set::Keys);
+        Some(rumor.age.saturating_sub(1).max(youngest))
     }
 
-    /// Appends the adverts of the old rumours.
-    pub(crate) fn write_adverts(
+    /// Appends adverts to a ping or ack, unless they would make its receiver pull keys from another zone.
+    pub(crate) fn piggyback<A: Address>(
         &self,
+        table: &Table<A>,
+        view: View<'_>,
+        to: Option<NodeId>,
+        writer: &mut Writer<'_>,
+        scratch: &mut Vec<u8>,
+    ) {
+        if Topology::new(table, self.set).remote_zone(to).is_none() {
+            self.write_adverts(None, view, writer, scratch);
+        }
+    }
+
+    /// Appends the adverts of the old rumours, for the local tier or for another `zone`.
+    pub(super) fn write_adverts(
+        &self,
+        zone: Option<Zone>,
         view: View<'_>,
         writer: &mut Writer<'_>,
         scratch: &mut Vec<u8>,
     ) {
-        let old = self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
+        let old =
+            self.hot.iter().filter(|rumor| rumor.stage == Stage::Old && !rumor.came_from(zone));
         // If a slot was reused, its present record is advertised just as truly.
         scratch.clear();
         for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::Rumors;
+use super::topology::Topology;
 use crate::id::ShortIds;
 use crate::member::Group;
 use crate::membership::context::Context;
@@ -34,7 +35,8 @@ impl Rumors {
                 next.is_some()
             }
             RumorDraft::Adverts(_) => {
-                self.write_adverts(view, writer, &mut cx.transport.scratch);
+                let zone = Topology::new(cx.table, self.set).remote_zone(receiver);
+                self.write_adverts(zone, view, writer, &mut cx.transport.scratch);
                 false
             }
             RumorDraft::Records(_, items) => self.write_records(cx, view, items, writer),

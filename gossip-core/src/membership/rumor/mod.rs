@@ -16,23 +16,36 @@
 //!
 //! A node spreads at most 48 member rumours and 190 key rumours at a time. It leaves the rest to anti-entropy, which is
 //! cheaper at that volume. Under congestion it pushes only its own changes, and advertises nothing.
+//!
+//! Keys are larger and change more often, so their rumours avoid duplicates in two ways:
+//!
+//! - *Zones*: the writer pushes to the gateway of each other zone. Each is then the *root* of a rumour that stays in
+//!   its zone, also under congestion. Only writers and gateways advertise across zones, and only to gateways.
+//! - *Direct pushes*: among at most 64 members, the root pushes to all, and nobody forwards. Each advertises to one
+//!   member per round, until a request reveals a loss. A rate limit protects the root's uplink. Beyond it, and for
+//!   values that exceed a datagram, the random pushes above (the *tree*) share the work.
 
 mod advertise;
 pub(crate) mod encode;
 pub(crate) mod message;
 mod push;
 mod receivers;
+mod topology;
 mod want;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use advertise::MAX_ROUNDS;
+use push::Route;
+use topology::{GATEWAYS, Topology};
 use want::Request;
 
 use super::context::Context;
 use crate::id::ShortId;
 use crate::member::Group;
+use crate::member::zone::label::Zone;
 use crate::replica::{Set, View};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
@@ -54,7 +67,16 @@ struct Rumor {
     age: u8,
     /// The member that sent it, and so knows it.
     from: Option<NodeId>,
+    /// The zone of that member, if it is another one.
+    from_zone: Option<Zone>,
+    /// Whether this node starts the rumour in its zone, as its writer or a gateway.
+    is_root: bool,
+    /// Whether the zone got direct pushes.
+    is_direct: bool,
     stage: Stage,
+    /// The routes in the two tiers, while the rumour is pushed.
+    local: Route,
+    remote: Route,
     /// When this node last pushed a version of the record.
     pushed_at: Option<Instant>,
     /// Number of rounds of advertising since the last request.
@@ -62,6 +84,16 @@ struct Rumor {
 }
 
 impl Rumor {
+    /// Returns whether this node has still to push the rumour.
+    fn is_pending(&self) -> bool {
+        matches!(self.stage, Stage::Deferred | Stage::Fresh)
+    }
+
+    /// Returns whether the rumour came from this other zone.
+    fn came_from(&self, zone: Option<Zone>) -> bool {
+        zone.is_some() && self.from_zone == zone
+    }
+
     /// Returns whether the set still holds the record.
     fn is_in(&self, view: View<'_>) -> bool {
         view.short(self.slot) == Some(self.short)
@@ -70,6 +102,8 @@ impl Rumor {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
+    /// The node has just pushed its previous write of the key, and pushes this one in the next round.
+    Deferred,
     /// The node has still to push the rumour.
     Fresh,
     /// The datagrams that leave now push the rumour.
@@ -86,6 +120,12 @@ pub(crate) struct Rumors {
     hot: Vec<Rumor>,
     next_push: Option<Instant>,
     next_round: Option<Instant>,
+    /// Number of rounds of adverts since this node was last idle.
+    round: usize,
+    /// Number of rounds for which this node advertises widely even after direct pushes, because one was lost.
+    lossy_rounds: u8,
+    /// When the token bucket of direct pushes is full again.
+    refilled_at: Instant,
     /// The requests in progress, the earliest first.
     requests: VecDeque<Request>,
     /// Members that have answered this node, and when it draws others. It needs them only while most unverified members
@@ -106,6 +146,9 @@ impl Rumors {
             hot: Vec::new(),
             next_push: None,
             next_round: None,
+            round: 0,
+            lossy_rounds: 0,
+            refilled_at: Instant::ORIGIN,
             requests: VecDeque::new(),
             verified: Vec::new(),
             resample_at: None,
@@ -126,30 +169,56 @@ impl Rumors {
         age: u8,
         from: Option<NodeId>,
     ) {
-        if cx.timing.is_congested() && age > 0 {
+        let topology = Topology::new(cx.table, self.set);
+        let from_zone = topology.remote_zone(from);
+        // The writer's choice of a gateway holds even if its member list differs from this node's.
+        let is_root =
+            age == 0 || from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS));
+        if cx.timing.is_congested() && !is_root {
             return;
         }
         let Some(short) = view.short(slot) else { return };
-        let (stage, pushed_at, unrequested_rounds) = (Stage::Old, None, 0);
-        let mut update = Rumor { short, slot, age, from, stage, pushed_at, unrequested_rounds };
+        let direct_age = self.age_limit(cx) + 1;
+        let is_direct = self.set == Set::Keys && from_zone.is_none() && age == direct_age;
+        if age > direct_age {
+            // This node had to request the record.
+            self.lossy_rounds = MAX_ROUNDS;
+        }
+        let mut update = Rumor {
+            short,
+            slot,
+            age,
+            from,
+            from_zone,
+            is_root,
+            is_direct,
+            stage: Stage::Old,
+            local: Route::NONE,
+            remote: Route::NONE,
+            pushed_at: None,
+            unrequested_rounds: 0,
+        };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
         if let Some(index) = self.hot.iter().position(is_same) {
             let known = self.hot.remove(index);
             update.pushed_at = known.pushed_at;
-            if known.stage == Stage::Fresh {
+            if known.is_pending() {
                 // The pushes that were due stay due, now with the new record, and to all members.
                 update.age = age.min(known.age);
-                update.from = from.filter(|_| known.from == from);
+                update.is_root |= known.is_root;
+                update.is_direct = false;
+                if known.from != from {
+                    update.from = None;
+                    update.from_zone = None;
+                }
             }
         } else if self.hot.len() >= self.max_hot() {
             let oldest = (0..self.hot.len()).max_by_key(|&index| self.hot[index].age);
             self.hot.remove(oldest.unwrap_or(0));
             cx.stats.rumors.dropped += 1;
         }
-        if update.age < push_age_limit(cx.table.peer_count(Group::of(self.set)))
-            && !self.is_too_frequent(cx, &update)
-        {
-            update.stage = Stage::Fresh;
+        update.stage = self.first_stage(cx, &update);
+        if update.stage == Stage::Fresh {
             let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
@@ -157,11 +226,24 @@ impl Rumors {
         self.next_round.get_or_insert(cx.now + cx.timing.rumor_interval());
     }
 
-    /// Returns whether a key changes again within a round of its last push. This node then only
-    /// advertises it: a key that changes all the time costs no more than one push per round.
-    fn is_too_frequent<A>(&self, cx: &Context<'_, A>, update: &Rumor) -> bool {
+    /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round: its
+    /// writer waits, a gateway keeps the writer's pace, and other nodes only advertise it.
+    fn first_stage<A: Address>(&self, cx: &Context<'_, A>, rumor: &Rumor) -> Stage {
         let interval = cx.timing.rumor_interval();
-        self.set == Set::Keys && update.pushed_at.is_some_and(|at| cx.now < at + interval)
+        let is_too_frequent =
+            self.set == Set::Keys && rumor.pushed_at.is_some_and(|at| cx.now < at + interval);
+        if is_too_frequent && rumor.age == 0 {
+            Stage::Deferred
+        } else if rumor.is_root || !is_too_frequent && rumor.age < self.age_limit(cx) {
+            Stage::Fresh
+        } else {
+            Stage::Old
+        }
+    }
+
+    /// Returns the age limit of pushes in this cluster.
+    fn age_limit<A: Address>(&self, cx: &Context<'_, A>) -> u8 {
+        push_age_limit(cx.table.peer_count(Group::of(self.set)))
     }
 
     fn max_hot(&self) -> usize {
@@ -181,19 +263,24 @@ impl Rumors {
         if self.next_round.is_some_and(|at| at <= cx.now) {
             self.next_round = None;
             self.advertise(cx);
+            for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Deferred) {
+                rumor.stage = Stage::Fresh;
+                self.next_push = Some(cx.now);
+            }
         }
         // After the round, which would retire the rumours before their pushes are encoded.
         if self.next_push.is_some_and(|at| at <= cx.now) {
             self.next_push = None;
-            self.push(cx);
+            self.push(cx, view);
         }
         self.retry(cx, view);
     }
 
     /// Makes the pushed rumours old. Under congestion they end instead.
-    fn retire<A>(&mut self, cx: &Context<'_, A>, push_age_limit: u8) {
+    fn retire<A: Address>(&mut self, cx: &Context<'_, A>) {
+        let push_age_limit = self.age_limit(cx);
         if cx.timing.is_congested() {
-            self.hot.retain(|rumor| rumor.stage == Stage::Fresh);
+            self.hot.retain(Rumor::is_pending);
         }
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
             rumor.stage = Stage::Old;

@@ -1,60 +1,191 @@
 //! Pushes of fresh rumours.
+//!
+//! The age on the wire tells the receiver of a key what to do. With T as the age limit of pushes:
+//!
+//! | Tier | Route | Age sent | The receiver |
+//! | --- | --- | --- | --- |
+//! | Remote | Direct | 0 | starts the rumour in its zone. |
+//! | Remote | Tree | 1 to the depth of the tree | does the same, and pushes to other gateways. |
+//! | Local | Direct | T | only advertises, to one member per round. |
+//! | Local | Tree | T - depth to T - 1 | pushes at the remaining ages. |
+//!
+//! A release that knows no tiers reads these as ordinary ages, so it also spreads a key that it gets as a gateway.
 
-use super::{Rumors, Stage, push_age_limit};
-use crate::member::Group;
+use super::receivers::verify;
+use super::topology::{Tier, Topology};
+use super::{Rumor, Rumors, Stage, push_age_limit};
 use crate::membership::context::Context;
-use crate::replica::View;
+use crate::replica::{Set, View};
 use crate::transport::draft::RumorDraft;
-use crate::wire::Writer;
+use crate::wire::{CHECKSUM, ENVELOPE, Writer};
 use crate::{Address, NodeId};
 
-impl Rumors {
-    /// Pushes the fresh rumours: at each remaining age to a few members.
-    pub(super) fn push<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
-        self.retire(cx, push_age_limit);
-        let fresh = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Fresh);
-        let Some(youngest) = fresh().map(|rumor| rumor.age).min() else { return };
-        // A member that sent all of them does not need them back.
-        let mut sources = fresh().map(|rumor| rumor.from);
-        let first = sources.next().flatten();
-        let source = first.filter(|_| sources.all(|other| other == first));
-        for rumor in &mut self.hot {
-            if rumor.stage == Stage::Fresh {
-                rumor.stage = Stage::Pushed;
-                rumor.pushed_at = Some(cx.now);
-            }
+/// The token bucket for the bytes that direct pushes cost this node beyond a tree: its capacity, and the number of
+/// rounds in which it refills. With the LAN preset, that is less than half of a 1 Mbit/s uplink.
+const DIRECT_BYTES: u32 = 16 * 1_024;
+const REFILL_ROUNDS: u32 = 3;
+
+/// How this node pushes a rumour in one tier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// To every peer, at this age.
+    Direct { age: u8 },
+    /// To a few random peers at each age from `first` to below `end`.
+    Tree { first: u8, end: u8 },
+}
+
+impl Route {
+    pub(super) const NONE: Self = Self::Tree { first: 0, end: 0 };
+
+    /// Returns the age in a [`RumorDraft::Push`] with these `hops`, if the rumour belongs in it.
+    fn age(self, hops: Option<u8>) -> Option<u8> {
+        match self {
+            Self::Direct { age } => hops.is_none().then_some(age),
+            Self::Tree { first, end } => first.checked_add(hops?).filter(|age| *age < end),
         }
-        let count = cx.timing.fanout(cx.config.rumors.fanout);
-        for hops in 0..push_age_limit.saturating_sub(youngest) {
-            for to in self.sample_receivers(cx, count, source) {
-                cx.send(to, RumorDraft::Push { set: self.set, hops, first: 0 });
+    }
+}
+
+impl Rumor {
+    fn route(&self, tier: Tier) -> Route {
+        match tier {
+            _ if self.stage != Stage::Pushed => Route::NONE,
+            Tier::Local => self.local,
+            Tier::Remote => self.remote,
+        }
+    }
+}
+
+impl Rumors {
+    /// Pushes the fresh rumours.
+    pub(super) fn push<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
+        self.retire(cx);
+        let end = self.age_limit(cx);
+        for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Fresh) {
+            rumor.stage = Stage::Pushed;
+            rumor.pushed_at = Some(cx.now);
+            rumor.local = Route::Tree { first: rumor.age, end };
+        }
+        // Other zones come first, since more members depend on each of those datagrams.
+        for tier in [Tier::Remote, Tier::Local] {
+            if self.set == Set::Keys {
+                self.plan(cx, view, tier);
+            }
+            self.push_to_tree(cx, tier);
+            self.push_directly(cx, tier);
+        }
+    }
+
+    /// Chooses the routes of the pushed keys in a tier.
+    fn plan<A: Address>(&mut self, cx: &Context<'_, A>, view: View<'_>, tier: Tier) {
+        let topology = Topology::new(cx.table, self.set);
+        let limit = self.age_limit(cx);
+        let peers = topology.small(tier).map(|peers| peers.len());
+        let depth = push_age_limit(peers.unwrap_or(topology.size(tier) - 1)).min(limit);
+        let room =
+            cx.config.datagram_budget.saturating_sub(cx.transport.overhead + ENVELOPE + CHECKSUM);
+        let may_be_direct = |rumor: &Rumor| match tier {
+            // Each receiver of a larger value downloads it from the sender.
+            Tier::Local => rumor.is_root && view.max_len(rumor.slot) <= room,
+            Tier::Remote => rumor.age == 0,
+        };
+        // All of them or none, since they share datagrams.
+        let direct =
+            self.hot.iter().filter(|rumor| rumor.stage == Stage::Pushed && may_be_direct(rumor));
+        let len = direct.map(|rumor| view.max_len(rumor.slot)).fold(0, usize::saturating_add);
+        let is_affordable = peers.is_some_and(|peers| self.take_budget(cx, peers, len));
+        for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
+            let Rumor { age, is_root, .. } = *rumor;
+            let is_direct = is_affordable && may_be_direct(rumor);
+            let forwards = age == 0 || is_root && age > 1 && !cx.timing.is_congested();
+            match tier {
+                Tier::Local if is_direct => {
+                    rumor.local = Route::Direct { age: limit };
+                    rumor.is_direct = true;
+                }
+                Tier::Local if is_root => {
+                    rumor.local = Route::Tree { first: limit - depth, end: limit }
+                }
+                Tier::Local => {}
+                Tier::Remote if is_direct => rumor.remote = Route::Direct { age: 0 },
+                Tier::Remote if forwards => {
+                    rumor.remote = Route::Tree { first: age.max(1), end: depth + 1 }
+                }
+                Tier::Remote => {}
             }
         }
     }
 
-    /// Writes the pushed rumours to a datagram for `to`, `hops` ages older than they arrived,
-    /// starting at index `first`. Returns the index for the next datagram if one is needed.
+    /// Returns whether this node can afford to push `len` bytes to that many peers, and charges them if so.
+    fn take_budget<A: Address>(&mut self, cx: &Context<'_, A>, peers: usize, len: usize) -> bool {
+        let in_tree = cx.timing.fanout(cx.config.rumors.fanout) * usize::from(self.age_limit(cx));
+        if peers <= in_tree {
+            return true;
+        }
+        let extra = u32::try_from(len.saturating_mul(peers - in_tree)).unwrap_or(u32::MAX);
+        let refill = cx.config.rumors.interval * REFILL_ROUNDS;
+        let refilled_at = self.refilled_at.max(cx.now) + refill * extra / DIRECT_BYTES;
+        let is_affordable = refilled_at <= cx.now + refill
+            && !cx.timing.is_congested()
+            && !cx.paths.unverified_are_silent();
+        if is_affordable {
+            self.refilled_at = refilled_at;
+        }
+        is_affordable
+    }
+
+    fn has_pushes(&self, tier: Tier, hops: Option<u8>) -> bool {
+        self.hot.iter().any(|rumor| rumor.route(tier).age(hops).is_some())
+    }
+
+    /// Pushes to a few peers at each remaining age.
+    fn push_to_tree<A: Address>(&mut self, cx: &mut Context<'_, A>, tier: Tier) {
+        // A member that sent all of them does not need them back.
+        let pushed = self.hot.iter().filter(|rumor| rumor.stage == Stage::Pushed);
+        let mut sources = pushed.map(|rumor| rumor.from);
+        let source = sources.next().flatten().filter(|id| sources.all(|other| other == Some(*id)));
+        let count = cx.timing.fanout(cx.config.rumors.fanout);
+        let mut hops = 0;
+        while self.has_pushes(tier, Some(hops)) {
+            for to in self.sample_receivers(cx, tier, count, source) {
+                cx.send(to, RumorDraft::Push { set: self.set, hops: Some(hops), first: 0 });
+            }
+            hops += 1;
+        }
+    }
+
+    /// Pushes to every peer. The order is random, so that a full queue does not always drop the same copies.
+    fn push_directly<A: Address>(&mut self, cx: &mut Context<'_, A>, tier: Tier) {
+        if !self.has_pushes(tier, None) {
+            return;
+        }
+        let mut peers = Topology::new(cx.table, self.set).small(tier).unwrap_or_default();
+        while let Some(to) = self.take_random(&mut peers) {
+            cx.send(to, RumorDraft::Push { set: self.set, hops: None, first: 0 });
+            verify(cx, to);
+        }
+    }
+
+    /// Writes the rumours of a [`RumorDraft::Push`] to a datagram for `to`, starting at index `first`. Returns the
+    /// index for the next datagram if one is needed.
     pub(crate) fn write_pushes<A: Address>(
         &self,
         cx: &mut Context<'_, A>,
         view: View<'_>,
         to: NodeId,
-        hops: u8,
+        hops: Option<u8>,
         first: u8,
         writer: &mut Writer<'_>,
     ) -> Option<u8> {
-        let push_age_limit = push_age_limit(cx.table.peer_count(Group::of(self.set)));
+        let zone = Topology::new(cx.table, self.set).remote_zone(Some(to));
+        let tier = if zone.is_some() { Tier::Remote } else { Tier::Local };
         let subject = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
-            let age = rumor.age.saturating_add(hops);
+            let Some(age) = rumor.route(tier).age(hops) else { continue };
             // The subject of a record knows it.
-            let wanted = rumor.from != Some(to) && rumor.short != subject;
-            if rumor.stage != Stage::Pushed
-                || age >= push_age_limit
-                || !wanted
-                || !rumor.is_in(view)
-            {
+            let is_known =
+                rumor.from == Some(to) || rumor.short == subject || rumor.came_from(zone);
+            if is_known || !rumor.is_in(view) {
                 continue;
             }
             if view.write(writer, rumor.slot, age, cx.now) {

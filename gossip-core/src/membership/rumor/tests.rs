@@ -10,6 +10,7 @@ use crate::member::Level;
 use crate::member::message::Record;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
+use crate::membership::timing::backoff::Signal;
 use crate::replica::Advert;
 use crate::transport::draft::{Draft, RumorDraft};
 use crate::util::hash::{ClusterMark, HashKey};
@@ -59,8 +60,9 @@ fn pushed_from(
 ) -> (Vec<(NodeId, u8)>, Option<u8>) {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
-    let next = world
-        .with_members(|cx, view| rumors.write_pushes(cx, view, id(to), hops, first, &mut writer));
+    let next = world.with_members(|cx, view| {
+        rumors.write_pushes(cx, view, id(to), Some(hops), first, &mut writer)
+    });
     let (len, _) = writer.finish();
     let record = |(kind, body): (u8, &[u8])| {
         assert_eq!(kind, RECORD);
@@ -82,7 +84,7 @@ fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, hops: u8) -> Vec<(Nod
 fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
-    rumors.write_adverts(&world.table, &mut writer, &mut Vec::new());
+    rumors.write_adverts(None, &world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
     let count = |(kind, body): (u8, &[u8])| match message::RumorMessage::read(kind, body) {
         Ok(message::RumorMessage::Adverts(Set::Members, items)) => items.iter().count(),
@@ -102,7 +104,7 @@ fn rumour_is_pushed_then_advertised_then_dropped() {
     let pushes = next(&mut world, &mut rumors);
     assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.coalesce_delay);
     let hops = |(_, draft): &(NodeId, RumorDraft)| match draft {
-        RumorDraft::Push { hops, .. } => *hops,
+        RumorDraft::Push { hops: Some(hops), .. } => *hops,
         other => panic!("{other:?}"),
     };
     assert_eq!(pushes.iter().map(hops).collect::<Vec<_>>(), [0, 0, 0, 1, 1, 1, 2, 2, 2]);
@@ -138,7 +140,7 @@ fn sender_and_subject_receive_no_push() {
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 1, 0, Some(id(2)));
     let pushes = next(&mut world, &mut rumors);
-    assert_eq!(pushes, [(id(1), RumorDraft::Push { set: Set::Members, hops: 0, first: 0 })]);
+    assert_eq!(pushes, [(id(1), RumorDraft::Push { set: Set::Members, hops: Some(0), first: 0 })]);
     assert_eq!(pushed(&mut world, &mut rumors, 2, 0), []);
     assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [], "the subject of the record");
 }
@@ -191,8 +193,70 @@ fn key_that_changes_often_is_pushed_once_per_round() {
         pushes += usize::from(sent(&mut world).iter().any(is_push));
     }
     assert!((4..=6).contains(&pushes), "{pushes} in half a second");
+    world.wait(100);
+    rumors.on_timeout(&mut world.cx(), &store);
+    assert!(rumors.hot.iter().all(|rumor| !rumor.is_pending()), "the last one is pushed");
     let later = next(&mut world, &mut rumors);
-    assert!(later.iter().any(is_advertising), "the last one");
+    assert!(later.iter().any(is_advertising), "and advertised");
+}
+
+/// Returns two zones, with the nodes 0 to 19 and 20 to 39.
+fn two_zones(own: u32) -> World {
+    World::in_zones(own, &[["east"; 20], ["west"; 20]].concat())
+}
+
+/// Returns the gateway and fallbacks of a node's zone.
+fn gateways(index: u32) -> Vec<u32> {
+    let table = &two_zones(0).table;
+    table.gateways(table.zone(&id(index)), Group::Keys).map(|member| *member.address()).collect()
+}
+
+/// Spreads a key with a value of `len` bytes. Returns the number of pushes in the zone, and the receivers outside it.
+fn push_key(world: &mut World, len: usize, age: u8, from: Option<u32>) -> (usize, Vec<NodeId>) {
+    let mut store = keys::testing::World::new(Config::lan(), 0).store;
+    let written = store.set(world.now, Scope::Own, b"a", &alloc::vec![0; len], None);
+    let mut rumors = Rumors::new(&[4; 32], Set::Keys);
+    rumors.spread(&mut world.cx(), &store, written.unwrap().unwrap().slot, age, from.map(id));
+    world.wait(5);
+    rumors.on_timeout(&mut world.cx(), &store);
+    let receivers = sent(world).into_iter().map(|(to, _)| to);
+    let (local, remote): (Vec<_>, _) =
+        receivers.partition(|to| world.table.zone(to) == world.table.own_zone());
+    (local.len(), remote)
+}
+
+#[test]
+fn writer_pushes_to_the_first_healthy_gateway() {
+    let mut world = two_zones(0);
+    for gateway in gateways(20).into_iter().take(3) {
+        assert_eq!(push_key(&mut world, 64, 0, None), (19, [id(gateway)].into()));
+        world.accuse(gateway, Level::Suspect, 1);
+    }
+}
+
+#[test]
+fn large_value_takes_a_tree_in_each_zone() {
+    let gateway = gateways(20)[0];
+    assert_eq!(push_key(&mut two_zones(0), 1_500, 0, None), (9, [id(gateway)].into()));
+    assert_eq!(push_key(&mut two_zones(gateway), 1_500, 1, Some(0)), (9, Vec::new()));
+}
+
+#[test]
+fn random_push_of_an_older_release_makes_only_gateways_roots() {
+    let members = gateways(20);
+    assert_eq!(push_key(&mut two_zones(members[0]), 64, 2, Some(0)), (19, Vec::new()));
+    assert_eq!(push_key(&mut two_zones(members[5]), 64, 2, Some(0)), (3, Vec::new()));
+}
+
+#[test]
+fn under_congestion_only_roots_push_and_to_few_members() {
+    let mut world = two_zones(gateways(0)[0]);
+    for about in 0..3 {
+        world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(about), Signal::Strong);
+    }
+    assert_eq!(push_key(&mut world, 64, 0, None), (3, [id(gateways(20)[0])].into()));
+    assert_eq!(push_key(&mut world, 64, 1, Some(20)), (3, Vec::new()));
+    assert_eq!(push_key(&mut world, 64, 1, Some(gateways(0)[1])), (0, Vec::new()));
 }
 
 #[test]

@@ -1,0 +1,103 @@
+//! The two tiers in which a rumour spreads: between zones, and within each.
+
+use smallvec::SmallVec;
+
+use crate::member::zone::label::Zone;
+use crate::member::{Group, Member, Table};
+use crate::replica::Set;
+use crate::{Address, NodeId};
+
+/// Number of members, this node included, up to which a tier is small.
+const MAX_SMALL: usize = 64;
+
+/// Number of members of a zone that get adverts from other zones: its gateway and the first fallback.
+pub(super) const GATEWAYS: usize = 2;
+
+/// A set of peers among which a rumour spreads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tier {
+    /// The peers in this node's zone, or all peers if zones do not apply.
+    Local,
+    /// The gateways of the other zones.
+    Remote,
+}
+
+/// The members of a small tier.
+pub(super) type Peers<'a, A> = SmallVec<[&'a Member<A>; MAX_SMALL]>;
+
+/// The peers that replicate a set, by tier.
+pub(super) struct Topology<'a, A> {
+    table: &'a Table<A>,
+    group: Group,
+    /// This node's zone, if zones apply.
+    zone: Option<Zone>,
+}
+
+impl<'a, A: Address> Topology<'a, A> {
+    pub(super) fn new(table: &'a Table<A>, set: Set) -> Self {
+        let has_zones = set == Set::Keys && table.zones.is_multi_zone();
+        Self { table, group: Group::of(set), zone: has_zones.then(|| table.own_zone()) }
+    }
+
+    pub(super) fn has_zones(&self) -> bool {
+        self.zone.is_some()
+    }
+
+    /// Returns the zone of a member, unless it is in the local tier.
+    pub(super) fn remote_zone(&self, id: Option<NodeId>) -> Option<Zone> {
+        let own = self.zone?;
+        Some(self.table.zone(&id?)).filter(|zone| *zone != own)
+    }
+
+    /// Returns the healthy gateway of a zone at rank 0, and its fallbacks after that. A zone that has too few is still
+    /// reached through its first member.
+    pub(super) fn gateway(&self, zone: Zone, rank: usize) -> Option<&'a Member<A>> {
+        let all = || self.table.gateways(zone, self.group);
+        all()
+            .filter(|member| member.record_status().is_healthy())
+            .nth(rank)
+            .or_else(|| all().next())
+    }
+
+    /// Returns whether this node is among the first `ranks` gateways of its zone.
+    pub(super) fn is_gateway(&self, ranks: usize) -> bool {
+        let mut gateways = (0..ranks).filter_map(|rank| self.gateway(self.zone?, rank));
+        gateways.any(|member| member.id == self.table.local().member.id)
+    }
+
+    /// Returns an upper bound of the number of members in a tier, this node included.
+    pub(super) fn size(&self, tier: Tier) -> usize {
+        match (tier, self.zone) {
+            (Tier::Local, None) => self.table.peer_count(self.group) + 1,
+            (Tier::Local, Some(zone)) => self.table.zones.size(zone).max(1),
+            (Tier::Remote, None) => 1,
+            (Tier::Remote, Some(_)) => self.table.zones.all().len(),
+        }
+    }
+
+    /// Returns the peer at an index below [`size`](Self::size), if there is one and zones apply.
+    pub(super) fn get(&self, tier: Tier, index: usize) -> Option<&'a Member<A>> {
+        let own = self.zone?;
+        let zones = &self.table.zones;
+        if tier == Tier::Remote {
+            let (zone, _) = zones.all().get(index).filter(|(zone, _)| *zone != own)?;
+            return self.gateway(*zone, 0);
+        }
+        let (_, slots) = &zones.all()[zones.number(own)?];
+        let member = &self.table.records.slot(slots.numbers(index).next()?).member;
+        let is_peer = member.is_live_in(self.group) && member.id != self.table.local().member.id;
+        is_peer.then_some(member)
+    }
+
+    /// Returns all peers in a tier, if it is small.
+    pub(super) fn small(&self, tier: Tier) -> Option<Peers<'a, A>> {
+        let size = self.size(tier);
+        if tier == Tier::Local && !self.has_zones() {
+            let peers = self.table.peers(self.group).map(|slot| &slot.member);
+            return (size <= MAX_SMALL).then(|| peers.collect());
+        }
+        let peers: Peers<'a, A> =
+            (0..size).filter_map(|index| self.get(tier, index)).take(MAX_SMALL).collect();
+        (peers.len() < MAX_SMALL).then_some(peers)
+    }
+}
