@@ -33,7 +33,8 @@ pub(crate) trait Entry {
 pub(crate) struct Records<E> {
     slots: Vec<Option<E>>,
     /// The adverts of the records in the slots. They are stored apart, because callers read the
-    /// adverts of dozens of records at a time and nothing else of each.
+    /// adverts of dozens of records at a time and nothing else of each. It stays empty in a set that
+    /// derives its adverts from the shares.
     adverts: Vec<Option<[u8; Advert::SIZE]>>,
     free: Vec<u32>,
     /// The order of the slots by short id, and the fingerprints of the set and its parts.
@@ -182,14 +183,12 @@ impl<E: Entry> Records<E> {
         self.overflowing = false;
     }
 
-    /// Inserts a record, and returns its slot. [`update_share`](Self::update_share) must follow.
+    /// Inserts a record, and returns its slot. The caller must then set its share.
     pub(crate) fn insert(&mut self, entry: E) -> u32 {
         let short = entry.short();
         let slot = self.free.pop().unwrap_or_else(|| {
             grow(&mut self.slots);
             self.slots.push(None);
-            grow(&mut self.adverts);
-            self.adverts.push(None);
             (self.slots.len() - 1) as u32
         });
         self.slots[slot as usize] = Some(entry);
@@ -202,8 +201,18 @@ impl<E: Entry> Records<E> {
     pub(crate) fn update_share(&mut self, slot: u32, share: u64, version: Option<u16>) {
         let short = self.slot(slot).short();
         let advert = version.map(|version| Advert { short, version });
+        while self.adverts.len() <= slot as usize {
+            grow(&mut self.adverts);
+            self.adverts.push(None);
+        }
         self.adverts[slot as usize] = advert.map(Advert::to_bytes);
+        self.set_share(slot, share);
+    }
+
+    /// Updates a record's share of the fingerprint, without storing an advert.
+    pub(crate) fn set_share(&mut self, slot: u32, share: u64) {
         let entry = self.slot_mut(slot);
+        let short = entry.short();
         let before = entry.fingerprint_share();
         entry.set_share(share);
         self.trie.change(short, before, share);
@@ -212,7 +221,9 @@ impl<E: Entry> Records<E> {
     /// Removes a record that left the fingerprint or makes room. Returns it.
     pub(crate) fn remove(&mut self, slot: u32) -> E {
         self.trie.remove(self.slot(slot).short(), slot, &share(&self.slots));
-        self.adverts[slot as usize] = None;
+        if let Some(advert) = self.adverts.get_mut(slot as usize) {
+            *advert = None;
+        }
         self.free.push(slot);
         self.overflowing = false;
         self.slots[slot as usize].take().expect("indexed slots are taken")

@@ -372,7 +372,7 @@ impl Store {
         (self.owner(held), held.key().into())
     }
 
-    /// Updates a record's share of the fingerprint and its advert. The share is a hash of all that
+    /// Updates a record's share of the fingerprint. The share is a hash of all that
     /// becomes equal on all nodes. Only a key in quarantine has none, which zero stands for.
     pub(super) fn recount(&mut self, slot: u32) {
         let held = self.records.slot(slot);
@@ -392,6 +392,6 @@ impl Store {
             self.shared_fingerprint =
                 self.shared_fingerprint.wrapping_sub(held.fingerprint_share()).wrapping_add(share);
         }
-        self.records.update_share(slot, share, (share != 0).then_some((share >> 48) as u16));
+        self.records.set_share(slot, share);
     }
 }

@@ -40,7 +40,9 @@ impl Replica for Store {
     }
 
     fn advert(&self, slot: u32) -> Option<Advert> {
-        self.records.advert(slot)
+        let held = self.records.get(slot)?;
+        let share = held.fingerprint_share();
+        (share != 0).then_some(Advert { short: held.short(), version: (share >> 48) as u16 })
     }
 
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {

@@ -199,7 +199,7 @@ fn vector_key_hashes() {
         let KeyMerge::Changed(change) = merged else { panic!("{merged:?}") };
         let held = store.records.slot(change.slot);
         shares.push((held.short(), held.fingerprint_share()));
-        let advert = store.records.advert(change.slot).unwrap();
+        let advert = store.view().advert(change.slot).unwrap();
         assert_eq!(advert.version, (held.fingerprint_share() >> 48) as u16);
     }
     let [(owned, whole), (_, deleted), (short, last)] = shares[..] else { panic!("{shares:?}") };
