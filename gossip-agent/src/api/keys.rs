@@ -89,15 +89,12 @@ pub(super) async fn list(
     Options(Part { prefix, limit }): Options<Part>,
 ) -> Json<Vec<KeyValue>> {
     let keys: Vec<_> = agent.gossip.read(|node| {
-        let mut keys: Vec<_> = node.keys().with_prefix(prefix.as_bytes()).collect();
-        if let Some(limit) = limit.filter(|limit| *limit < keys.len()) {
-            keys.select_nth_unstable_by_key(limit, |key| (key.key, key.owner));
-            keys.truncate(limit);
-        }
-        keys.into_iter().map(|key| with_expiry(node, key.into())).collect()
+        let keys = node.keys().with_prefix(prefix.as_bytes()).take(limit.unwrap_or(usize::MAX));
+        keys.map(|key| with_expiry(node, key.into())).collect()
     });
     let mut keys: Vec<_> = keys.into_iter().map(|key| describe(&agent, key)).collect();
-    keys.sort_by(|a, b| (&a.key, &a.owner).cmp(&(&b.key, &b.owner)));
+    // Keys that are not UTF-8 come last.
+    keys.sort_by(|a, b| a.key.cmp(&b.key));
     Json(keys)
 }
 

@@ -67,25 +67,22 @@ impl<'a, A: Address> Keys<'a, A> {
             .flat_map(move |store| store.shown_of(owner).map(move |held| self.value(store, held)))
     }
 
-    /// Returns an iterator over all node-owned and shared keys. The order is deterministic but unspecified.
+    /// Returns an iterator over all node-owned and shared keys, sorted by key and then by owner. A shared key comes
+    /// before the node-owned keys of the same name.
     pub fn iter(self) -> impl Iterator<Item = Value<'a>> {
-        self.store()
-            .into_iter()
-            .flat_map(move |store| store.shown().map(move |held| self.value(store, held)))
+        self.with_prefix(b"")
     }
 
     /// Returns an iterator over the node-owned and shared keys that start with `prefix`, in the order of
     /// [`iter`](Self::iter).
     ///
-    /// This does not copy or allocate, but it scans the whole store regardless of how many keys match. Use
-    /// [`get`](Self::get) to look up a known key.
+    /// This does not copy or allocate. It finds the first key in O(log n), and each further one in constant time.
     pub fn with_prefix<'p>(
         self,
         prefix: &'p [u8],
     ) -> impl Iterator<Item = Value<'a>> + use<'a, 'p, A> {
         self.store().into_iter().flat_map(move |store| {
-            let matching = store.shown().filter(move |held| held.key().starts_with(prefix));
-            matching.map(move |held| self.value(store, held))
+            store.with_prefix(prefix).map(move |held| self.value(store, held))
         })
     }
 

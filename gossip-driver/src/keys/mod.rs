@@ -115,22 +115,17 @@ impl<'a> Keys<'a> {
 
     /// Returns all node-owned and shared keys that start with `prefix`, sorted by key and then by owner.
     ///
-    /// This scans the whole store while the node is locked, however few keys match: roughly 20 µs for 1,000 keys and
-    /// 3 ms for 100,000. With a large store, cache the result or [`watch`](Self::watch) the prefix instead of calling
-    /// this for every request.
+    /// Keys are indexed, so the cost depends on the number of matches, and only logarithmically on the store size.
     #[must_use]
     pub fn with_prefix(self, prefix: impl AsRef<[u8]>) -> Vec<KeyValue> {
         let prefix = prefix.as_ref();
-        let mut keys: Vec<_> =
-            self.0.read(|node| node.keys().with_prefix(prefix).map(KeyValue::from).collect());
-        keys.sort_unstable_by(|a, b| (&a.key, a.owner).cmp(&(&b.key, b.owner)));
-        keys
+        self.0.read(|node| node.keys().with_prefix(prefix).map(KeyValue::from).collect())
     }
 
     /// Folds the keys that start with `prefix` into a single value, without copying them.
     ///
-    /// The order is unspecified. Like [`with_prefix`](Self::with_prefix), this scans the whole store. `f` has the same
-    /// restrictions as a [`Gossip::read`](crate::Gossip::read) closure.
+    /// The order is that of [`with_prefix`](Self::with_prefix). `f` has the same restrictions as a
+    /// [`Gossip::read`](crate::Gossip::read) closure.
     ///
     /// # Examples
     ///

@@ -90,6 +90,9 @@ impl Store {
     /// Removes a record. Returns the name of the key if the application saw it.
     pub(crate) fn remove(&mut self, slot: u32) -> Option<KeyName> {
         let shown = self.records.slot(slot).is_shown().then(|| self.key_name(slot));
+        if shown.is_some() {
+            self.remove_from_index(slot);
+        }
         self.remove_usage(slot);
         let is_overflowing = self.records.is_overflowing();
         let held = self.records.remove(slot);

@@ -328,6 +328,11 @@ impl Store {
             }
         };
         self.add_usage(slot);
+        match (was_shown, self.records.slot(slot).is_shown()) {
+            (false, true) => self.add_to_index(slot),
+            (true, false) => self.remove_from_index(slot),
+            _ => {}
+        }
         if !before.fits(self.usage) {
             self.records.make_room();
         }

@@ -27,6 +27,7 @@ mod clock;
 mod entry;
 mod expiry;
 pub(crate) mod history;
+mod index;
 pub(crate) mod limit;
 mod merge;
 pub(crate) mod quarantine;
@@ -47,6 +48,7 @@ use core::time::Duration;
 use clock::Clock;
 pub(crate) use entry::StoredKey;
 use history::History;
+use index::Index;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use quarantine::Quarantine;
 pub(crate) use saved::{Saved, read_saved};
@@ -110,6 +112,7 @@ impl Timing {
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
     pub(crate) records: Records<StoredKey>,
+    index: Index,
     writers: Writers,
     pub(crate) history: History,
     /// Keys with a TTL, and tombstones.
@@ -144,6 +147,7 @@ impl Store {
         let limits = Limits::own(keys);
         Self {
             records: Records::new(usize::MAX),
+            index: Index::default(),
             writers: Writers::new(secret),
             history: History::new(cluster, keys.max as usize),
             expiring: Deadlines::new(secret),
@@ -206,12 +210,7 @@ impl Store {
         held.is_set().then(|| held.value())
     }
 
-    /// Returns all keys that the application sees.
-    pub(crate) fn shown(&self) -> impl Iterator<Item = &StoredKey> {
-        self.records.all().filter(|held| held.is_shown())
-    }
-
-    /// Returns those of an owner, in the order of their short ids.
+    /// Returns the visible keys of an owner, in the order of their short ids.
     pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &StoredKey> {
         let writer = self.writers.find(WriterId::Owner(owner));
         let slots = writer.into_iter().flat_map(|writer| self.writers.keys(writer));

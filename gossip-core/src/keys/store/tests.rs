@@ -100,8 +100,21 @@ fn contents(store: &Store) -> Vec<Content> {
     all
 }
 
-/// Checks that the sums of the store are those of its records.
+/// Checks prefix reads against a sorted scan.
+fn check_index(store: &Store) {
+    let name = |held: &StoredKey| (held.key().to_vec(), store.owner(held));
+    for prefix in [&[][..], &[0], &[3], &[3, 0], &[255]] {
+        let visible = store.records.all().filter(|held| held.is_shown());
+        let mut scan: Vec<_> =
+            visible.filter(|held| held.key().starts_with(prefix)).map(name).collect();
+        scan.sort();
+        assert_eq!(store.with_prefix(prefix).map(name).collect::<Vec<_>>(), scan);
+    }
+}
+
+/// Checks that the sums and the index of the store match its records.
 fn check_sums(store: &Store) {
+    check_index(store);
     let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
     let all: Vec<&StoredKey> = slots.collect();
     assert_eq!(store.bytes, all.iter().map(|held| held.len()).sum::<usize>());
