@@ -138,7 +138,7 @@ pub struct KeysConfig {
     /// The maximum total size in bytes of the keys and values counted by `max_per_member`. Range: 1 KiB to 2^40.
     /// Presets: 2^22.
     pub max_bytes_per_member: usize,
-    /// The maximum size of a value. Range: 1 byte to 16 MiB.
+    /// The maximum size of a value that this node writes. It accepts larger ones from peers. Range: 1 byte to 16 MiB.
     ///
     /// A value must also fit in a frame ([`RequestsConfig::max_frame`]), or in a datagram if requests are disabled.
     ///

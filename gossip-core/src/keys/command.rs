@@ -28,6 +28,7 @@ impl ReplicatedKeys {
         base.ensure_running()?;
         ensure_key(key)?;
         let limit = self.max_value(base, key.len()).ok_or(CommandError::KeyLength)?;
+        let limit = limit.min(base.state.config.keys.max_value);
         if value.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
@@ -49,7 +50,7 @@ impl ReplicatedKeys {
         self.on_written(base, written).map(|()| was_there)
     }
 
-    /// Returns the largest value of a key of this length, or `None` if the key itself is too long.
+    /// Returns the largest value that can be sent with a key of this length, or `None` if the key itself is too long.
     pub(crate) fn max_value<A: Address>(&self, base: &Membership<A>, key: usize) -> Option<usize> {
         let config = &base.state.config;
         let whole = if config.requests.enabled {
@@ -60,7 +61,7 @@ impl ReplicatedKeys {
         let is_signed = base.state.table.proofs.is_some();
         let signature = if is_signed { size_of::<Signature>() } else { 0 };
         let rest = SEAL + ENVELOPE + HEADER + 1 + KeyRecord::OVERHEAD + signature + key;
-        whole.checked_sub(rest).map(|room| room.min(config.keys.max_value))
+        whole.checked_sub(rest)
     }
 
     fn on_written<A: Address>(

@@ -234,7 +234,7 @@ fn key_that_a_restarted_node_cannot_take_stays_elsewhere() {
     sim.run_for(seconds(10));
     let file = sim.keys_file(2).cloned();
     sim.crash(2);
-    let narrow = Config::lan().with(|config| config.keys.max_value = 1_000);
+    let narrow = Config::lan().with(|config| config.requests.max_frame = 4_096);
     let newcomer = sim.add(local(3), narrow);
     sim.crash(newcomer);
     sim.set_keys_file(newcomer, file);
