@@ -148,7 +148,7 @@ pub(crate) enum Command {
     /// member is forgotten.
     ///
     /// Each agent can hold 1,024 node-owned keys and create 1,024 shared keys, subject to a 4 MiB limit per member. The
-    /// whole store is limited to 256 MiB.
+    /// whole store is limited to 256 MiB. The --keys-* flags of `gossip agent` change these limits.
     #[command(subcommand, after_long_help = after_help::KV)]
     Kv(Kv),
     /// Publish a message to all subscribers of a topic

@@ -11,9 +11,9 @@ use super::health::Health;
 use super::logs::LogLevel;
 use super::node;
 use super::reload_requests::ReloadResult;
-use super::settings::Settings;
 use super::settings::health::HealthSettings;
 use super::settings::transport::TlsSettings;
+use super::settings::{Settings, limits};
 use super::state::Agent;
 use super::tls::Certificates;
 use crate::api::types::Reloaded;
@@ -243,6 +243,8 @@ fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
         ("dns", old.dns != new.dns),
         ("log-format", old.log_format != new.log_format),
     ];
-    let changed = fields.into_iter().filter(|(_, differs)| *differs);
+    let old_limits = limits::named(&old.limits);
+    let limits = limits::named(&new.limits).map(|limit| (limit.0, !old_limits.contains(&limit)));
+    let changed = fields.into_iter().chain(limits).filter(|(_, differs)| *differs);
     changed.map(|(field, _)| Err(format!("`{field}` needs a restart"))).collect()
 }

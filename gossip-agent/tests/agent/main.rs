@@ -8,6 +8,7 @@ mod dns;
 mod handlers;
 mod health;
 mod isolation;
+mod key_limits;
 mod keys;
 mod leased_commands;
 mod leases;

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::net::SocketAddr;
 
-use super::{Settings, http};
+use super::{Settings, http, limits};
 use crate::agent::error::AgentError;
 use crate::agent::node;
 use crate::agent::tls::Certificates;
@@ -64,7 +64,8 @@ fn print(settings: &Settings, output: &mut impl Write) -> io::Result<()> {
         ("isolation-timeout", settings.isolation_timeout.map(duration).unwrap_or_default()),
         ("connection-evidence", if settings.connection_evidence { "yes" } else { "no" }.into()),
     ];
-    for (name, value) in lines {
+    let limits = limits::named(&settings.limits).map(|(name, value)| (name, value.to_string()));
+    for (name, value) in lines.into_iter().chain(limits) {
         let value = if value.is_empty() { "-" } else { &value };
         writeln!(output, "{name:<10} {value}")?;
     }

@@ -21,6 +21,8 @@ pub(crate) enum SettingsError {
     DatagramBudget { bytes: usize, bounds: &'static str },
     #[error("invalid `{setting}`: {} is out of range; expected {bounds}", humantime::format_duration(*time))]
     Duration { setting: &'static str, time: Duration, bounds: String },
+    #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]
+    Limit { setting: &'static str, value: usize, min: u64, max: u64 },
     #[error("invalid handler")]
     Handler(#[from] ParseHandlerError),
     #[error("invalid `health`")]

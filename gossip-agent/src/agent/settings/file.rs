@@ -39,6 +39,11 @@ pub(super) struct File {
     pub(super) isolation_timeout: Option<humantime::Duration>,
     pub(super) connection_evidence: Option<bool>,
     pub(super) datagram_budget: Option<usize>,
+    pub(super) keys_max: Option<usize>,
+    pub(super) keys_max_bytes: Option<usize>,
+    pub(super) keys_max_per_member: Option<usize>,
+    pub(super) keys_max_bytes_per_member: Option<usize>,
+    pub(super) keys_max_value: Option<usize>,
     pub(super) key_file: Option<PathBuf>,
     pub(super) learn_keys: bool,
     #[serde(deserialize_with = "parse_some")]

@@ -5,6 +5,7 @@ pub(super) mod error;
 mod file;
 pub(super) mod health;
 pub(super) mod http;
+pub(super) mod limits;
 pub(super) mod transport;
 mod warnings;
 
@@ -13,6 +14,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use gossip_core::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, KeysFile, SealMode};
@@ -51,6 +53,7 @@ pub(crate) struct Settings {
     pub(crate) isolation_timeout: Option<Duration>,
     pub(crate) connection_evidence: bool,
     pub(crate) datagram_budget: usize,
+    pub(crate) limits: KeysConfig,
     pub(crate) key_file: Option<PathBuf>,
     /// The contents of the key file, with the two settings that follow.
     pub(crate) keys: Option<KeyRing>,
@@ -78,6 +81,8 @@ impl Settings {
         let config = options.config.clone().map(expand_tilde);
         let file = config.as_deref().map(File::read).transpose()?.unwrap_or_default();
         let transport = Transport::read(options, &file)?;
+        let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
+        let limits = limits::read(options, &file, preset(profile).keys)?;
         let options = options.clone();
         let ambiguous_tags = file.ambiguous_tags();
         let file_tags = file.tags.into_iter().map(|(key, value)| (key.into_inner(), value));
@@ -98,7 +103,6 @@ impl Settings {
         if log_level.parse::<tracing::Level>().is_err() {
             return Err(SettingsError::LogLevel(log_level));
         }
-        let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
         let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
@@ -108,7 +112,7 @@ impl Settings {
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
             advertise: address([options.advertise, file.advertise]),
             join: if join.is_empty() { addresses(file.join) } else { join },
-            cluster: stored_cluster(&cluster, data_dir.as_deref()).unwrap_or(cluster),
+            cluster: stored_cluster(&cluster, data_dir.as_deref(), &limits).unwrap_or(cluster),
             tags,
             ambiguous_tags,
             health: HealthSettings::read(
@@ -130,6 +134,7 @@ impl Settings {
                 .or(file.connection_evidence)
                 .unwrap_or(true),
             datagram_budget: read_datagram_budget(profile, datagram_budget)?,
+            limits,
             key_file,
             keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
             learn_keys,
@@ -158,6 +163,7 @@ impl Settings {
     pub(crate) fn config(&self) -> Config {
         preset(self.profile).with(|config| {
             config.datagram_budget = self.datagram_budget;
+            config.keys = self.limits.clone();
             config.detector.isolation_timeout = self.isolation_timeout;
             config.detector.connection_evidence = self.connection_evidence;
             let timeout = &mut config.detector.suspicion_timeout;
@@ -173,9 +179,10 @@ fn untrimmed_cluster(cluster: &str) -> Option<String> {
 
 /// Returns the untrimmed name of the cluster if the keys file was written under it, so that an upgraded agent stays in
 /// its cluster and keeps its keys.
-fn stored_cluster(cluster: &str, data_dir: Option<&Path>) -> Option<String> {
+fn stored_cluster(cluster: &str, data_dir: Option<&Path>, limits: &KeysConfig) -> Option<String> {
     let name = untrimmed_cluster(cluster)?;
-    KeysFile::new(data_dir?.join("keys"), &name, &Config::lan()).load().ok()??;
+    let config = Config::lan().with(|config| config.keys = limits.clone());
+    KeysFile::new(data_dir?.join("keys"), &name, &config).load().ok()??;
     Some(name)
 }
 
@@ -322,6 +329,28 @@ mod tests {
         assert_eq!(budget(&[], ""), 1_200);
         assert_eq!(budget(&[], "datagram-budget = 256"), 256);
         assert_eq!(budget(&["--datagram-budget", "65000"], "datagram-budget = 256"), 65_000);
+    }
+
+    #[test]
+    fn key_limits_reach_the_configuration_if_it_accepts_them() {
+        let preset = Config::lan().keys;
+        assert_eq!(read(&[], "").unwrap().config().keys, preset);
+        for (name, _) in limits::named(&preset) {
+            let flag = format!("--{name}");
+            let file = format!("{name} = 2000");
+            let values =
+                |arguments: &[&str]| limits::named(&read(arguments, &file).unwrap().config().keys);
+            assert!(values(&[]).contains(&(name, 2_000)));
+            assert!(values(&[&flag, "3000"]).contains(&(name, 3_000)));
+            for value in (0..usize::BITS).map(|bits| 1_usize << bits).chain([0]) {
+                match read(&[&flag, &value.to_string()], "") {
+                    Ok(settings) => settings.config().validate().unwrap(),
+                    Err(error) => {
+                        assert!(error.to_string().starts_with(&format!("invalid `{name}`")));
+                    }
+                }
+            }
+        }
     }
 
     #[test]
