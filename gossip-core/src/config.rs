@@ -119,6 +119,9 @@ pub struct MembersConfig {
 /// fits on every node. The exception is when many members, or both sides of a partition, use up the remaining capacity
 /// at the same time. Some nodes then report [`KeyEvent::StoreFull`](crate::KeyEvent::StoreFull) and fetch the key once
 /// they have capacity. Membership is unaffected.
+///
+/// Raise a limit on all nodes before you use the extra room, and remove keys before you lower it. Otherwise the nodes
+/// with the lower limit report [`KeyEvent::Refused`](crate::KeyEvent::Refused).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeysConfig {

@@ -271,7 +271,10 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Seal(event) => info!(%node, "{event}"),
         Event::Local(LocalEvent::Left) => info!(%node, "left"),
         Event::Key(
-            event @ (KeyEvent::StoreFull | KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver),
+            event @ (KeyEvent::StoreFull
+            | KeyEvent::Refused { .. }
+            | KeyEvent::StampsAhead { .. }
+            | KeyEvent::NotHandedOver),
         ) => {
             warn!(%node, "{event}");
         }

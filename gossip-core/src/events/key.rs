@@ -55,6 +55,21 @@ pub enum KeyEvent {
     },
     /// This node left before a peer confirmed that it had all shared keys, so some writes may be lost.
     NotHandedOver,
+    /// This node lacks keys that peers have, because they exceed one of its limits. Raise the setting on this node, or
+    /// remove keys.
+    ///
+    /// Until it has the keys, the node is not [caught up](crate::Keys::is_caught_up) and passes no barrier. Meanwhile
+    /// it reports each per-member limit once per owner, and each other limit once, up to 16 events in total.
+    ///
+    /// Beyond twice `keys.max_per_member`, all nodes keep the same subset of the owner's keys. This can evict keys that
+    /// the node already had, each with a [`Removed`](Self::Removed) event.
+    #[non_exhaustive]
+    Refused {
+        /// The owner of the first refused key, or `None` for a shared key.
+        owner: Option<NodeId>,
+        /// The name of the setting, such as `keys.max_per_member` or `requests.max_frame`.
+        setting: &'static str,
+    },
 }
 
 /// Writes one line, such as `key service/web of 2f02fd80 changed`.
@@ -73,6 +88,13 @@ impl Display for KeyEvent {
             }
             Self::NotHandedOver => {
                 return f.write_str("left before a peer confirmed that it has all shared keys");
+            }
+            Self::Refused { owner, setting } => {
+                match owner {
+                    Some(owner) => write!(f, "refusing keys owned by {owner:.8}")?,
+                    None => f.write_str("refusing shared keys")?,
+                }
+                return write!(f, ": raise `{setting}` on this node, or remove keys");
             }
             Self::Dropped { keys } => {
                 return write!(f, "stale keys dropped from an old keys file: {}", keys.len());
@@ -99,6 +121,10 @@ mod tests {
         let removed = KeyEvent::Removed { owner: None, key: [b'\n'].into() };
         assert_eq!(removed.to_string(), r"shared key \n was removed");
         assert_eq!(KeyEvent::Voided { owner }.to_string(), "dropped all keys owned by 00000007");
+        assert_eq!(
+            KeyEvent::Refused { owner: Some(owner), setting: "keys.max" }.to_string(),
+            "refusing keys owned by 00000007: raise `keys.max` on this node, or remove keys"
+        );
         assert_eq!(
             KeyEvent::StoreFull.to_string(),
             "the key-value store is full (`keys.max` or `keys.max_bytes`)"

@@ -7,7 +7,7 @@ use super::ReplicatedKeys;
 use super::message::KeyRecord;
 use super::store::reserved::is_reserved;
 use super::store::saved::with_added_age;
-use super::store::{KeyChange, KeyMerge, Refusal, Saved, WriterId, read_saved};
+use super::store::{KeyChange, KeyMerge, Limit, Refusal, Saved, WriterId, read_saved};
 use crate::id::ShortId;
 use crate::membership::Membership;
 use crate::signed::Signature;
@@ -98,7 +98,7 @@ impl ReplicatedKeys {
             let Saved::Key(record) = entry else { continue };
             if self.max_value(base, record.key.len()).is_none_or(|limit| record.value.len() > limit)
             {
-                self.on_key_refused(base, Refusal::Quota);
+                self.on_key_refused(base, Refusal::Exceeds(Limit::Record), None, None);
                 refused.push(record);
                 continue;
             }
@@ -109,7 +109,7 @@ impl ReplicatedKeys {
                     self.on_key_change(base, change, None, None);
                 }
                 KeyMerge::Refused(refusal) => {
-                    self.on_key_refused(base, refusal);
+                    self.on_key_refused(base, refusal, None, None);
                     refused.push(record);
                 }
                 KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}

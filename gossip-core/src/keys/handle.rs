@@ -8,7 +8,7 @@ use super::message::{HistoryPage, KeyRecord, KeysMessage};
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
-use super::store::{KeyChange, KeyMerge, Refusal, WriterId};
+use super::store::{KeyChange, KeyMerge, Limit, Refusal, WriterId};
 use super::{ReplicatedKeys, message};
 use crate::membership::Membership;
 use crate::membership::replication::on_want;
@@ -132,26 +132,28 @@ impl ReplicatedKeys {
             return self.on_own_key(base, record);
         }
         if record.writer.is_shared() && self.is_refused_by_old_peers(base, record.stamp) {
-            return self.on_key_refused(base, Refusal::Implausible);
+            return self.on_key_refused(base, Refusal::Implausible, None, source.member);
         }
         if let message::Value::Absent(len) = record.value
             && self.max_value(base, record.key.len()).is_none_or(|limit| len as usize > limit)
+            && !self.store.knows(writer_id, record)
         {
-            return self.on_key_refused(base, Refusal::Quota);
+            let refusal = Refusal::Exceeds(Limit::Record);
+            return self.on_key_refused(base, refusal, writer_id.owner(), source.member);
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.
         if self.is_signed_sequence(base, &record.writer.sequence())
             && self.store.knows(writer_id, record)
         {
-            return self.on_key_merge(base, record, KeyMerge::Known, None, source);
+            return self.on_key_merge(base, writer_id, record, KeyMerge::Known, None, source);
         }
         let round = (round != NOT_A_RUMOR).then(|| round.saturating_add(1));
         match self.store.merge(base.state.now, writer_id, record) {
             KeyMerge::Zombie => {
                 let merge = self.on_zombie(base, writer_id, record, source, reply);
-                self.on_key_merge(base, record, merge, Some(0), source);
+                self.on_key_merge(base, writer_id, record, merge, Some(0), source);
             }
-            merge => self.on_key_merge(base, record, merge, round, source),
+            merge => self.on_key_merge(base, writer_id, record, merge, round, source),
         }
     }
 
@@ -181,6 +183,7 @@ impl ReplicatedKeys {
     fn on_key_merge<A: Address>(
         &mut self,
         base: &mut Membership<A>,
+        writer_id: WriterId,
         record: &KeyRecord<'_>,
         merge: KeyMerge,
         round: Option<u8>,
@@ -198,7 +201,9 @@ impl ReplicatedKeys {
                 self.on_key_change(base, change, round, source.member);
             }
             KeyMerge::NeedsValue { short } => self.on_offer(base, short, record, source),
-            KeyMerge::Refused(refusal) => self.on_key_refused(base, refusal),
+            KeyMerge::Refused(refusal) => {
+                self.on_key_refused(base, refusal, writer_id.owner(), source.member);
+            }
         }
     }
 
@@ -264,7 +269,7 @@ impl ReplicatedKeys {
                 self.on_key_change(base, change, Some(0), None);
             }
             KeyMerge::Refused(refusal) => {
-                self.on_key_refused(base, refusal);
+                self.on_key_refused(base, refusal, Some(base.local_id()), None);
                 if refusal != Refusal::Expired && base.begin_generation() {
                     base.state.stats.keys.renewed += 1;
                 }
@@ -285,26 +290,6 @@ impl ReplicatedKeys {
         let owner = base.state.table.of_generation(short, generation_tag);
         let owner = owner.filter(|member| member.record_status() != Status::Left);
         owner.map(|member| member.id)
-    }
-
-    /// Counts a refused record. Reports a full store once.
-    pub(crate) fn on_key_refused<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        refusal: Refusal,
-    ) {
-        let stats = &mut base.state.stats.keys;
-        match refusal {
-            Refusal::Full => {
-                stats.full += 1;
-                if !core::mem::replace(&mut self.store_full_reported, true) {
-                    base.emit(Event::Key(KeyEvent::StoreFull));
-                }
-            }
-            Refusal::Quota => stats.over_quota += 1,
-            Refusal::Implausible => stats.implausible += 1,
-            Refusal::Expired => stats.ended += 1,
-        }
     }
 
     /// Notifies the state machines and the application of a changed key. Spreads it if it is a rumour of age `round`.
@@ -329,6 +314,7 @@ impl ReplicatedKeys {
             base.emit(Event::Key(KeyEvent::Removed { owner, key }));
         }
         if let Some((owner, key)) = evicted {
+            self.on_limit_exceeded(base, Limit::OwnerKeys, owner, from);
             base.emit(Event::Key(KeyEvent::Removed { owner, key }));
         }
     }

@@ -21,6 +21,7 @@ pub(crate) mod drift;
 pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod message;
+pub(crate) mod overflow;
 pub(crate) mod quarantine;
 pub(crate) mod signatures;
 pub(crate) mod store;
@@ -32,10 +33,12 @@ pub(crate) mod transfer;
 pub(crate) mod values;
 
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 
 use context::StoreContext;
 use drift::PeerClocks;
 use message::KeysMessage;
+use overflow::{Cause, Overflow};
 use store::{OwnWriter, Store};
 use survey::Survey;
 use sync::Synchronizer;
@@ -78,6 +81,8 @@ pub(crate) struct ReplicatedKeys {
     has_old_peers: bool,
     old_peers_recheck_at: Instant,
     store_full_reported: bool,
+    reported_causes: Vec<Cause>,
+    overflow: Option<Overflow>,
 }
 
 impl ReplicatedKeys {
@@ -103,6 +108,8 @@ impl ReplicatedKeys {
             has_old_peers: false,
             old_peers_recheck_at: now,
             store_full_reported: false,
+            reported_causes: Vec::new(),
+            overflow: None,
         }
     }
 
@@ -124,6 +131,9 @@ impl ReplicatedKeys {
             self.sync.fall_behind(&StoreContext::new(base, &self.store));
         }
         self.remove_stale_keys(base, id);
+        if change.after == Status::Leaving && change.before != Some(Status::Leaving) {
+            self.resume_anti_entropy(base);
+        }
         if change.before.is_none() && change.after.is_live() {
             self.on_new_peer(base, has_keys);
             self.forget_owner_history(base, &id);
@@ -174,6 +184,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::Annotate { annotation, value } => self.annotate(base, annotation, value),
             Notice::Probed { id } => self.check_zone(base, id),
             Notice::Digest { from, digest } if !base.state.table.is_outside(&from, Group::Keys) => {
+                self.on_source_digest(from, digest);
                 self.replication.on_digest(&mut base.cx(), &self.store, from, digest);
                 self.on_peer_digest(base, from, digest);
             }
@@ -220,6 +231,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     fn on_timeout(&mut self, base: &mut Membership<A>) {
         let now = base.state.now;
         self.expire_keys(base);
+        self.step_overflow(base);
         self.replication.on_timeout(&mut base.cx(), &self.store);
         let is_round_due = self.sync.is_due(now);
         if is_round_due {
@@ -243,6 +255,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
         time::earliest([
             self.store.next_expiry(),
+            self.overflow.as_ref().map(|overflow| overflow.next_step),
             self.replication.next_timeout(state.is_blocked),
             self.sync.next_timeout(),
             self.downloads.next_timeout(),

@@ -140,7 +140,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// If this node itself writes continuously, use [`Node::keys_barrier`] instead.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.are_keys_settled(&self.0.membership))
+        self.is_complete_and(|keys| keys.are_keys_settled(&self.0.membership))
     }
 
     /// Returns whether this node has received the cluster's keys and is keeping up with changes, regardless of its own
@@ -149,23 +149,28 @@ impl<'a, A: Address> Keys<'a, A> {
     /// This becomes `true` once the node has the keys of three peers and of the member that admitted it (unless that
     /// member runs an older release), and has checked with a peer which keys were removed. During a rolling restart, it
     /// is then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
-    /// settings) without a completed comparison, as happens when the store is full.
+    /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
     #[must_use]
     pub fn is_caught_up(self) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.is_caught_up(&self.0.membership))
+        self.is_complete_and(|keys| keys.is_caught_up(&self.0.membership))
     }
 
     /// Returns whether a barrier from [`Node::keys_barrier`] has completed. A barrier also completes if no live peer
     /// has a key-value store.
     #[must_use]
     pub fn has_passed(self, barrier: Barrier) -> bool {
-        self.0.attached.keys.get().is_none_or(|keys| keys.has_passed(&self.0.membership, barrier))
+        self.is_complete_and(|keys| keys.has_passed(&self.0.membership, barrier))
     }
 
     /// Returns whether keys are still quarantined by [`Node::quarantine_shared_keys`].
     #[must_use]
     pub fn has_quarantine(self) -> bool {
         self.store().is_some_and(|store| store.quarantine.is_some())
+    }
+
+    /// Returns whether the node refuses no keys and meets a condition. A node without a store always does.
+    fn is_complete_and(self, condition: impl FnOnce(&ReplicatedKeys) -> bool) -> bool {
+        self.0.attached.keys.get().is_none_or(|keys| !keys.is_refusing() && condition(keys))
     }
 
     fn store(self) -> Option<&'a Store> {

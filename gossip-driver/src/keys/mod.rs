@@ -61,6 +61,9 @@ pub use self::watchers::KeyChange;
 /// concurrent writes or a partition exceed that headroom, the affected nodes report
 /// [`KeyEvent::StoreFull`](gossip_core::KeyEvent::StoreFull) and fetch the keys once they have capacity.
 ///
+/// Raise a limit on all nodes before you use the extra room. Otherwise the nodes with the lower limit report
+/// [`KeyEvent::Refused`](gossip_core::KeyEvent::Refused), and are not [caught up](Self::is_caught_up).
+///
 /// # Examples
 ///
 /// ```no_run

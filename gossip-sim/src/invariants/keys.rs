@@ -23,6 +23,8 @@ struct KeyHistory {
 #[derive(Default)]
 pub(crate) struct KeyChecks {
     observers: BTreeMap<usize, HashMap<KeyId, KeyHistory>>,
+    /// The observers that have reported an owner above its quota, with that owner.
+    evicting: HashSet<(usize, NodeId)>,
 }
 
 impl KeyChecks {
@@ -43,11 +45,25 @@ impl KeyChecks {
             Event::Key(KeyEvent::Changed { owner, key }) => {
                 return check_change(seen, node, (*owner, key.clone()));
             }
+            Event::Key(KeyEvent::Refused {
+                owner: Some(owner),
+                setting: "keys.max_per_member",
+                ..
+            }) => {
+                self.evicting.insert((observer, *owner));
+            }
+            // An evicted key returns once it fits.
+            Event::Key(KeyEvent::Removed { owner: Some(owner), key })
+                if self.evicting.contains(&(observer, *owner)) =>
+            {
+                seen.remove(&(Some(*owner), key.clone()));
+            }
             Event::Key(KeyEvent::Removed { owner, key }) => {
                 seen.entry((*owner, key.clone())).or_default().version = None;
             }
             Event::Key(KeyEvent::Voided { owner }) => {
                 seen.retain(|name, _| name.0 != Some(*owner));
+                self.evicting.remove(&(observer, *owner));
             }
             _ => {}
         }

@@ -121,6 +121,7 @@ fn key_and_owner(event: &KeyEvent) -> (Option<&[u8]>, Option<&NodeId>) {
             (Some(&**key), owner.as_ref())
         }
         KeyEvent::Voided { owner } => (None, Some(owner)),
+        KeyEvent::Refused { owner, .. } => (None, owner.as_ref()),
         _ => (None, None),
     }
 }
@@ -141,7 +142,10 @@ fn kind(update: &Update) -> &'static str {
         | Update::Event(
             Event::Member(MemberEvent::TableFull)
             | Event::Key(
-                KeyEvent::StoreFull | KeyEvent::StampsAhead { .. } | KeyEvent::NotHandedOver,
+                KeyEvent::StoreFull
+                | KeyEvent::Refused { .. }
+                | KeyEvent::StampsAhead { .. }
+                | KeyEvent::NotHandedOver,
             )
             | Event::Detector(
                 DetectorEvent::DatagramsBlocked { .. }

@@ -6,7 +6,7 @@ use core::cmp::Ordering;
 use super::entry::StoredKey;
 use super::history::Extract;
 use super::reserved::is_reserved;
-use super::usage::Usage;
+use super::usage::{Limit, Usage};
 use super::{Store, WriterId, millis};
 use crate::id::ShortId;
 use crate::keys::message::{ExtraTtl, KeyRecord, Value};
@@ -36,9 +36,9 @@ pub(crate) enum KeyMerge {
 /// Reason why the store refused the record of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// The store is full.
-    Full,
-    /// The owner has as many keys, or bytes, as it may.
+    /// The record exceeds a limit for replicated keys.
+    Exceeds(Limit),
+    /// A local write exceeds a limit, or too many keys share a short id.
     Quota,
     /// The version is impossible.
     Implausible,
@@ -239,7 +239,11 @@ impl Store {
             return Err(Refusal::Quota);
         }
         if record.deleted {
-            return if self.limits.store.keys == 0 { Err(Refusal::Full) } else { Ok(None) };
+            return if self.limits.store.keys == 0 {
+                Err(Refusal::Exceeds(Limit::Keys))
+            } else {
+                Ok(None)
+            };
         }
         let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
         let after = Usage { keys: 1, bytes: record.key.len() + record.value.len() };
@@ -254,10 +258,12 @@ impl Store {
             }
             WriterId::Last(_) => None,
         };
-        let has_room = (self.usage - before + after).fits(self.limits_of_others.store);
-        if last.is_none() && !has_room {
+        let usage = self.usage - before + after;
+        let max = self.limits_of_others.store;
+        if last.is_none() && !usage.fits(max) {
             self.records.overflow();
-            return Err(Refusal::Full);
+            let limit = if usage.keys > max.keys { Limit::Keys } else { Limit::Bytes };
+            return Err(Refusal::Exceeds(limit));
         }
         let is_whole = matches!(record.value, Value::Whole(_));
         Ok(last.filter(|_| is_whole).and_then(|last| self.evict(now, last)))
@@ -273,14 +279,14 @@ impl Store {
     ) -> Result<Option<u32>, Refusal> {
         let limit = self.limits_of_others.owner;
         if usage.bytes > limit.bytes {
-            return Err(Refusal::Quota);
+            return Err(Refusal::Exceeds(Limit::OwnerBytes));
         }
         if usage.keys <= limit.keys {
             return Ok(None);
         }
         let last = self.writers.find(writer_id).and_then(|writer| self.writers.last_key(writer));
         let greater = last.filter(|&last| self.records.slot(last).short() > short);
-        greater.map(Some).ok_or(Refusal::Quota)
+        greater.map(Some).ok_or(Refusal::Exceeds(Limit::OwnerKeys))
     }
 
     /// Drops a key that exists, and that this node would take again.

@@ -15,8 +15,8 @@
 //! Beyond that, it keeps the owner's keys with the smallest short ids. This choice does not depend on the order of
 //! arrival, so all nodes keep the same keys. Nodes can still disagree about a writer that exceeds its byte quota.
 //!
-//! Tombstones are counted separately, up to `keys.max`, and the oldest are evicted first. A node with a full store
-//! starts no anti-entropy for keys.
+//! Tombstones are counted separately, up to `keys.max`, and the oldest are evicted first.
+//! [`overflow`](super::overflow) describes what a node does after it has refused or evicted a key.
 //!
 //! # Forged records
 //!
@@ -53,6 +53,7 @@ pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use quarantine::Quarantine;
 pub(crate) use saved::{Saved, read_saved};
 use sequence::KeyWriter;
+pub(crate) use usage::Limit;
 use usage::{Limits, Usage};
 pub(crate) use writers::WriterId;
 use writers::Writers;
@@ -139,6 +140,8 @@ pub(crate) struct Store {
     pub(crate) quarantine: Option<Quarantine>,
     /// The owners whose reserved keys have changed since the protocol last looked.
     pub(crate) reserved_changes: Vec<NodeId>,
+    /// Whether anti-entropy is paused, because it would only bring keys that this node refuses.
+    pub(crate) is_paused: bool,
 }
 
 impl Store {
@@ -166,6 +169,7 @@ impl Store {
             counter: 0,
             quarantine: None,
             reserved_changes: Vec::new(),
+            is_paused: false,
         }
     }
 
@@ -219,10 +223,7 @@ impl Store {
 
     /// Returns the owner of a key, or `None` if it is shared.
     pub(crate) fn owner(&self, held: &StoredKey) -> Option<NodeId> {
-        match self.writers.get(held.writer()).writer_id {
-            WriterId::Owner(id) => Some(id),
-            WriterId::Last(_) => None,
-        }
+        self.writers.get(held.writer()).writer_id.owner()
     }
 
     /// Returns the record in a slot, as this node sends it.

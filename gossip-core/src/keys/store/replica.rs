@@ -24,7 +24,7 @@ impl Replica for Store {
     }
 
     fn is_overflowing(&self) -> bool {
-        self.records.is_overflowing()
+        self.is_paused || self.records.is_overflowing()
     }
 
     fn digests(&self, prefix: Prefix) -> [u32; 16] {

@@ -328,7 +328,7 @@ fn many_owners_together_have_a_limit_of_bytes() {
     let mut store = store(&config);
     let writes = (0..20).flat_map(|owner| (0..5).map(move |key| write_of(Some(owner), key)));
     let merged: Vec<KeyMerge> = writes.map(|write| write.merge(&mut store)).collect();
-    assert_eq!(merged.last(), Some(&KeyMerge::Refused(Refusal::Full)));
+    assert_eq!(merged.last(), Some(&KeyMerge::Refused(Refusal::Exceeds(Limit::Bytes))));
     let limit = config.keys.max_bytes * 9 / 8;
     assert!((limit - 1_001..=limit).contains(&store.bytes), "{} bytes", store.bytes);
 }

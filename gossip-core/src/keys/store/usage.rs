@@ -2,7 +2,31 @@
 
 use core::ops::{Add, AddAssign, Sub, SubAssign};
 
-use crate::KeysConfig;
+use crate::{Config, KeysConfig};
+
+/// A limit that a replicated key can exceed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Limit {
+    Keys,
+    Bytes,
+    OwnerKeys,
+    OwnerBytes,
+    /// The size of one record on the wire.
+    Record,
+}
+
+impl Limit {
+    pub(crate) fn setting(self, config: &Config) -> &'static str {
+        match self {
+            Self::Keys => "keys.max",
+            Self::Bytes => "keys.max_bytes",
+            Self::OwnerKeys => "keys.max_per_member",
+            Self::OwnerBytes => "keys.max_bytes_per_member",
+            Self::Record if config.requests.enabled => "requests.max_frame",
+            Self::Record => "datagram_budget",
+        }
+    }
+}
 
 /// A number of keys, and the bytes of them and their values. Removed keys take nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

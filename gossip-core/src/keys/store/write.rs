@@ -89,7 +89,7 @@ impl Store {
             return Ok(());
         }
         if !(self.usage - before + after).fits(self.limits.store) {
-            return Err(Refusal::Full);
+            return Err(Refusal::Quota);
         }
         let (usage, before) = match scope {
             Scope::Own => (self.writers.usage(self.writer_id(scope)), before),

@@ -20,6 +20,16 @@ pub(crate) enum WriterId {
     Last(ShortId),
 }
 
+impl WriterId {
+    /// Returns the owner, or `None` for a shared key.
+    pub(crate) fn owner(self) -> Option<NodeId> {
+        match self {
+            Self::Owner(id) => Some(id),
+            Self::Last(_) => None,
+        }
+    }
+}
+
 /// A writer and its keys.
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
