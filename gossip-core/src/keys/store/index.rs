@@ -1,10 +1,11 @@
 //! The index for prefix reads: the visible keys, sorted by key and then by owner.
 //!
-//! It is a two-level B+ tree of slot numbers, so it takes under five bytes per key and holds no copy of one. Tombstones
-//! are not indexed, and overwriting a value does not touch it.
+//! It is a two-level B+ tree of slot numbers, which takes about five bytes per key. Tombstones are not indexed, and
+//! overwriting a value does not touch it.
 
 use alloc::vec::Vec;
 
+use super::merge::KeyName;
 use super::{Store, StoredKey};
 use crate::NodeId;
 use crate::replica::grow;
@@ -14,8 +15,15 @@ const PAGE: usize = 256;
 
 /// Sorted pages of slots. No page is empty, and two neighbours together hold more than half a page.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Index {
-    pages: Vec<Vec<u32>>,
+pub(super) struct Index<K = KeyName> {
+    pages: Vec<Page<K>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Page<K> {
+    slots: Vec<u32>,
+    /// The greatest key that belongs here, unless this is the last page. It is a copy, which saves cache misses.
+    separator: K,
 }
 
 #[derive(Clone, Copy)]
@@ -24,36 +32,41 @@ struct Position {
     offset: usize,
 }
 
-impl Index {
-    /// Returns the position of the first slot that is not below a target, or the end of the last page.
-    fn search(&self, is_below: impl Fn(u32) -> bool) -> Position {
+impl<K: Default> Index<K> {
+    /// Returns the position at which a target is, or would be inserted.
+    fn search(
+        &self,
+        is_key_below: impl Fn(&K) -> bool,
+        is_slot_below: impl Fn(&u32) -> bool,
+    ) -> Position {
         let Some((_, others)) = self.pages.split_last() else {
             return Position { page: 0, offset: 0 };
         };
-        let page = others.partition_point(|slots| is_below(slots[slots.len() - 1]));
-        Position { page, offset: self.pages[page].partition_point(|&slot| is_below(slot)) }
+        let page = others.partition_point(|page| is_key_below(&page.separator));
+        Position { page, offset: self.pages[page].slots.partition_point(is_slot_below) }
     }
 
     fn slots_from(&self, at: Position) -> impl Iterator<Item = u32> {
-        self.pages[at.page..].iter().flatten().skip(at.offset).copied()
+        self.pages[at.page..].iter().flat_map(|page| &page.slots).skip(at.offset).copied()
     }
 
-    fn insert(&mut self, at: Position, slot: u32) {
+    fn insert(&mut self, at: Position, slot: u32, key_of: impl Fn(u32) -> K) {
         if self.pages.is_empty() {
-            self.pages.insert(0, Vec::new());
+            self.pages.insert(0, Page::default());
         }
-        let slots = &mut self.pages[at.page];
+        let slots = &mut self.pages[at.page].slots;
         grow(slots);
         slots.insert(at.offset, slot);
         if slots.len() == PAGE {
-            let upper = slots[PAGE / 2..].to_vec();
-            *slots = slots[..PAGE / 2].to_vec();
-            self.pages.insert(at.page + 1, upper);
+            let (lower, upper) = slots.split_at(PAGE / 2);
+            let lower = Page { slots: lower.to_vec(), separator: key_of(lower[lower.len() - 1]) };
+            *slots = upper.to_vec();
+            self.pages.insert(at.page, lower);
         }
     }
 
     fn remove(&mut self, at: Position) {
-        let slots = &mut self.pages[at.page];
+        let slots = &mut self.pages[at.page].slots;
         slots.remove(at.offset);
         if slots.is_empty() {
             self.pages.remove(at.page);
@@ -65,10 +78,10 @@ impl Index {
     /// Merges a page with the next one if they fit into half a page.
     fn merge_if_sparse(&mut self, page: usize) {
         if let [lower, upper, ..] = &mut self.pages[page..]
-            && lower.len() + upper.len() <= PAGE / 2
+            && lower.slots.len() + upper.slots.len() <= PAGE / 2
         {
-            lower.extend_from_slice(upper);
-            self.pages.remove(page + 1);
+            lower.slots.extend_from_slice(&upper.slots);
+            self.pages[page].separator = self.pages.remove(page + 1).separator;
         }
     }
 }
@@ -85,7 +98,10 @@ impl Store {
 
     /// Adds a key that has become visible.
     pub(super) fn add_to_index(&mut self, slot: u32) {
-        self.index.insert(self.position_of(slot), slot);
+        self.index.insert(self.position_of(slot), slot, |slot| {
+            let held = self.records.slot(slot);
+            (self.writers.get(held.writer()).writer_id.owner(), held.key().into())
+        });
     }
 
     /// Removes a key that was visible. Its record and its writer must still be stored.
@@ -99,10 +115,13 @@ impl Store {
     }
 
     fn position(&self, key: &[u8], owner: Option<NodeId>) -> Position {
-        self.index.search(|slot| {
-            let held = self.records.slot(slot);
-            held.key().cmp(key).then_with(|| self.owner(held).cmp(&owner)).is_lt()
-        })
+        self.index.search(
+            |separator| (&*separator.1, separator.0) < (key, owner),
+            |&slot| {
+                let held = self.records.slot(slot);
+                held.key().cmp(key).then_with(|| self.owner(held).cmp(&owner)).is_lt()
+            },
+        )
     }
 }
 
@@ -115,6 +134,10 @@ mod tests {
 
     use super::*;
 
+    fn search(index: &Index<u32>, target: u32) -> Position {
+        index.search(|key| *key < target, |slot| *slot < target)
+    }
+
     proptest! {
         #[test]
         fn pages_match_a_sorted_set_and_stay_dense(
@@ -124,18 +147,18 @@ mod tests {
             let mut model = BTreeSet::new();
             for (inserts, first, count, step) in runs {
                 for slot in (0..count).map(|number| (first + number * step) % 1_500) {
-                    let at = index.search(|other| other < slot);
+                    let at = search(&index, slot);
                     if inserts && model.insert(slot) {
-                        index.insert(at, slot);
+                        index.insert(at, slot, |slot| slot);
                     } else if !inserts && model.remove(&slot) {
                         index.remove(at);
                     }
                     let pages = &index.pages;
-                    prop_assert!(pages.iter().all(|page| (1..PAGE).contains(&page.len())));
-                    prop_assert!(pages.windows(2).all(|it| it[0].len() + it[1].len() > PAGE / 2));
+                    prop_assert!(pages.iter().all(|page| (1..PAGE).contains(&page.slots.len())));
+                    prop_assert!(pages.windows(2).all(|it| it[0].slots.len() + it[1].slots.len() > PAGE / 2));
                 }
                 for from in [0, first, 1_500] {
-                    let slots = index.slots_from(index.search(|other| other < from));
+                    let slots = index.slots_from(search(&index, from));
                     prop_assert!(slots.eq(model.range(from..).copied()));
                 }
             }
@@ -148,15 +171,16 @@ mod tests {
         let mut index = Index::default();
         for slot in (0..KEYS).map(|number| number.wrapping_mul(0x9e37_79b9)) {
             let comparisons = Cell::new(0);
-            let at = index.search(|other| {
+            let is_below = |other: &u32| {
                 comparisons.set(comparisons.get() + 1);
-                other < slot
-            });
+                *other < slot
+            };
+            let at = index.search(is_below, is_below);
             assert!(comparisons.get() <= 24);
-            index.insert(at, slot);
+            index.insert(at, slot, |slot| slot);
         }
-        let slots: usize = index.pages.iter().map(Vec::capacity).sum();
-        let bytes = slots * size_of::<u32>() + index.pages.capacity() * size_of::<Vec<u32>>();
+        let slots: usize = index.pages.iter().map(|page| page.slots.capacity()).sum();
+        let bytes = slots * size_of::<u32>() + index.pages.capacity() * size_of::<Page<KeyName>>();
         assert!(bytes < 5 * KEYS as usize, "{bytes}");
     }
 }

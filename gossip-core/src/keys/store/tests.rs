@@ -217,6 +217,20 @@ proptest! {
 }
 
 #[test]
+fn owners_of_one_key_stay_sorted_across_pages() {
+    let mut store = store(&Config::lan());
+    let writes: Vec<_> =
+        (0..900).map(|number| write_of(Some(number / 3), number as u8 % 4)).collect();
+    for write in shuffled(&writes, 1) {
+        write.merge(&mut store);
+    }
+    for owner in 0..300 {
+        check_index(&store);
+        store.remove_keys_of(NodeId::from_u128(owner), None);
+    }
+}
+
+#[test]
 fn owner_supersedes_what_it_did_not_write() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"mine", None).unwrap();
