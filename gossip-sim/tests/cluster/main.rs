@@ -25,6 +25,7 @@ mod grace;
 mod isolation;
 mod join;
 mod joining_seeds;
+mod key_limits;
 mod key_rumors;
 mod keys;
 mod keys_files;

@@ -48,7 +48,7 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let cx = &mut base.cx();
-        if source.member.is_none() || self.store.records.is_overflowing() {
+        if source.member.is_none() || self.is_refusing() {
             return;
         }
         let is_importing = match import.key {

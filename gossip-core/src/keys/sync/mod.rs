@@ -265,7 +265,7 @@ impl Synchronizer {
             || self.state.seed().is_some()
             || self.history.awaited_sweep().is_some()
             || self.is_handing_over()
-            || (!is_quiet && !cx.store.records.is_overflowing());
+            || (!is_quiet && !cx.store.view().is_overflowing());
         if !is_needed {
             self.round = None;
             self.due = None;

@@ -56,7 +56,7 @@ impl ReplicatedKeys {
         if let Content::Answer { records, wants, more } = &mut answer.content {
             if self.declines_push(base, source.member, wants) {
                 // `more` without a record ends the sender's sync, which would only list further keys.
-                *more |= records.is_empty() && !wants.is_empty();
+                *more |= records.is_empty() && (!wants.is_empty() || self.store.is_paused);
                 wants.clear();
             }
             if let Some(member) = source.member.filter(|id| base.state.table.supports_parts(id)) {
@@ -139,17 +139,22 @@ impl ReplicatedKeys {
     /// Handles the failure of a page. Datagrams take over if the transfer cannot continue.
     pub(crate) fn on_page_failed<A: Address>(&mut self, base: &mut Membership<A>, source: NodeId) {
         let cx = &mut base.cx();
+        if self.store.is_paused {
+            // The reply may exceed `requests.max_frame`, and would fail again.
+            return self.transfer.begin_cooldown(cx.now, cx.config);
+        }
         self.transfer.on_failure(cx.now, cx.config);
         if !self.transfer.request_page(cx, MAX_RETRIES) {
             exchange_by_datagram(cx, Set::Keys, source, ShortId(0));
         }
     }
 
-    /// Returns whether the keys of a member must wait for an exclusive pass. Those of a leaving member cannot wait.
+    /// Returns whether the keys of a member must wait for an exclusive pass or a pause. A leaving member's cannot wait.
     fn defers_keys_of<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
         let table = &base.state.table;
         let source = self.transfer.exclusive_source(base.state.now);
-        source.is_some_and(|source| table.is_live_in(&source, Group::Keys))
+        let is_exclusive = source.is_some_and(|source| table.is_live_in(&source, Group::Keys));
+        (is_exclusive || self.store.is_paused)
             && !member.is_some_and(|member| table.is_leaving(&member))
     }
 

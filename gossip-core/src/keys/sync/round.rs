@@ -121,7 +121,7 @@ impl Round {
         if is_equal {
             self.confirmed.push(from);
             self.is_delivered = true;
-        } else if self.is_handover || !cx.store.records.is_overflowing() {
+        } else if self.is_handover || !cx.store.view().is_overflowing() {
             self.differing.push(from);
         } else {
             // A full store stays different.
@@ -150,7 +150,7 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(Step::Overdue(sweep.with));
         }
-        let is_full = !self.is_handover && cx.store.records.is_overflowing();
+        let is_full = !self.is_handover && cx.store.view().is_overflowing();
         if self.was_full && !is_full {
             // The peers were not at fault.
             self.timeouts = 0;

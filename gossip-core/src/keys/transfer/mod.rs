@@ -249,7 +249,7 @@ impl Transfer {
         self.cursor = ShortId(self.cursor.0.wrapping_add(width as u32));
     }
 
-    fn begin_cooldown(&mut self, now: Instant, config: &Config) {
+    pub(crate) fn begin_cooldown(&mut self, now: Instant, config: &Config) {
         self.importing_until = now;
         self.stage = Stage::Cooldown { until: now + config.detector.probe_interval };
     }

@@ -306,7 +306,11 @@ impl Reconciler {
             (self.next_catch_up, self.next_recheck) = (None, None);
         }
         // One comparison serves both purposes.
-        let next = cx.now + cx.timing.repair_interval();
+        let mut next = cx.now + cx.timing.repair_interval();
+        if self.set == Set::Keys && self.repairs > BACKOFF_AFTER {
+            // Peers may refuse the keys, and no earlier comparison could start a repair.
+            next = next.max(self.next_repair);
+        }
         self.next_catch_up = self.next_catch_up.map(|_| next);
         self.next_recheck = self.next_recheck.map(|_| next);
         if self.next_catch_up.or(self.next_recheck).is_some()
