@@ -112,7 +112,7 @@ impl ReplicatedKeys {
             }
         };
         self.merge_key(base, writer_id, record, source, reply);
-        self.on_swept_record(base, source.member, writer_id, record);
+        self.on_swept_record(base, source, writer_id, record);
     }
 
     fn merge_key<A: Address>(

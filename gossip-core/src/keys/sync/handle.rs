@@ -10,6 +10,7 @@ use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::repair::message::RepairMessage;
 use crate::replica::Set;
+use crate::transport::source::Source;
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
 impl ReplicatedKeys {
@@ -160,12 +161,12 @@ impl ReplicatedKeys {
     pub(crate) fn on_swept_record<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        from: Option<NodeId>,
+        source: &Source<'_, A>,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
-        let sweep = self.sync.sweep_with(from);
-        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, writer_id, record)) {
+        let sweep = self.sync.sweep_with(source.member);
+        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, writer_id, record, source.via)) {
             self.on_sweep_progress(base);
         }
     }

@@ -26,6 +26,7 @@ use crate::membership::repair::encode::LIST_THRESHOLD;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
 use crate::transport::draft::{Content, RepairDraft, RumorDraft};
+use crate::transport::source::Via;
 use crate::wire::NOT_A_RUMOR;
 use crate::{Address, Instant, NodeId};
 
@@ -68,8 +69,8 @@ struct Difference {
     short: ShortId,
     /// The version that the peer must reach, if this node must push one.
     to_push: Option<Version>,
-    /// Whether the peer has any version.
-    is_listed: bool,
+    /// The sync version that the peer has listed, if it has the key.
+    listed: Option<u32>,
 }
 
 /// A sweep in progress.
@@ -115,9 +116,9 @@ impl Sweep {
     /// Stops pushing if the peer lacks many keys entirely. It fetches them itself, and a second transfer would share
     /// its link. This node still gets all keys of the peer.
     pub(super) fn stop_bulk_push(&mut self) {
-        if self.keys.iter().filter(|key| !key.is_listed).count() >= BULK_THRESHOLD {
+        if self.keys.iter().filter(|key| key.listed.is_none()).count() >= BULK_THRESHOLD {
             self.pushes = false;
-            self.keys.retain(|key| key.is_listed);
+            self.keys.retain(|key| key.listed.is_some());
         }
     }
 
@@ -220,13 +221,23 @@ impl Sweep {
         store: &Store,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
+        via: Via,
     ) -> bool {
         let short = store.short(writer_id, record.key);
         let Ok(index) = self.find(short) else { return false };
         let peer_has_it = Some(version(record)) >= self.keys[index].to_push;
         let node_has_it =
             store.knows(writer_id, record) || store.has_expired(record) || store.has_seen(record);
-        let is_done = peer_has_it && node_has_it && store.records.count_by_short(short) <= 1;
+        // A frame may have been in transit since before the list, so it can hold an older version than the peer has.
+        let is_current = via == Via::Datagram
+            || self.keys[index].listed.is_none_or(|listed| {
+                store
+                    .records
+                    .slots_by_short(short)
+                    .any(|slot| store.records.slot(slot).version() == listed)
+            });
+        let is_done =
+            is_current && peer_has_it && node_has_it && store.records.count_by_short(short) <= 1;
         if is_done {
             self.keys.remove(index);
         }
@@ -258,7 +269,7 @@ impl Sweep {
         (to_push.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
             short,
             to_push,
-            is_listed,
+            listed: theirs.first().copied(),
         })
     }
 

@@ -9,7 +9,8 @@ use crate::keys::testing::World;
 use crate::membership::effect::Effect;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::membership::testing::id;
-use crate::replica::Prefix;
+use crate::replica::{Entry, Prefix};
+use crate::transport::source::Via;
 use crate::wire::Items;
 use crate::wire::keys::HistoryPosition;
 
@@ -109,4 +110,26 @@ fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer
     }
     assert_eq!(sync.advance(&mut world.cx()), Some(Step::Finished));
     assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
+}
+
+#[test]
+fn frame_with_an_older_version_than_the_listed_one_completes_no_key() {
+    let mut world = World::new(Config::lan(), 1);
+    let now = world.base.now;
+    let slot = world.store.set(now, Scope::Shared, b"key", b"old", None).unwrap().unwrap().slot;
+    let old = world.store.clone();
+    let mut new = world.store.clone();
+    new.set(now, Scope::Shared, b"key", b"new", None).unwrap();
+    let listed = new.records.slot(slot);
+    let item = [listed.short().0.to_le_bytes(), listed.version().to_le_bytes()];
+    let (first, last) = Prefix::new(listed.short().0 & 0xf000_0000, 1).range();
+    let mut sweep = Sweep::new(&world.cx(), id(1), false);
+    sweep.on_list(&mut world.cx(), Sync { first, last, items: Items(item.as_flattened()) });
+    for (store, is_complete) in [(old, false), (new, true)] {
+        let record = store.record(slot, 0, now).unwrap();
+        assert_eq!(
+            sweep.on_record(&store, store.writer_id(Scope::Shared), &record, Via::Reply),
+            is_complete
+        );
+    }
 }
