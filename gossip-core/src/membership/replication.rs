@@ -8,7 +8,7 @@ use super::context::Context;
 use super::repair::message::{RepairMessage, Sync, SyncEnd};
 use super::repair::{Difference, Reconciler, differing_digits};
 use super::rumor::Rumors;
-use super::rumor::encode::{MAX_RECORDS, write_want};
+use super::rumor::encode::{max_records, write_want};
 use crate::id::ShortId;
 use crate::replica::{Advert, Set, View, Want};
 use crate::transport::draft::{Content, Draft, RepairDraft, RumorDraft, padded_want};
@@ -101,7 +101,7 @@ impl Replication {
         reply: &mut Reply,
     ) -> Option<RepairDraft> {
         match message {
-            RepairMessage::Sync(sync) => return self.on_sync(view, sync, source.via, reply),
+            RepairMessage::Sync(sync) => return self.on_sync(cx, view, sync, source.via, reply),
             RepairMessage::Roots(roots) => {
                 let from = source.member.filter(|_| source.has_answered)?;
                 let (differing, hot) =
@@ -119,15 +119,17 @@ impl Replication {
         None
     }
 
-    fn on_sync(
+    fn on_sync<A>(
         &mut self,
+        cx: &Context<'_, A>,
         view: View<'_>,
         sync: Sync<'_>,
         via: Via,
         reply: &mut Reply,
     ) -> Option<RepairDraft> {
         let is_request = via == Via::Request;
-        let max = if is_request { reply.items.min(MAX_RECORDS) } else { reply.items };
+        let max =
+            if is_request { reply.items.min(max_records(cx, view.set())) } else { reply.items };
         let found = self.difference.on_sync(view, sync, max);
         reply.take_items(found);
         is_request.then(|| {

@@ -13,8 +13,11 @@ use crate::wire::kind::{KEY_WANT, WANT};
 use crate::wire::{HEADER, Items, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
-/// Number of records in one frame. The receiver merges them within a few milliseconds, and then answers pings again.
-pub(crate) const MAX_RECORDS: usize = 1_024;
+/// Returns the number of records in one frame. The receiver answers no ping while it merges them, and members and
+/// signatures take longer than plain keys.
+pub(crate) fn max_records<A>(cx: &Context<'_, A>, set: Set) -> usize {
+    if set == Set::Keys && cx.table.proofs.is_none() { 4_096 } else { 1_024 }
+}
 
 impl Rumors {
     /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another
@@ -60,7 +63,7 @@ impl Rumors {
         writer: &mut Writer<'_>,
     ) -> bool {
         let peers = cx.table.peer_count(Group::of(self.set));
-        let rest = items.len().saturating_sub(MAX_RECORDS);
+        let rest = items.len().saturating_sub(max_records(cx, self.set));
         while let Some(&short) = items[rest..].last() {
             let is_first = writer.is_empty();
             for slot in view.slots_of(short) {
