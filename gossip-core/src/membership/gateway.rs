@@ -7,8 +7,10 @@
 //! | --- | --- |
 //! | is dead, leaving or of an older release | skips it. |
 //! | is silent, full or idle for four polls | polls the next candidate. After three, it fetches the data itself. |
-//! | is still importing after 3 × `requests.timeout` | helps if it is the second candidate. The third waits twice as long. |
-//! | is still importing after 30 × `requests.timeout` | fetches the data itself. |
+//! | is importing | waits, but takes an occasional turn of one `requests.timeout`. |
+//!
+//! Turns bypass a slow gateway, and cost little if the link is what is slow. The second candidate waits three timeouts
+//! for each turn, the third six, and other members 30.
 
 use smallvec::SmallVec;
 
@@ -23,7 +25,7 @@ const CANDIDATES: usize = 3;
 /// Number of polls without an import after which it tries the next one.
 const MAX_POLLS: u8 = 4;
 
-/// Request timeouts for which each candidate imports alone, and for which the other members wait.
+/// Request timeouts between two turns: per rank of a candidate, and for other members.
 const CANDIDATE_TIMEOUTS: u32 = 3;
 const MEMBER_TIMEOUTS: u32 = 30;
 
@@ -78,19 +80,22 @@ impl Gateway {
             polled: None,
             is_importing: None,
         });
-        let is_poll_due = wait.next_poll <= cx.now;
-        if is_poll_due {
-            wait.on_poll(cx.now + cx.timing.probe_timeout());
-        }
         let gateways = cx.table.gateways(cx.table.own_zone(), group);
         let capable = gateways.filter(|member| member.claim.supports_parts());
         let candidates: SmallVec<[NodeId; 4]> =
             capable.take(CANDIDATES).map(|member| member.id).collect();
         let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
         let timeouts = rank.map_or(MEMBER_TIMEOUTS, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
-        if wait.candidate >= rank.unwrap_or(candidates.len())
-            || wait.began + timeout * timeouts <= cx.now
-        {
+        let waited = cx.now.saturating_duration_since(wait.began).as_micros() as u64;
+        let elapsed_timeouts = waited / (timeout.as_micros() as u64).max(1);
+        if elapsed_timeouts % u64::from(timeouts + 1) == u64::from(timeouts) {
+            return Route::Direct;
+        }
+        let is_poll_due = wait.next_poll <= cx.now;
+        if is_poll_due {
+            wait.on_poll(cx.now + cx.timing.probe_timeout());
+        }
+        if wait.candidate >= rank.unwrap_or(candidates.len()) {
             return Route::Direct;
         }
         if !is_poll_due {
@@ -112,9 +117,9 @@ impl Gateway {
         true
     }
 
-    /// Returns whether the gateway has answered the last poll, and was importing nothing.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.0.as_ref().is_some_and(|wait| wait.is_importing == Some(false))
+    /// Returns the gateway's answer to the last poll.
+    pub(crate) fn is_importing(&self) -> Option<bool> {
+        self.0.as_ref()?.is_importing
     }
 
     /// Handles a member with the same data as this node, which ends a wait for its zone.

@@ -70,7 +70,7 @@ impl Sites {
     fn connect(&mut self) {
         self.sim.heal();
         if !self.setup.has_streams {
-            self.sim.apply(&Fault::CutRequests(self.west()));
+            self.sim.apply(&Fault::RejectRequests(self.west()));
         }
     }
 
@@ -106,7 +106,7 @@ impl Sites {
         let before = carried(&self.sim);
         let took = self.sim.run_until(400 * SECOND, |sim| {
             let keys = |node| sim.node(node).keys().shared_fingerprint();
-            (0..sim.len()).rev().all(|node| keys(node) == keys(0) || Some(node) == except)
+            (0..sim.len()).rev().all(|node| Some(node) == except || keys(node) == keys(0))
         });
         let seconds = took.map_or(f64::INFINITY, |took| took.as_secs_f64());
         let copies = (carried(&self.sim) - before) as f64 / self.backlog as f64;

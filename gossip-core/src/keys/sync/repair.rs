@@ -8,6 +8,7 @@
 //!
 //! All of these only offer [large values](crate::keys::values).
 
+use super::import::is_direct;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
 use crate::keys::transfer::BULK_THRESHOLD;
@@ -83,7 +84,9 @@ impl ReplicatedKeys {
         if is_remote && (repair.method != Method::Descent || differing.count_ones() >= BULK_DIGITS)
         {
             if self.transfer.page().is_some() || !self.may_import(base, with) {
-                return;
+                // Frequent comparisons would compete with the import for the link.
+                let until = base.state.now + base.state.timing.retry_interval();
+                return self.replication.reconciler.postpone(until);
             }
             // Datagrams have no congestion control, and a descent would also push.
             repair.method = Method::Exchange { prefer_request: true };
@@ -133,6 +136,10 @@ impl ReplicatedKeys {
         if end.is_none() {
             self.transfer.on_declined(cx.now, cx.config);
         }
+        let gateway = &mut self.sync.gateway;
+        if gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to) {
+            self.transfer.begin_cooldown(cx.now, cx.config);
+        }
         self.transfer.request_page(cx, retries_left.unwrap_or(MAX_RETRIES));
     }
 
@@ -176,7 +183,8 @@ impl ReplicatedKeys {
             return true;
         }
         if keys.len() < BULK_THRESHOLD {
-            return self.downloads.keys().any(|key| keys.contains(&key));
+            return base.state.table.is_verified(&member)
+                && keys.iter().any(|&key| self.downloads.contains(key));
         }
         if self.transfer.may_begin(base.state.now) {
             let is_begun = base.state.table.is_verified(&member)

@@ -199,7 +199,7 @@ impl Round {
         if !self.uses_gateway || is_direct(cx, gateway, peer) {
             return self.differing.pop();
         }
-        if !gateway.is_idle() {
+        if gateway.is_importing() != Some(false) {
             return None;
         }
         self.differing.pop();

@@ -78,6 +78,10 @@ impl Downloads {
         self.wanted.is_empty()
     }
 
+    pub(crate) fn contains(&self, key: ShortId) -> bool {
+        self.position(key).is_some()
+    }
+
     /// Iterates over the keys that have a source.
     pub(crate) fn keys(&self) -> impl Iterator<Item = ShortId> {
         self.wanted.iter().filter(|wanted| !wanted.offers.is_empty()).map(|wanted| wanted.key)

@@ -45,7 +45,7 @@ pub(crate) struct Seeds<A> {
     configured: Vec<A>,
     /// Seeds of joins that did not answer, latest last. The node contacts them in the same way.
     silent: VecDeque<A>,
-    /// Nonce of the joins sent to both.
+    /// Nonce of the joins sent to both. Joins to other members have its complement.
     nonce: u32,
     /// The dead members that the node keeps contacting.
     dead: ReconnectQueue,
@@ -189,7 +189,7 @@ impl<A: Address> Seeds<A> {
         match asked {
             Some(seed) if welcome.admitted => seed.admitted_by = Some(welcome.id),
             Some(seed) => seed.error = JoinError::Refused,
-            None if welcome.nonce == self.nonce => {}
+            None if welcome.nonce == self.nonce || welcome.nonce == !self.nonce => {}
             None => return,
         }
         if welcome.admitted {
@@ -198,7 +198,9 @@ impl<A: Address> Seeds<A> {
                 stamp: welcome.stamp,
                 status: welcome.status,
             });
-            self.wait_ends = Some(cx.now);
+            if welcome.nonce != !self.nonce || welcome.status.is_joined() {
+                self.wait_ends = Some(cx.now);
+            }
         }
         self.try_joins(cx);
     }
@@ -267,7 +269,7 @@ impl<A: Address> Seeds<A> {
 
     /// Asks a member for a welcome, as if it were a seed.
     pub(super) fn send_join(&self, cx: &mut Context<'_, A>, to: NodeId) {
-        cx.send(to, JoinDraft::Join { nonce: self.nonce });
+        cx.send(to, JoinDraft::Join { nonce: !self.nonce });
     }
 
     /// Returns the next address in turn without a live member, and its place.

@@ -148,6 +148,12 @@ impl Reconciler {
         (self.next_catch_up, self.is_new) = (None, false);
     }
 
+    /// Delays the next comparison, if one is scheduled.
+    pub(crate) fn postpone(&mut self, until: Instant) {
+        self.next_catch_up = self.next_catch_up.map(|at| at.max(until));
+        self.next_recheck = self.next_recheck.map(|at| at.max(until));
+    }
+
     /// Handles a change of this node's table. Members that agreed before may now differ.
     pub(crate) fn on_change(&mut self) {
         self.agreed.clear();
