@@ -56,6 +56,8 @@ struct Wait {
     /// The member that was polled last, and its answer.
     polled: Option<NodeId>,
     is_importing: Option<bool>,
+    /// Whether this node has bypassed the gateway before, and still differs. It may be the other zone that lacks data.
+    has_bypassed: bool,
 }
 
 impl Gateway {
@@ -79,6 +81,7 @@ impl Gateway {
             polls: 0,
             polled: None,
             is_importing: None,
+            has_bypassed: false,
         });
         let gateways = cx.table.gateways(cx.table.own_zone(), group);
         let capable = gateways.filter(|member| member.claim.supports_parts());
@@ -89,6 +92,7 @@ impl Gateway {
         let waited = cx.now.saturating_duration_since(wait.began).as_micros() as u64;
         let elapsed_timeouts = waited / (timeout.as_micros() as u64).max(1);
         if elapsed_timeouts % u64::from(timeouts + 1) == u64::from(timeouts) {
+            wait.next_poll = cx.now;
             return Route::Direct;
         }
         let is_poll_due = wait.next_poll <= cx.now;
@@ -111,7 +115,7 @@ impl Gateway {
         };
         wait.polled = None;
         wait.is_importing = Some(is_importing);
-        if is_importing {
+        if is_importing || wait.has_bypassed {
             wait.polls = 0;
         }
         true
@@ -125,6 +129,15 @@ impl Gateway {
     /// Handles a member with the same data as this node, which ends a wait for its zone.
     pub(crate) fn on_agreement<A: Address>(&mut self, cx: &Context<'_, A>, with: NodeId) {
         self.0.take_if(|wait| wait.zone == cx.table.zone(&with));
+    }
+
+    /// Notes a direct exchange. The next one needs a turn, or silent gateways.
+    pub(crate) fn on_bypassed(&mut self) {
+        if let Some(wait) = &mut self.0 {
+            wait.has_bypassed = true;
+            wait.candidate = 0;
+            wait.polls = 0;
+        }
     }
 
     /// Ends the wait, so that the next repair tries the first candidate again.

@@ -22,9 +22,7 @@ pub(super) fn is_direct<A: Address>(
     let route = gateway.route(cx, Group::Keys, source);
     match route {
         Route::Poll(to) => cx.send(to, KeysDraft::Import(Import { source, key: None })),
-        Route::Direct if cx.table.is_remote(&source) && gateway.is_importing() != Some(true) => {
-            gateway.reset();
-        }
+        Route::Direct if cx.table.is_remote(&source) => gateway.on_bypassed(),
         Route::Direct | Route::Wait => {}
     }
     route == Route::Direct

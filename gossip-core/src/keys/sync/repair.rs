@@ -2,7 +2,7 @@
 //!
 //! | Difference | In the same zone, or without zones | In another zone |
 //! | --- | --- | --- |
-//! | A few keys | A descent by datagram | The same |
+//! | A few keys | A descent by datagram | The gateway descends. |
 //! | Many keys, or descents had no effect | A descent, or a [transfer](crate::keys::transfer) | The [gateway](super::import) transfers them. |
 //! | A member offers to push many keys | This node declines, and pulls them. | This node declines, and the gateway pulls them. |
 //!
@@ -81,13 +81,13 @@ impl ReplicatedKeys {
         let planned =
             self.replication.reconciler.plan_repair(&base.cx(), &self.store, differing, hot);
         let Some(mut repair) = planned else { return };
+        if is_remote && (self.transfer.page().is_some() || !self.may_import(base, with)) {
+            // Frequent comparisons would compete with the import for the link.
+            let until = base.state.now + base.state.timing.retry_interval();
+            return self.replication.reconciler.postpone(until);
+        }
         if is_remote && (repair.method != Method::Descent || differing.count_ones() >= BULK_DIGITS)
         {
-            if self.transfer.page().is_some() || !self.may_import(base, with) {
-                // Frequent comparisons would compete with the import for the link.
-                let until = base.state.now + base.state.timing.retry_interval();
-                return self.replication.reconciler.postpone(until);
-            }
             // Datagrams have no congestion control, and a descent would also push.
             repair.method = Method::Exchange { prefer_request: true };
         }

@@ -48,6 +48,9 @@ pub(super) struct Round {
     pub(super) is_delivered: bool,
     /// The peers that have answered with other keys, and wait for their sweep.
     differing: Peers,
+    /// When the last pings were sent, and the longest time that an ack took.
+    pinged_at: Instant,
+    rtt: Duration,
     /// Number of pings without an answer.
     unanswered: usize,
     pub(super) sweep: Option<Sweep>,
@@ -81,6 +84,8 @@ impl Round {
             confirmed: Peers::new(),
             is_delivered: false,
             differing: Peers::new(),
+            pinged_at: now,
+            rtt: Duration::ZERO,
             unanswered: 0,
             sweep: None,
             timeouts: 0,
@@ -98,7 +103,10 @@ impl Round {
     pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
         let is_idle = self.sweep.is_none() && self.unanswered == 0;
         let doublings = if is_idle { self.failures.min(7) } else { self.timeouts.min(3) };
-        cx.config.repair.interval * (1 << (doublings + cx.timing.backoff.level()).min(7))
+        let backoff =
+            cx.config.repair.interval * (1 << (doublings + cx.timing.backoff.level()).min(7));
+        let rtt_timeout = (self.rtt * 2).max(cx.paths.rtt().timeout().unwrap_or_default());
+        backoff.max(rtt_timeout.min(cx.config.requests.timeout / 2))
     }
 
     /// Returns whether the round has tried in vain for far longer than it takes to detect a crash.
@@ -117,6 +125,7 @@ impl Round {
         if !cx.table.get(&from).is_some_and(|slot| self.is_candidate(slot)) {
             return;
         }
+        self.rtt = self.rtt.max(cx.now.saturating_duration_since(self.pinged_at));
         self.timeouts = 0;
         if is_equal {
             self.confirmed.push(from);
@@ -262,6 +271,7 @@ impl Round {
                 .table
                 .sample_of(Group::Keys, rng, missing + spare, &|slot| self.is_candidate(slot)),
         };
+        self.pinged_at = cx.now;
         self.unanswered = peers.len();
         for to in peers {
             // A peer that does not know this node yet would answer no sweep.

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::FIRST_PART;
-use super::peer::{Peer, Request};
+use super::peer::{MIN_PART, Peer, Request};
 use super::wanted::{Offer, Wanted};
 use crate::id::{ShortId, ShortIds};
 use crate::keys::message::{KeyRecord, Piece};
@@ -133,16 +133,15 @@ impl Downloads {
         if request.keys[..] != [piece.at.of] {
             return None;
         }
-        let is_last_datagram = request.on_piece(piece) && request.deadline.is_some();
+        let end = request.on_piece(cx.now, piece);
         let wanted = &mut self.wanted[index];
         let value = if piece.bytes.is_empty() { None } else { wanted.add_piece(piece, from) };
         if value.is_some() {
             // The store may reject the value, and the same member would send it again.
             wanted.offers.retain(|offer| offer.from != from || offer.stamp > piece.record.stamp);
         }
-        if is_last_datagram {
-            let has_loss = wanted.partial.gap().is_some();
-            self.finish_datagrams(cx, from, has_loss);
+        if request.deadline.is_some() && (value.is_some() || wanted.partial.prefix.len() >= end) {
+            self.finish_datagrams(cx, from, false);
         }
         value
     }
@@ -168,7 +167,8 @@ impl Downloads {
 
     /// Handles the failure of a stream. Datagrams take over unless a smaller part may succeed.
     pub(crate) fn on_failure<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId) {
-        let Some((_, request)) = self.take_request(from) else { return };
+        let Some((peer, request)) = self.take_request(from) else { return };
+        peer.part = MIN_PART;
         let can_shrink = request.len > FIRST_PART && cx.table.supports_parts(&from);
         if !can_shrink && cx.table.is_live_in(&from, Group::Keys) {
             self.datagrams_until = cx.now + FALLBACK_TIME;
@@ -178,7 +178,7 @@ impl Downloads {
 
     fn finish_datagrams<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId, has_loss: bool) {
         let Some((peer, request)) = self.take_request(from) else { return };
-        peer.on_datagrams(cx.config, has_loss);
+        peer.on_datagrams(cx.config, has_loss, cx.now.saturating_duration_since(request.sent_at));
         let outcome = if request.is_refused {
             Outcome::Refused
         } else if request.received >= MIN_PROGRESS.min(request.len) {
@@ -334,6 +334,7 @@ impl Downloads {
             sent_at: cx.now,
             deadline: None,
             received: 0,
+            longest: 0,
             is_refused: false,
         };
         let gap = next.partial.gap().unwrap_or(usize::MAX);
@@ -356,8 +357,7 @@ impl Downloads {
             if has_parts {
                 request.len = peer.window.min(gap);
             }
-            request.deadline =
-                Some(cx.now + cx.timing.probe_timeout() * (1 << peer.failures.min(2)));
+            request.deadline = Some(cx.now + peer.timeout);
             cx.send(
                 peer.id,
                 KeysDraft::WantPieces(PieceWant { at, len: Some(request.len as u32) }),

@@ -9,7 +9,7 @@ use crate::util::rng::Rng;
 use crate::{Config, Instant, NodeId};
 
 /// Size below which parts on a stream do not shrink, and the greatest factor from one part to the next.
-const MIN_PART: usize = 8 << 10;
+pub(super) const MIN_PART: usize = 8 << 10;
 const MAX_GROWTH: usize = 16;
 
 /// Number of parts that fit into `requests.timeout`. The margin is for other members that begin to share the link.
@@ -30,24 +30,29 @@ pub(super) struct Request {
     pub(super) sent_at: Instant,
     /// The timeout of a request by datagram. The transport times those on streams.
     pub(super) deadline: Option<Instant>,
-    /// Number of bytes that have arrived in pieces.
+    /// Number of bytes that have arrived in pieces, and in the longest one.
     pub(super) received: usize,
+    pub(super) longest: usize,
     /// Whether the member had no upload slot.
     pub(super) is_refused: bool,
 }
 
 impl Request {
-    /// Counts a piece. Returns whether it is the last one that the member sends.
-    pub(super) fn on_piece(&mut self, piece: &Piece<'_>) -> bool {
+    /// Counts a piece. Returns the offset at which the member stops sending.
+    pub(super) fn on_piece(&mut self, now: Instant, piece: &Piece<'_>) -> usize {
         let len = piece.bytes.len();
         self.is_refused = len == 0;
         self.received += len;
-        if len > 0 {
-            let rest = piece.record.value.len().saturating_sub(self.offset);
-            self.len = self.len.min(rest);
+        self.longest = self.longest.max(len);
+        self.len = self.len.min(piece.record.value.len().saturating_sub(self.offset));
+        let end = self.offset + self.len.min(self.longest * usize::from(MAX_PIECES));
+        if piece.at.first as usize + len >= end
+            && let Some(deadline) = &mut self.deadline
+        {
+            // The pieces before the last one are lost, unless they are only reordered.
+            *deadline = (*deadline).min(now + now.saturating_duration_since(self.sent_at) / 2);
         }
-        let sent = self.len.min(len * usize::from(MAX_PIECES));
-        self.is_refused || piece.at.first as usize + len >= self.offset + sent
+        end
     }
 }
 
@@ -65,6 +70,8 @@ pub(super) struct Peer {
     /// Bytes to request at a time: on a stream, and by datagram.
     pub(super) part: usize,
     pub(super) window: usize,
+    /// The retransmission timeout for datagrams.
+    pub(super) timeout: Duration,
 }
 
 impl Peer {
@@ -76,7 +83,8 @@ impl Peer {
             turn_ends: now + config.requests.timeout / 2,
             failures: 0,
             part: FIRST_PART,
-            window: 4 * MIN_WINDOW,
+            window: 2 * MIN_WINDOW,
+            timeout: 2 * config.detector.probe_timeout,
         }
     }
 
@@ -91,9 +99,12 @@ impl Peer {
         self.part = (fitting.min(limit as u64) as usize).max(floor);
     }
 
-    /// Adapts the congestion window after a part by datagram (AIMD).
-    pub(super) fn on_datagrams(&mut self, config: &Config, has_loss: bool) {
-        let window = if has_loss { self.window / 2 } else { self.window + MIN_WINDOW };
+    /// Adapts the congestion window (AIMD) and the timeout after a part by datagram. A long queue counts as a loss.
+    pub(super) fn on_datagrams(&mut self, config: &Config, has_loss: bool, took: Duration) {
+        let timeout = (took * 3 / 2).max(self.timeout * 3 / 4);
+        self.timeout = timeout.min(config.requests.timeout / 2).max(config.detector.probe_timeout);
+        let is_congested = has_loss || took > config.requests.timeout / PARTS_PER_TIMEOUT;
+        let window = if is_congested { self.window / 2 } else { self.window + MIN_WINDOW };
         self.window = window.min(config.datagram_budget * usize::from(MAX_PIECES)).max(MIN_WINDOW);
     }
 

@@ -276,6 +276,11 @@ impl Reconciler {
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
         let compared = view.order().len() * repair.digits.count_ones() as usize / 16;
         self.next_repair = cx.now + cx.timing.repair_pause(compared, doublings);
+        if self.set == Set::Keys {
+            // A descent takes two RTTs. Another one meanwhile would transfer the same values.
+            let rtt = cx.paths.rtt().timeout().unwrap_or_default();
+            self.next_repair = self.next_repair.max(cx.now + rtt * 2);
+        }
         self.repairs = self.repairs.saturating_add(1);
         match repair.method {
             Method::Exchange { prefer_request } => {
@@ -313,8 +318,8 @@ impl Reconciler {
         }
         // One comparison serves both purposes.
         let mut next = cx.now + cx.timing.repair_interval();
-        if self.set == Set::Keys && self.repairs > BACKOFF_AFTER {
-            // Peers may refuse the keys, and no earlier comparison could start a repair.
+        if self.set == Set::Keys && self.differed != 0 {
+            // No earlier comparison could start a repair.
             next = next.max(self.next_repair);
         }
         self.next_catch_up = self.next_catch_up.map(|_| next);

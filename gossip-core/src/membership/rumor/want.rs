@@ -2,7 +2,6 @@
 
 use smallvec::SmallVec;
 
-use super::topology::Topology;
 use super::{MAX_HOT_KEYS, Rumors};
 use crate::id::ShortIds;
 use crate::membership::context::Context;
@@ -55,7 +54,7 @@ impl Rumors {
                     fewest_fallbacks.into_iter().chain([index]).min_by_key(fallbacks);
             } else if self.requests.len() < self.max_requests() {
                 wanted.push(advert.short);
-                self.note_request(cx, from, advert, SmallVec::new());
+                self.note_request(cx, advert, SmallVec::new());
             } else {
                 cx.stats.rumors.wants_dropped += 1;
             }
@@ -69,17 +68,15 @@ impl Rumors {
         wanted
     }
 
-    /// Remembers a request. The answer comes within milliseconds, or is lost. From another zone it may take longer,
-    /// and an early retry would fetch a second copy.
+    /// Remembers a request. For a key it waits at least an RTT, because an early retry would fetch a second copy.
     fn note_request<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
-        to: Option<NodeId>,
         advert: Advert,
         fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
     ) {
         let mut timeout = cx.timing.rumor_interval() / 4;
-        if Topology::new(cx.table, self.set).remote_zone(to).is_some() {
+        if self.set == Set::Keys {
             timeout = timeout.max(cx.paths.rtt().timeout().unwrap_or_default());
         }
         let retry_at = cx.now + timeout;
@@ -99,7 +96,7 @@ impl Rumors {
             // Without fallbacks, this node requests the record from the next member that advertises it.
             if let Some(from) = fallbacks.pop() {
                 cx.send(from, RumorDraft::want(self.set, advert.short));
-                self.note_request(cx, Some(from), advert, fallbacks);
+                self.note_request(cx, advert, fallbacks);
             }
         }
     }
