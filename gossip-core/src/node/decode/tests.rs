@@ -212,7 +212,7 @@ fn vector_record_without_protocols() {
     let local = Local::new(ALICE, Epoch::default(), alice().claim.address);
     let node = Node::builder(local, Config::lan()).build(Instant::ORIGIN, [0; 32]).unwrap();
     let mut record = alice();
-    record.claim.versions = node.local().claim.versions;
+    record.claim.versions = [node.local().claim.versions[0], 2];
     let write = |writer: &mut Writer<'_>| assert!(put_record(writer, &record));
     check_vector(vector, write, &[Message::Member(MemberMessage::Record(record.clone()))]);
 }
