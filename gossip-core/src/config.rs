@@ -346,8 +346,11 @@ pub struct RepairConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct JoinConfig {
-    /// How long a [join](crate::Node::join) waits for its seeds to respond. Range: 10 ms to 1 h. Presets: LAN 10 s, WAN
-    /// 30 s, local 3 s.
+    /// How long a [join](crate::Node::join) waits for its seeds to respond. Range: 10 ms to 1 h.
+    ///
+    /// It also bounds how long a seed that is still joining keeps a node from [catching up](crate::Keys::is_caught_up).
+    ///
+    /// Presets: LAN 10 s, WAN 30 s, local 3 s.
     pub timeout: Duration,
     /// The time between two attempts to contact a dead member or an unreachable seed. Range: 10 ms to 1 h.
     ///

@@ -150,6 +150,8 @@ impl<'a, A: Address> Keys<'a, A> {
     /// member runs an older release), and has checked with a peer which keys were removed. During a rolling restart, it
     /// is then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
     /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
+    ///
+    /// A seed that is itself still joining delays this by up to [`JoinConfig::timeout`](crate::JoinConfig::timeout).
     #[must_use]
     pub fn is_caught_up(self) -> bool {
         self.is_complete_and(|keys| keys.is_caught_up(&self.0.membership))

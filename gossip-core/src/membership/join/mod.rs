@@ -141,21 +141,22 @@ impl<A: Address> Seeds<A> {
         if self.wait_ends.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
         }
-        let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
-        let own = &cx.table.local().member.claim.address;
-        let mut seeds = asked
-            .chain(&self.configured)
-            .chain(&self.silent)
-            .filter(|seed| *seed != own)
-            .peekable();
-        let has_seeds = self.are_expected || seeds.peek().is_some();
-        let is_waiting = has_seeds && !seeds.any(|seed| cx.table.at_address(seed).next().is_some());
+        let has_seeds = self.are_expected || self.addresses(cx.table).next().is_some();
+        let is_waiting = has_seeds
+            && !self.addresses(cx.table).any(|seed| cx.table.at_address(seed).next().is_some());
         if is_waiting {
             self.wait_ends.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
             self.wait_ends = Some(cx.now);
         }
         is_waiting
+    }
+
+    /// Iterates over all seeds but this node's advertised address, some of them repeatedly.
+    fn addresses(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
+        let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
+        let all = asked.chain(&self.configured).chain(&self.silent);
+        all.filter(|seed| **seed != table.local().member.claim.address)
     }
 
     /// Returns the seeds of all joins in progress that have not admitted this node.
@@ -198,7 +199,14 @@ impl<A: Address> Seeds<A> {
                 stamp: welcome.stamp,
                 status: welcome.status,
             });
-            if welcome.nonce != !self.nonce || welcome.status.is_joined() {
+            let ends_wait = if welcome.id == cx.table.local().member.id {
+                // A seed is an alias of this node, which founds the cluster only if it has no other.
+                let first = self.addresses(cx.table).next();
+                self.addresses(cx.table).all(|seed| Some(seed) == first)
+            } else {
+                welcome.nonce != !self.nonce || welcome.status.is_joined()
+            };
+            if ends_wait {
                 self.wait_ends = Some(cx.now);
             }
         }
