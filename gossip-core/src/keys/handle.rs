@@ -126,7 +126,9 @@ impl ReplicatedKeys {
         let mut round = record.round;
         if !self.downloads.is_empty() && matches!(record.value, message::Value::Whole(_)) {
             let key = self.store.short(writer_id, record.key);
-            round = round.min(self.downloads.on_record(key, record.stamp).unwrap_or(round));
+            if self.downloads.contains(key) {
+                round = round.min(self.downloads.on_record(key, record.stamp).unwrap_or(round));
+            }
         }
         if writer_id == WriterId::Owner(base.local_id()) {
             return self.on_own_key(base, record);
@@ -137,6 +139,7 @@ impl ReplicatedKeys {
         if let message::Value::Absent(len) = record.value
             && self.max_value(base, record.key.len()).is_none_or(|limit| len as usize > limit)
             && !self.store.knows(writer_id, record)
+            && source.proven_member().is_some()
         {
             let refusal = Refusal::Exceeds(Limit::Record);
             return self.on_key_refused(base, refusal, writer_id.owner(), source.member);

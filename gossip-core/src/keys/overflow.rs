@@ -2,7 +2,7 @@
 //!
 //! The node reports the cause, and is not caught up while the overflow lasts. Anti-entropy would transfer the refused
 //! keys indefinitely, so a circuit breaker pauses it. A paused node still takes part in rumours, and serves peers that
-//! pull its keys.
+//! pull its keys over a stream. It answers no sweep.
 //!
 //! The node follows one *source* of refused keys, preferably their owner. It takes a step every 25 × `repair.interval`:
 //!

@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | a record that the receiver holds or has replaced | None. |
 //! | the owner's short id, the shared flag | None: the signature fails, or the record is a shared key. |
-//! | a record without its value | The receiver requests the value. |
+//! | a record without its value | The receiver requests the value. After an excessive length, it is not caught up until it has compared keys with the owner. |
 //! | the age of a key with a TTL | The TTL restarts once, or the key expires early until a live owner corrects it. |
 //! | the extra TTL and its flag | A TTL of 49.7 days or more changes to any other such TTL. |
 //! | the age of a tombstone | The tombstone is dropped after a minute. The history still rejects the key. |

@@ -7,10 +7,10 @@
 //! | --- | --- |
 //! | is dead, leaving or of an older release | skips it. |
 //! | is silent, full or idle for four polls | polls the next candidate. After three, it fetches the data itself. |
-//! | is importing | waits, but takes an occasional turn of one `requests.timeout`. |
+//! | is importing, or still idle after such a fetch | waits, but occasionally bypasses it for one `requests.timeout`. |
 //!
-//! Turns bypass a slow gateway, and cost little if the link is what is slow. The second candidate waits three timeouts
-//! for each turn, the third six, and other members 30.
+//! A bypass helps if the gateway is slow, and costs little if the link is. The second candidate waits three timeouts
+//! before each bypass, the third six, and other members 30.
 
 use smallvec::SmallVec;
 
@@ -25,7 +25,7 @@ const CANDIDATES: usize = 3;
 /// Number of polls without an import after which it tries the next one.
 const MAX_POLLS: u8 = 4;
 
-/// Request timeouts between two turns: per rank of a candidate, and for other members.
+/// Request timeouts between two bypasses: per rank of a candidate, and for other members.
 const CANDIDATE_TIMEOUTS: u32 = 3;
 const MEMBER_TIMEOUTS: u32 = 30;
 
@@ -50,6 +50,9 @@ struct Wait {
     zone: Zone,
     began: Instant,
     next_poll: Instant,
+    candidates: SmallVec<[NodeId; 4]>,
+    /// The index of the first candidate that has answered.
+    responsive: Option<usize>,
     /// The index of the current candidate, and the number of its polls since it last reported an import.
     candidate: usize,
     polls: u8,
@@ -77,6 +80,8 @@ impl Gateway {
             zone: cx.table.zone(&source),
             began: cx.now,
             next_poll: cx.now,
+            candidates: SmallVec::new(),
+            responsive: None,
             candidate: 0,
             polls: 0,
             polled: None,
@@ -87,6 +92,10 @@ impl Gateway {
         let capable = gateways.filter(|member| member.claim.supports_parts());
         let candidates: SmallVec<[NodeId; 4]> =
             capable.take(CANDIDATES).map(|member| member.id).collect();
+        if wait.candidates != candidates {
+            wait.candidates.clone_from(&candidates);
+            wait.restart_at(0);
+        }
         let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
         let timeouts = rank.map_or(MEMBER_TIMEOUTS, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
         let waited = cx.now.saturating_duration_since(wait.began).as_micros() as u64;
@@ -114,6 +123,7 @@ impl Gateway {
             return false;
         };
         wait.polled = None;
+        wait.responsive.get_or_insert(wait.candidate);
         wait.is_importing = Some(is_importing);
         if is_importing || wait.has_bypassed {
             wait.polls = 0;
@@ -131,12 +141,13 @@ impl Gateway {
         self.0.take_if(|wait| wait.zone == cx.table.zone(&with));
     }
 
-    /// Notes a direct exchange. The next one needs a turn, or silent gateways.
+    /// Notes a direct exchange. From now on, an idle gateway is no reason for another.
     pub(crate) fn on_bypassed(&mut self) {
-        if let Some(wait) = &mut self.0 {
+        if let Some(wait) = &mut self.0
+            && let Some(responsive) = wait.responsive
+        {
             wait.has_bypassed = true;
-            wait.candidate = 0;
-            wait.polls = 0;
+            wait.restart_at(responsive);
         }
     }
 
@@ -147,6 +158,12 @@ impl Gateway {
 }
 
 impl Wait {
+    fn restart_at(&mut self, candidate: usize) {
+        self.candidate = candidate;
+        self.responsive = None;
+        self.polls = 0;
+    }
+
     fn on_poll(&mut self, next_poll: Instant) {
         if self.polls == MAX_POLLS {
             self.candidate = (self.candidate + 1).min(CANDIDATES);

@@ -82,6 +82,15 @@ impl<'a, A: Address> Source<'a, A> {
         }
     }
 
+    /// Returns the member that sent the message, if it has proven its address.
+    pub(crate) fn proven_member(&self) -> Option<NodeId> {
+        self.member.filter(|_| match self.via {
+            Via::Datagram => self.is_verified || self.has_answered,
+            Via::Request => false,
+            Via::Reply => true,
+        })
+    }
+
     /// Returns whether the table had no room for a member like the one in this record.
     pub(crate) fn was_refused<M>(&self, record: &Record<A, M>) -> bool {
         if record.displaces_departed() { self.was_live_refused } else { self.was_refused }

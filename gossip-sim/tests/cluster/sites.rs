@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Scope};
+use gossip_core::{Config, Node, Scope};
 use gossip_sim::{Access, Fault, Link, SharedLink, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -242,11 +242,19 @@ fn download_resumes_after_an_outage() {
 }
 
 #[test]
-fn value_that_changes_faster_than_it_downloads_still_arrives() {
+fn value_that_changes_faster_than_it_downloads_arrives_and_blocks_nothing() {
     let mut sites = Sites::formed(Setup { nodes: 2, ..TAGGED });
+    sites.write(1, 899_999);
+    let set_other =
+        |node: &mut Node<_>, now| node.set_key(now, Scope::Shared, b"other", &[0; 900_000], None);
+    sites.sim.command(0, set_other).unwrap();
+    let barrier = sites.sim.command(1, |node, now| node.keys_barrier(now));
     for len in 900_000..900_020 {
         sites.write(1, len);
         sites.sim.run_for(SECOND);
     }
-    assert!(sites.sim.node(1).keys().get_shared(b"key/0").is_some());
+    let keys = sites.sim.node(1).keys();
+    assert!(keys.get_shared(b"key/0").is_some());
+    assert!(keys.get_shared(b"other").is_some());
+    assert!(keys.has_passed(barrier));
 }

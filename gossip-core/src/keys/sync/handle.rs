@@ -165,8 +165,10 @@ impl ReplicatedKeys {
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
-        let sweep = self.sync.sweep_with(source.member);
-        if sweep.is_some_and(|sweep| sweep.on_record(&self.store, writer_id, record, source.via)) {
+        let sweep = self.sync.round.as_mut().and_then(|round| round.sweep.as_mut());
+        if sweep.is_some_and(|sweep| {
+            sweep.on_record(&self.store, writer_id, record, source.member, source.via)
+        }) {
             self.on_sweep_progress(base);
         }
     }
@@ -208,7 +210,7 @@ impl ReplicatedKeys {
             return;
         }
         let sweep = self.sync.round.as_ref().and_then(|round| round.sweep.as_ref());
-        if sweep.is_some_and(|sweep| self.downloads.keys().any(|key| sweep.contains(key)))
+        if sweep.is_some_and(|sweep| self.downloads.keys().any(|key| sweep.awaits_value(key)))
             && !self.sync.is_handing_over()
         {
             // The peer is not at fault, and the download has its own retries.

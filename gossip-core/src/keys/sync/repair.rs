@@ -86,7 +86,8 @@ impl ReplicatedKeys {
             let until = base.state.now + base.state.timing.retry_interval();
             return self.replication.reconciler.postpone(until);
         }
-        if is_remote && (repair.method != Method::Descent || differing.count_ones() >= BULK_DIGITS)
+        if is_remote
+            && (repair.method != Method::Descent || repair.digits.count_ones() >= BULK_DIGITS)
         {
             // Datagrams have no congestion control, and a descent would also push.
             repair.method = Method::Exchange { prefer_request: true };
@@ -184,8 +185,25 @@ impl ReplicatedKeys {
         }
         if keys.len() < BULK_THRESHOLD {
             return base.state.table.is_verified(&member)
-                && keys.iter().any(|&key| self.downloads.contains(key));
+                && keys.iter().any(|&key| self.downloads.contains_large(key));
         }
+        self.pull_keys(base, member)
+    }
+
+    /// Handles an offer of a value that a page would include. Returns whether a transfer brings it.
+    pub(crate) fn leaves_to_transfer<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        from: NodeId,
+    ) -> bool {
+        let is_bulk = self.downloads.keys().nth(BULK_THRESHOLD).is_some()
+            && !base.state.table.is_leaving(&from);
+        self.defers_keys_of(base, Some(from))
+            || (is_bulk && (!self.may_import(base, from) || self.pull_keys(base, from)))
+    }
+
+    /// Handles a member that has many keys which this node lacks. Returns whether this node will pull them.
+    fn pull_keys<A: Address>(&mut self, base: &mut Membership<A>, member: NodeId) -> bool {
         if self.transfer.may_begin(base.state.now) {
             let is_begun = base.state.table.is_verified(&member)
                 && self.transfer.pull(&mut base.cx(), member, true);

@@ -19,7 +19,7 @@ use smallvec::SmallVec;
 
 use crate::id::{ShortId, ShortIds};
 use crate::keys::context::StoreContext;
-use crate::keys::message::KeyRecord;
+use crate::keys::message::{KeyRecord, Value};
 use crate::keys::store::{Scope, Store, WriterId};
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::membership::repair::encode::LIST_THRESHOLD;
@@ -71,6 +71,8 @@ struct Difference {
     to_push: Option<Version>,
     /// The sync version that the peer has listed, if it has the key.
     listed: Option<u32>,
+    /// The first version that the peer has offered since, without its value. The value may come from any member.
+    offered: Option<Version>,
 }
 
 /// A sweep in progress.
@@ -108,9 +110,9 @@ impl Sweep {
         self.keys.len()
     }
 
-    /// Returns whether a key is being exchanged.
-    pub(super) fn contains(&self, key: ShortId) -> bool {
-        self.find(key).is_ok()
+    /// Returns whether a key waits only for its download.
+    pub(super) fn awaits_value(&self, key: ShortId) -> bool {
+        self.find(key).is_ok_and(|index| self.keys[index].offered.is_some())
     }
 
     /// Stops pushing if the peer lacks many keys entirely. It fetches them itself, and a second transfer would share
@@ -215,29 +217,37 @@ impl Sweep {
         exchange_keys(cx, self.with, &found);
     }
 
-    /// Handles a record of the peer, after the store has. Returns whether that completes a key.
+    /// Handles a record, after the store has. Returns whether that completes a key.
     pub(super) fn on_record(
         &mut self,
         store: &Store,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
+        from: Option<NodeId>,
         via: Via,
     ) -> bool {
         let short = store.short(writer_id, record.key);
         let Ok(index) = self.find(short) else { return false };
-        let peer_has_it = Some(version(record)) >= self.keys[index].to_push;
-        let node_has_it =
-            store.knows(writer_id, record) || store.has_expired(record) || store.has_seen(record);
+        let key = &mut self.keys[index];
         // A frame may have been in transit since before the list, so it can hold an older version than the peer has.
         let is_current = via == Via::Datagram
-            || self.keys[index].listed.is_none_or(|listed| {
+            || key.listed.is_none_or(|listed| {
                 store
                     .records
                     .slots_by_short(short)
                     .any(|slot| store.records.slot(slot).version() == listed)
             });
-        let is_done =
-            is_current && peer_has_it && node_has_it && store.records.count_by_short(short) <= 1;
+        let is_answer =
+            from == Some(self.with) && is_current && Some(version(record)) >= key.to_push;
+        if is_answer && matches!(record.value, Value::Absent(_)) {
+            key.offered.get_or_insert(version(record));
+        }
+        let is_exchanged = if store.knows(writer_id, record) {
+            is_answer || key.offered.is_some_and(|offered| version(record) >= offered)
+        } else {
+            is_answer && (store.has_expired(record) || store.has_seen(record))
+        };
+        let is_done = is_exchanged && store.records.count_by_short(short) <= 1;
         if is_done {
             self.keys.remove(index);
         }
@@ -270,6 +280,7 @@ impl Sweep {
             short,
             to_push,
             listed: theirs.first().copied(),
+            offered: None,
         })
     }
 

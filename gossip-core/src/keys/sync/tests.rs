@@ -128,7 +128,13 @@ fn frame_with_an_older_version_than_the_listed_one_completes_no_key() {
     for (store, is_complete) in [(old, false), (new, true)] {
         let record = store.record(slot, 0, now).unwrap();
         assert_eq!(
-            sweep.on_record(&store, store.writer_id(Scope::Shared), &record, Via::Reply),
+            sweep.on_record(
+                &store,
+                store.writer_id(Scope::Shared),
+                &record,
+                Some(id(1)),
+                Via::Reply
+            ),
             is_complete
         );
     }

@@ -82,6 +82,11 @@ impl Downloads {
         self.position(key).is_some()
     }
 
+    /// Returns whether a key is queued, and its value takes several parts.
+    pub(crate) fn contains_large(&self, key: ShortId) -> bool {
+        self.position(key).is_some_and(|index| self.wanted[index].is_large())
+    }
+
     /// Iterates over the keys that have a source.
     pub(crate) fn keys(&self) -> impl Iterator<Item = ShortId> {
         self.wanted.iter().filter(|wanted| !wanted.offers.is_empty()).map(|wanted| wanted.key)
@@ -110,15 +115,25 @@ impl Downloads {
         let wanted = &mut self.wanted[index];
         let is_remote = cx.table.is_remote(&from) && !cx.table.is_leaving(&from);
         wanted.round = wanted.round.min(record.round);
-        wanted.add_offer(Offer { from, is_remote, stamp: record.stamp, len: record.value.len() });
+        wanted.add_offer(Offer {
+            from,
+            is_remote,
+            supports_parts: cx.table.supports_parts(&from),
+            stamp: record.stamp,
+            len: record.value.len(),
+        });
     }
 
-    /// Drops the offers that a whole record makes obsolete. Returns the age of their rumour, if there were any.
+    /// Drops the offers that a whole record makes obsolete. Returns the age of their rumour.
     pub(crate) fn on_record(&mut self, key: ShortId, stamp: u64) -> Option<u8> {
         let index = self.position(key)?;
         let wanted = &mut self.wanted[index];
+        let round = wanted.round;
         wanted.offers.retain(|offer| offer.stamp > stamp);
-        wanted.offers.is_empty().then(|| self.wanted.remove(index).round)
+        if wanted.offers.is_empty() {
+            self.wanted.remove(index);
+        }
+        Some(round)
     }
 
     /// Handles a piece. Returns the value once it is complete.
@@ -153,7 +168,7 @@ impl Downloads {
         from: NodeId,
         reply: Delivered,
     ) {
-        let Some((peer, request)) = self.take_request(from) else { return };
+        let Some((peer, mut request)) = self.take_request(from) else { return };
         peer.on_reply(cx.config, reply.bytes, cx.now.saturating_duration_since(request.sent_at));
         let outcome = match request.received {
             _ if reply.is_progress => Outcome::Progress,
@@ -162,6 +177,7 @@ impl Downloads {
             received if received < request.len / 2 => Outcome::Failed,
             _ => Outcome::Progress,
         };
+        request.received = reply.bytes;
         self.finish(cx, from, &request, outcome);
     }
 
@@ -209,23 +225,38 @@ impl Downloads {
             peer.failures = 0;
             peer.ready_at = cx.now;
         }
-        let has_turn_ended = peer.turn_ends <= cx.now;
-        if has_turn_ended {
-            peer.turn_ends = cx.now + cx.config.requests.timeout / 2;
+        if outcome == Outcome::Progress {
+            self.requeue_changed(request);
         }
+        let slice_bytes = peer.slice.add(cx.now, cx.config, request);
+        let is_stalled = slice_bytes.is_some_and(|bytes| bytes < MIN_PART);
         for wanted in self.wanted.iter_mut().filter(|wanted| wanted.is_from(from)) {
             if peer.failures >= MAX_FAILURES
                 || (outcome == Outcome::Obsolete && request.keys.contains(&wanted.key))
             {
                 wanted.offers.remove(0);
-            } else if outcome == Outcome::Failed {
+            } else if is_stalled || (outcome == Outcome::Failed && !wanted.is_pinned()) {
                 wanted.offers.rotate_left(1);
                 wanted.restarts = 0;
-            } else if outcome == Outcome::Refused || has_turn_ended {
+            } else if (outcome == Outcome::Refused || slice_bytes.is_some()) && !wanted.is_pinned()
+            {
                 wanted.switch_source();
             }
         }
         self.peers.push(peer);
+    }
+
+    /// Moves the values that have changed during a request to the end of the queue, so that they starve no others.
+    fn requeue_changed(&mut self, request: &Request) {
+        for &key in &request.keys {
+            let Some(index) = self.position(key) else { continue };
+            let wanted = &self.wanted[index];
+            let has_restarted = request.offset > 0 && wanted.partial.prefix.is_empty();
+            if has_restarted || !wanted.is_started() {
+                self.wanted[index].clear();
+                self.wanted[index..].rotate_left(1);
+            }
+        }
     }
 
     /// Handles timeouts, and sends the requests that are possible now.
@@ -314,7 +345,7 @@ impl Downloads {
     fn send_request<A: Address>(&mut self, cx: &mut Context<'_, A>, index: usize) {
         let has_room = self.make_room();
         let peer = &self.peers[index];
-        let has_streams = self.datagrams_until <= cx.now;
+        let has_streams = cx.config.requests.enabled && self.datagrams_until <= cx.now;
         let has_parts = cx.table.supports_parts(&peer.id);
         let is_whole = |wanted: &Wanted| {
             has_streams && !wanted.is_started() && (wanted.offers[0].len <= peer.part || !has_parts)
@@ -322,8 +353,9 @@ impl Downloads {
         let possible = self
             .offered_by(peer.id)
             .filter(|wanted| has_room || wanted.is_started() || is_whole(wanted));
-        // Rumours overtake a backlog, and a peer finishes one value before it starts the next.
-        let Some(next) = possible.min_by_key(|wanted| (!wanted.is_started(), !wanted.is_rumor()))
+        let overtakes =
+            |wanted: &Wanted| peer.prefers_rumors && wanted.is_rumor() && !wanted.is_large();
+        let Some(next) = possible.min_by_key(|wanted| (!overtakes(wanted), !wanted.is_started()))
         else {
             return;
         };
@@ -371,6 +403,7 @@ impl Downloads {
         if request.deadline.is_none() && request.offset == 0 {
             cx.stats.keys.fetched += request.keys.len() as u64;
         }
+        peer.prefers_rumors = !peer.prefers_rumors;
         peer.request = Some(request);
     }
 

@@ -10,8 +10,8 @@ use crate::membership::Membership;
 use crate::replica::Entry;
 use crate::transport::draft::KeysDraft;
 use crate::transport::source::{Reply, Source, Via};
-use crate::wire::Reader;
 use crate::wire::keys::PieceWant;
+use crate::wire::{NOT_A_RUMOR, Reader};
 
 impl ReplicatedKeys {
     /// Queues the download of a record's value, if its sender has proven its address.
@@ -22,14 +22,13 @@ impl ReplicatedKeys {
         record: &KeyRecord<'_>,
         source: &Source<'_, A>,
     ) {
-        let is_proven = match source.via {
-            Via::Datagram => source.is_verified || source.has_answered,
-            Via::Request => false,
-            Via::Reply => true,
-        };
-        if is_proven && let Some(from) = source.member {
-            self.downloads.on_offer(&base.cx(), from, key, record);
+        let Some(from) = source.proven_member() else { return };
+        let is_in_pages =
+            record.value.len() <= FIRST_PART || !base.state.table.supports_parts(&from);
+        if record.round == NOT_A_RUMOR && is_in_pages && self.leaves_to_transfer(base, from) {
+            return;
         }
+        self.downloads.on_offer(&base.cx(), from, key, record);
     }
 
     /// Sends a part of a value, or only offers it if all upload slots are taken.

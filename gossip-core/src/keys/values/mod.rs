@@ -14,6 +14,8 @@ pub(super) mod download;
 mod handle;
 mod partial;
 mod peer;
+#[cfg(test)]
+mod tests;
 pub(super) mod upload;
 mod wanted;
 

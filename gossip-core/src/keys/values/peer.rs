@@ -1,5 +1,6 @@
 //! Congestion control for the downloads from one member.
 
+use core::mem;
 use core::time::Duration;
 
 use super::{FIRST_PART, MAX_PIECES};
@@ -30,7 +31,7 @@ pub(super) struct Request {
     pub(super) sent_at: Instant,
     /// The timeout of a request by datagram. The transport times those on streams.
     pub(super) deadline: Option<Instant>,
-    /// Number of bytes that have arrived in pieces, and in the longest one.
+    /// Number of bytes that have arrived, and the length of the longest piece.
     pub(super) received: usize,
     pub(super) longest: usize,
     /// Whether the member had no upload slot.
@@ -56,6 +57,27 @@ impl Request {
     }
 }
 
+/// The recent requests to a member. After each time slice, its downloads try other members, which may be faster.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct TimeSlice {
+    elapsed: Duration,
+    received: usize,
+}
+
+impl TimeSlice {
+    /// Counts a finished request. If that ends the slice, returns the number of bytes received in it.
+    pub(super) fn add(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        request: &Request,
+    ) -> Option<usize> {
+        self.elapsed += now.saturating_duration_since(request.sent_at);
+        self.received += request.received;
+        (self.elapsed >= config.requests.timeout / 2).then(|| mem::take(self).received)
+    }
+}
+
 /// A member that offers values. At most one request to it is in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
@@ -63,8 +85,9 @@ pub(super) struct Peer {
     pub(super) request: Option<Request>,
     /// The earliest time of the next request.
     pub(super) ready_at: Instant,
-    /// When its downloads try other members, which may be faster.
-    pub(super) turn_ends: Instant,
+    pub(super) slice: TimeSlice,
+    /// Whether small rumours overtake the queue. They do so in every other request, so neither starves.
+    pub(super) prefers_rumors: bool,
     /// Number of requests in a row that failed or were refused.
     pub(super) failures: u8,
     /// Bytes to request at a time: on a stream, and by datagram.
@@ -80,7 +103,8 @@ impl Peer {
             id,
             request: None,
             ready_at: now,
-            turn_ends: now + config.requests.timeout / 2,
+            slice: TimeSlice::default(),
+            prefers_rumors: true,
             failures: 0,
             part: FIRST_PART,
             window: 2 * MIN_WINDOW,

@@ -16,7 +16,7 @@ use crate::{Config, Instant, NodeId};
 /// Number of members that a node serves at the same time.
 const MAX_UPLOADS: usize = 4;
 
-/// The members that are downloading from this node, oldest first, and when the turn of each ends.
+/// The members that are downloading from this node, oldest first, and when the time slice of each ends.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Uploads(Vec<(NodeId, Instant)>);
 

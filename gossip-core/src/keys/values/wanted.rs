@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::mem;
 
+use super::FIRST_PART;
 use super::partial::{Identity, Partial};
 use crate::NodeId;
 use crate::id::ShortId;
@@ -20,6 +21,7 @@ const MAX_RESTARTS: u8 = 5;
 pub(super) struct Offer {
     pub(super) from: NodeId,
     pub(super) is_remote: bool,
+    pub(super) supports_parts: bool,
     pub(super) stamp: u64,
     pub(super) len: usize,
 }
@@ -61,8 +63,24 @@ impl Wanted {
         self.identity.is_some()
     }
 
+    /// Returns whether the value exceeds one initial part. Only a started value outlives its offers.
+    pub(super) fn is_large(&self) -> bool {
+        self.offers.first().is_none_or(|offer| offer.len > FIRST_PART)
+    }
+
     pub(super) fn is_rumor(&self) -> bool {
         self.round != NOT_A_RUMOR
+    }
+
+    /// Returns whether another source would discard the bytes so far, because older releases do not identify them.
+    pub(super) fn is_pinned(&self) -> bool {
+        self.is_started() && self.offers.iter().any(|offer| !offer.supports_parts)
+    }
+
+    /// Discards the bytes so far.
+    pub(super) fn clear(&mut self) {
+        self.identity = None;
+        self.partial = Partial::default();
     }
 
     /// Adds an offer. It displaces the current source only if that is in another zone and the offer is not.

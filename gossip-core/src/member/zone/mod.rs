@@ -7,7 +7,7 @@
 //! A broadcast or key write enters each zone once, and an indirect probe uses a relay in its target's zone. None of
 //! this runs if no member has the tag.
 //!
-//! Direct probes, member rumours, anti-entropy and query responses ignore zones. When a member changes its tag, a
+//! Direct probes, query responses, and the replication of members ignore zones. When a member changes its tag, a
 //! message published at that moment may reach some members about a second late, through anti-entropy.
 
 pub(crate) mod index;

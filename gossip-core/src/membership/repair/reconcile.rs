@@ -56,7 +56,7 @@ const EXCHANGE_WINDOW: Duration = Duration::from_secs(60);
 /// A repair of the differences below some first digits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Repair {
-    digits: u16,
+    pub(crate) digits: u16,
     pub(crate) method: Method,
 }
 

@@ -227,7 +227,7 @@ impl Rumors {
     }
 
     /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round: its
-    /// writer waits, a gateway keeps the writer's pace, and other nodes only advertise it.
+    /// writer waits, a gateway keeps the writer's rate, and other nodes only advertise it.
     fn first_stage<A: Address>(&self, cx: &Context<'_, A>, rumor: &Rumor) -> Stage {
         let interval = cx.timing.rumor_interval();
         let is_too_frequent =

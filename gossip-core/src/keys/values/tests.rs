@@ -1,0 +1,63 @@
+//! The download queue against scripted sources.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::download::Downloads;
+use crate::id::ShortId;
+use crate::keys::message::{KeyRecord, Piece, Value};
+use crate::keys::testing::World;
+use crate::membership::effect::Effect;
+use crate::membership::testing::id;
+use crate::transport::draft::{Draft, KeysDraft};
+use crate::{Config, NodeId, Scope};
+
+const KEY: ShortId = ShortId(1);
+
+/// Downloads by datagram from members 1 and 2, which answer each request with `len` bytes after 400 ms. Member 2 offers
+/// a version that is `newer` by so much. Returns the member and the offset of each request.
+fn requests(len: usize, newer: u64) -> Vec<(NodeId, u32)> {
+    let mut world = World::new(Config::lan().with(|it| it.requests.enabled = false), 2);
+    let World { base, store } = &mut world;
+    let slot = store.set(base.now, Scope::Shared, b"key", b"", None).unwrap().unwrap().slot;
+    let record =
+        KeyRecord { value: Value::Absent(1 << 20), ..store.record(slot, 0, base.now).unwrap() };
+    let mut downloads = Downloads::new(&[0; 32]);
+    downloads.on_offer(&base.cx(), id(1), KEY, &record);
+    downloads.on_offer(
+        &base.cx(),
+        id(2),
+        KEY,
+        &KeyRecord { stamp: record.stamp + newer, ..record },
+    );
+    let bytes = vec![0; len];
+    let mut requests = Vec::new();
+    for _ in 0..20 {
+        downloads.advance(&mut base.cx());
+        base.wait(400);
+        for effect in base.effects() {
+            let Effect::Send { to, draft: Draft::Keys(KeysDraft::WantPieces(want)) } = effect
+            else {
+                panic!("{effect:?}");
+            };
+            requests.push((to, want.at.first));
+            let piece =
+                Piece { at: want.at, bytes: &bytes, record, signature: &[], version: Some([0; 4]) };
+            downloads.on_piece(&base.cx(), to, &piece);
+        }
+    }
+    requests
+}
+
+#[test]
+fn another_source_resumes_after_a_time_slice() {
+    let requests = requests(20_000, 0);
+    assert_eq!(requests[0], (id(1), 0));
+    assert_eq!(requests[19], (id(2), 19 * 20_000));
+}
+
+#[test]
+fn only_a_trickling_source_loses_a_download_to_another_version() {
+    assert!(requests(20_000, 1).iter().all(|(to, _)| *to == id(1)));
+    assert!(requests(100, 1).iter().any(|(to, _)| *to == id(2)));
+}
