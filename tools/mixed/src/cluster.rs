@@ -36,6 +36,22 @@ pub trait Member: Any {
 
     /// Handles a timeout that is due, counts the events, and returns the datagrams to send.
     fn poll(&mut self, now: u64, events: &mut Events) -> Vec<(u32, Vec<u8>)>;
+
+    /// Sends the pending requests. `exchange` returns the reply of the node at an address, if it can be reached.
+    fn send_requests(&mut self, now: u64, exchange: &mut Exchange<'_>);
+
+    fn serve(&mut self, now: u64, from: u32, frame: &mut [u8]) -> Option<Vec<u8>>;
+}
+
+type Exchange<'a> = dyn FnMut(u32, &mut [u8]) -> Option<Vec<u8>> + 'a;
+
+/// What happens to requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Streams {
+    #[default]
+    Disabled,
+    Rejected,
+    Open,
 }
 
 /// Numbers of events, of all nodes together.
@@ -47,7 +63,7 @@ pub struct Events {
 }
 
 /// Creates a node with an index at a time, which joins through node 0.
-pub type Release = fn(u8, u64) -> Box<dyn Member>;
+pub type Release = fn(u8, u64, Streams) -> Box<dyn Member>;
 
 /// Makes a module for one version of the core. Releases are named after their minor protocol version.
 macro_rules! release {
@@ -60,7 +76,7 @@ macro_rules! release {
                 Scope, SealKey, Suite, Topic, TopicEvent,
             };
 
-            use super::{Events, Member, SECRET};
+            use super::{Events, Exchange, Member, SECRET, Streams};
 
             pub(super) fn at(millis: u64) -> Instant {
                 Instant::from_micros(1_000 * millis)
@@ -129,10 +145,28 @@ macro_rules! release {
                     };
                     std::iter::from_fn(next).collect()
                 }
+
+                fn send_requests(&mut self, now: u64, exchange: &mut Exchange<'_>) {
+                    let mut frame = Vec::new();
+                    while let Some(request) = self.poll_request(at(now), &mut frame) {
+                        match exchange(request.to, &mut frame) {
+                            Some(mut reply) => {
+                                _ = self.handle_reply(at(now), request.id, &mut reply)
+                            }
+                            None => self.handle_request_failed(at(now), request.id),
+                        }
+                    }
+                }
+
+                fn serve(&mut self, now: u64, from: u32, frame: &mut [u8]) -> Option<Vec<u8>> {
+                    let mut reply = Vec::new();
+                    self.handle_request(at(now), &from, frame, &mut reply).ok()?;
+                    Some(reply)
+                }
             }
 
-            pub fn node(index: u8, now: u64) -> Box<dyn Member> {
-                start(index, now, |local, config| {
+            pub fn node(index: u8, now: u64, streams: Streams) -> Box<dyn Member> {
+                start(index, now, streams, |local, config| {
                     Node::new(at(now), local, config, [index; 32]).unwrap()
                 })
             }
@@ -140,13 +174,15 @@ macro_rules! release {
             pub(super) fn start(
                 index: u8,
                 now: u64,
+                streams: Streams,
                 build: impl FnOnce(Local<u32>, Config) -> Node<u32>,
             ) -> Box<dyn Member> {
                 let local = Local::new(NodeId::from_u128(0), Epoch::default(), u32::from(index));
                 let local = local
                     .signed(Identity::new([index; 32]))
                     .key_ring(SealKey::new(Suite::default(), SECRET));
-                let config = Config::lan().with(|config| config.requests.enabled = false);
+                let config = Config::lan()
+                    .with(|config| config.requests.enabled = streams != Streams::Disabled);
                 let mut node = build(local, config);
                 node.subscribe(Topic::new("news"));
                 node.set_wall_clock(at(now), 1_700_000_000_000 + now);
@@ -163,8 +199,8 @@ release!(v2, third);
 release!(current, present);
 
 /// Creates a node of the current version without keys and topics.
-pub fn light(index: u8, now: u64) -> Box<dyn Member> {
-    current::start(index, now, |local, config| {
+pub fn light(index: u8, now: u64, streams: Streams) -> Box<dyn Member> {
+    current::start(index, now, streams, |local, config| {
         present::Node::builder(local, config).seal().build(current::at(now), [index; 32]).unwrap()
     })
 }
@@ -176,12 +212,17 @@ pub struct Cluster {
     /// The nodes that neither send nor receive.
     pub cut_off: Vec<usize>,
     pub events: Events,
+    streams: Streams,
 }
 
 impl Cluster {
     /// Returns nodes of these releases that have known each other for some seconds.
     pub fn of(releases: &[Release]) -> Self {
-        let mut cluster = Self::default();
+        Self::with_streams(releases, Streams::Disabled)
+    }
+
+    pub fn with_streams(releases: &[Release], streams: Streams) -> Self {
+        let mut cluster = Self { streams, ..Self::default() };
         releases.iter().for_each(|&release| cluster.add(release));
         cluster.run_for(10_000);
         assert!(cluster.nodes.iter().all(|node| node.live_peers() == releases.len() - 1));
@@ -189,7 +230,7 @@ impl Cluster {
     }
 
     pub fn add(&mut self, release: Release) {
-        self.nodes.push(release(self.nodes.len() as u8, self.now));
+        self.nodes.push(release(self.nodes.len() as u8, self.now, self.streams));
     }
 
     /// Returns a node of the current version, and its time.
@@ -198,8 +239,23 @@ impl Cluster {
         (node.downcast_mut().unwrap(), present::Instant::from_micros(1_000 * self.now))
     }
 
+    fn send_requests(&mut self, from: usize) {
+        let mut client = self.nodes.remove(from);
+        client.send_requests(self.now, &mut |to, frame| {
+            let to = to as usize;
+            if self.streams != Streams::Open
+                || [from, to].iter().any(|node| self.cut_off.contains(node))
+            {
+                return None;
+            }
+            self.nodes[to - usize::from(to > from)].serve(self.now, from as u32, frame)
+        });
+        self.nodes.insert(from, client);
+    }
+
     pub fn run_for(&mut self, millis: u64) {
         for _ in 0..millis {
+            (0..self.nodes.len()).for_each(|node| self.send_requests(node));
             let sent: Vec<_> =
                 self.nodes.iter_mut().map(|node| node.poll(self.now, &mut self.events)).collect();
             self.now += 1;

@@ -7,7 +7,7 @@ mod swarm;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Events, Release, current, light, v0, v1, v2};
+use cluster::{Cluster, Events, Release, Streams, current, light, v0, v1, v2};
 
 const RELEASES: [Release; 3] = [v0::node, v1::node, v2::node];
 const PRESENT: Release = current::node;
@@ -84,6 +84,34 @@ fn releases_pass_on_which_protocols_a_member_lacks() {
         protocols.sort_unstable();
         assert_eq!(protocols, [(0, true, true), (1, false, false), (2, true, true)]);
         assert_eq!(cluster.nodes[2].refused_signatures(), 0);
+    }
+}
+
+#[test]
+fn large_values_cross_between_releases() {
+    let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
+    let ttl = Some(Duration::from_secs(60 * 86_400));
+    // The first release has no fallback to datagrams.
+    let setups = RELEASES.map(|old| (old, Streams::Open)).into_iter();
+    for (old, streams) in setups.chain(RELEASES[1..].iter().map(|&old| (old, Streams::Rejected))) {
+        for (writer, reader) in [(old, PRESENT), (PRESENT, old)] {
+            // More readers than a sender serves at a time.
+            let mut releases = [reader; 7];
+            releases[0] = writer;
+            let mut cluster = Cluster::with_streams(&releases, streams);
+            cluster.nodes[0].write(cluster.now, false, "own", Some(&value), ttl);
+            cluster.nodes[0].write(cluster.now, true, "shared", Some(&value), None);
+            cluster.run_for(10_000);
+            cluster.add(writer);
+            cluster.run_for(10_000);
+            for node in &cluster.nodes {
+                assert!(
+                    ["own", "shared"].iter().all(|key| node.get(key) == Some(&value)),
+                    "{streams:?}"
+                );
+                assert_eq!(node.refused_signatures(), 0);
+            }
+        }
     }
 }
 

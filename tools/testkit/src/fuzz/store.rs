@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use arbitrary::Arbitrary;
-use gossip_core::{Config, Instant, KeysConfig, Node, Scope, Stats};
+use gossip_core::{Config, Instant, KeysConfig, Node, Scope, Stats, Tags};
 
 use crate::driven::Input;
 use crate::forge::{Forge, KeyRecord, Writer};
@@ -151,6 +151,10 @@ fn wall(now: Instant) -> u64 {
 /// Runs the target. Returns the counters of the nodes.
 pub fn store(plan: &Plan) -> [Stats; HOSTS] {
     let mut run = Run::new(plan.setup);
+    // A field in the setup would change the meaning of the stored inputs.
+    if plan.steps.len() % 3 == 1 {
+        run.set_zones();
+    }
     let end = run.net.now + MAX_TIME;
     for step in plan.steps.iter().take(MAX_STEPS) {
         if run.net.now < end {
@@ -195,6 +199,14 @@ impl Run {
         let mut run = Self { net, setup, own: [const { Own::new() }; HOSTS], fills: 0 };
         (0..HOSTS).for_each(|host| run.set_clock(host));
         run
+    }
+
+    /// Tags the hosts with zones, until each restarts.
+    fn set_zones(&mut self) {
+        for (host, zone) in ["east", "west", "west"].into_iter().enumerate() {
+            let meta = Tags::from_iter([("zone", zone)]).to_meta();
+            self.net.apply(host, &Input::SetMeta { meta });
+        }
     }
 
     fn set_clock(&mut self, host: usize) {
