@@ -144,7 +144,12 @@ fn large_values() {
 #[test]
 fn keys_written_during_an_outage() {
     let bloated = Setup { mbit: 0.5, queue_ms: 500, ..TAGGED };
-    let rows = [(TAGGED, 2_000, 1_000), (TAGGED, 20, 100_000), (bloated, 1_000, 1_000)];
+    let rows = [
+        (TAGGED, 2_000, 1_000),
+        (TAGGED, 400, 5_000),
+        (TAGGED, 20, 100_000),
+        (bloated, 1_000, 1_000),
+    ];
     let results = rows.map(|(setup, keys, len)| {
         variants(setup).map(|setup| {
             let mut sites = Sites::formed(setup);
@@ -152,7 +157,7 @@ fn keys_written_during_an_outage() {
             sites.converges_cheaply()
         })
     });
-    assert_eq!(results, [[true; 4]; 3]);
+    assert_eq!(results, [[true; 4]; 4]);
 }
 
 #[test]
@@ -237,7 +242,7 @@ fn download_resumes_after_an_outage() {
         sites.sim.apply(&Fault::Partition(sites.west()));
         sites.sim.run_for(60 * SECOND);
         sites.connect();
-        assert!(sites.converge(None).1 < 0.5);
+        assert!(sites.converge(None).1 < 0.7, "a restart takes more than one copy");
     }
 }
 

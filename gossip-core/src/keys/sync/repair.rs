@@ -138,8 +138,13 @@ impl ReplicatedKeys {
             self.transfer.on_declined(cx.now, cx.config);
         }
         let gateway = &mut self.sync.gateway;
-        if gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to) {
-            self.transfer.begin_cooldown(cx.now, cx.config);
+        if cx.table.is_remote(&request.to) {
+            let has_bypass_ended =
+                gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to);
+            if has_bypass_ended || self.store.records.is_overflowing() {
+                self.transfer.begin_cooldown(cx.now, cx.config);
+            }
+            self.transfer.on_imported(cx.now, cx.config);
         }
         self.transfer.request_page(cx, retries_left.unwrap_or(MAX_RETRIES));
     }

@@ -124,7 +124,7 @@ impl Transfer {
         }
     }
 
-    /// Notes a key that anti-entropy has brought from another zone.
+    /// Notes a key or a page that anti-entropy has brought from another zone.
     pub(crate) fn on_imported(&mut self, now: Instant, config: &Config) {
         match self.stage {
             Stage::Running(_) => self.importing_until = now + config.requests.timeout,
