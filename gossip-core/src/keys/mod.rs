@@ -194,7 +194,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
             Notice::Replied { request, end, delivered, .. } => match request.kind {
                 RequestKind::Sync { .. } => self.on_page_reply(base, request, end, delivered),
                 RequestKind::Fetch(_) | RequestKind::Part(_) => {
-                    self.downloads.on_reply(&base.cx(), request.to, delivered)
+                    self.downloads.on_reply(&base.cx(), request.to, delivered);
                 }
                 _ => {}
             },

@@ -24,7 +24,7 @@ fn assert_ready_with_the_key(sim: &mut Sim) {
         let ready = (1..4).filter(|&node| is_ready(sim, node));
         ready
             .inspect(|&node| {
-                assert!(sim.node(node).keys().get_shared(b"limit").is_some(), "{node}")
+                assert!(sim.node(node).keys().get_shared(b"limit").is_some(), "{node}");
             })
             .count()
             == 3

@@ -216,10 +216,10 @@ fn another_member_imports_if_the_gateway_cannot() {
             match fault {
                 "dead" => sites.sim.schedule(3 * SECOND, Fault::Crash(gateway)),
                 "slow" => {
-                    sites.sim.set_access(gateway, Access::default().downlink(Link::mbit(0.1)))
+                    sites.sim.set_access(gateway, Access::default().downlink(Link::mbit(0.1)));
                 }
                 "cut off" => {
-                    sites.sim.cut(move |from, to| from.max(to) == gateway && from.min(to) < 10)
+                    sites.sim.cut(move |from, to| from.max(to) == gateway && from.min(to) < 10);
                 }
                 _ => {}
             }

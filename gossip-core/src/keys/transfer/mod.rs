@@ -129,7 +129,7 @@ impl Transfer {
         match self.stage {
             Stage::Running(_) => self.importing_until = now + config.requests.timeout,
             Stage::Failed { until } if now < until => {
-                self.importing_until = now + config.detector.probe_interval
+                self.importing_until = now + config.detector.probe_interval;
             }
             Stage::Failed { .. } | Stage::Cooldown { .. } => {}
         }

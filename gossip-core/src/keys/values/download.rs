@@ -334,7 +334,7 @@ impl Downloads {
         match self.gateway.route(cx, Group::Keys, source) {
             Route::Direct => self.polled_key = None,
             Route::Poll(to) => {
-                cx.send(to, KeysDraft::Import(Import { source, key: self.polled_key }))
+                cx.send(to, KeysDraft::Import(Import { source, key: self.polled_key }));
             }
             Route::Wait => {}
         }

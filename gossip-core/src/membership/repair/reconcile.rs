@@ -284,7 +284,7 @@ impl Reconciler {
         self.repairs = self.repairs.saturating_add(1);
         match repair.method {
             Method::Exchange { prefer_request } => {
-                cx.push(Effect::Exchange { set: self.set, with, prefer_request })
+                cx.push(Effect::Exchange { set: self.set, with, prefer_request });
             }
             Method::Descent => {
                 let content = Content::Descend(Prefix::ROOT.children(repair.digits));
