@@ -139,9 +139,10 @@ impl ReplicatedKeys {
         if let message::Value::Absent(len) = record.value
             && self.max_value(base, record.key.len()).is_none_or(|limit| len as usize > limit)
             && !self.store.knows(writer_id, record)
-            && source.proven_member().is_some()
         {
-            let refusal = Refusal::Exceeds(Limit::Record);
+            // Anybody can claim a length, so only a member's claim starts an overflow.
+            let refusal =
+                source.proven_member().map_or(Refusal::Quota, |_| Refusal::Exceeds(Limit::Record));
             return self.on_key_refused(base, refusal, writer_id.owner(), source.member);
         }
         // Nobody checks the signature of a known record, so it must change neither age nor history.

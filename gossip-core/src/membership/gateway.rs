@@ -64,7 +64,7 @@ struct Wait {
 }
 
 impl Gateway {
-    /// Returns how to get the data of `source`. That of a leaving member cannot wait.
+    /// Returns how to get the data of `source`. A leaving member's data cannot wait.
     pub(crate) fn route<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -102,6 +102,7 @@ impl Gateway {
         let elapsed_timeouts = waited / (timeout.as_micros() as u64).max(1);
         if elapsed_timeouts % u64::from(timeouts + 1) == u64::from(timeouts) {
             wait.next_poll = cx.now;
+            wait.restart_at(0);
             return Route::Direct;
         }
         let is_poll_due = wait.next_poll <= cx.now;

@@ -263,3 +263,22 @@ fn value_that_changes_faster_than_it_downloads_arrives_and_blocks_nothing() {
     assert!(keys.get_shared(b"other").is_some());
     assert!(keys.has_passed(barrier));
 }
+
+#[test]
+fn newcomers_catch_up_while_another_zone_writes_continuously() {
+    let config = |_| Config::lan().with(|it| it.keys.max_per_member = 10_000);
+    let mut sites = Sites::new(Setup { nodes: 12, mbit: 20.0, ..TAGGED }, 9, config);
+    sites.write(20_000, 10);
+    sites.sim.set_distances(|from, to| SECOND / 25 * u32::from(from / 6 != to / 6));
+    let mut len = 10;
+    for node in 9..12 {
+        sites.sim.set_seeds(node, [0]);
+        let ready = (0..100).position(|_| {
+            len += 1;
+            sites.write(200, len);
+            sites.sim.node(node).live_peer_count() > 0 && sites.sim.node(node).keys().is_caught_up()
+        });
+        println!("{ready:?}");
+        assert!(ready.is_some(), "node {node} is not ready after 20 s");
+    }
+}

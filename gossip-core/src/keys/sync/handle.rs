@@ -212,8 +212,10 @@ impl ReplicatedKeys {
         let sweep = self.sync.round.as_ref().and_then(|round| round.sweep.as_ref());
         if sweep.is_some_and(|sweep| self.downloads.keys().any(|key| sweep.awaits_value(key)))
             && !self.sync.is_handing_over()
+            && let Some(round) = &mut self.sync.round
         {
             // The peer is not at fault, and the download has its own retries.
+            round.on_downloading();
             return self.advance_round(base);
         }
         let is_quiet = self.are_keys_quiet(base);

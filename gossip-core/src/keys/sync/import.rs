@@ -13,7 +13,7 @@ use crate::transport::source::{Reply, Source};
 use crate::wire::keys::{Import, ImportStatus};
 use crate::{Address, NodeId};
 
-/// Returns whether this node may exchange many keys with `source` once. Otherwise it polls the gateway.
+/// Returns whether this node may exchange keys with `source` once. Otherwise it polls the gateway.
 pub(super) fn is_direct<A: Address>(
     cx: &mut Context<'_, A>,
     gateway: &mut Gateway,
@@ -29,7 +29,7 @@ pub(super) fn is_direct<A: Address>(
 }
 
 impl ReplicatedKeys {
-    /// Returns whether this node may fetch many keys from `source`. An import in progress continues.
+    /// Returns whether this node may fetch keys from `source`. An import in progress continues.
     pub(super) fn may_import<A: Address>(
         &mut self,
         base: &mut Membership<A>,

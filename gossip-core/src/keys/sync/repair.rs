@@ -141,7 +141,7 @@ impl ReplicatedKeys {
         if cx.table.is_remote(&request.to) {
             let has_bypass_ended =
                 gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to);
-            if has_bypass_ended || self.store.records.is_overflowing() {
+            if has_bypass_ended {
                 self.transfer.begin_cooldown(cx.now, cx.config);
             }
             self.transfer.on_imported(cx.now, cx.config);
@@ -201,8 +201,8 @@ impl ReplicatedKeys {
         base: &mut Membership<A>,
         from: NodeId,
     ) -> bool {
-        let is_bulk = self.downloads.keys().nth(BULK_THRESHOLD).is_some()
-            && !base.state.table.is_leaving(&from);
+        let is_bulk =
+            self.downloads.small_count() > BULK_THRESHOLD && !base.state.table.is_leaving(&from);
         self.defers_keys_of(base, Some(from))
             || (is_bulk && (!self.may_import(base, from) || self.pull_keys(base, from)))
     }

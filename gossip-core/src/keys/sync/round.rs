@@ -114,6 +114,11 @@ impl Round {
         self.timeouts >= 4 * MAX_TIMEOUTS || self.failures >= MAX_TIMEOUTS
     }
 
+    /// Notes that the sweep waits for a download. However long that takes, it does not exhaust the round.
+    pub(super) fn on_downloading(&mut self) {
+        self.failures = self.failures.min(MAX_TIMEOUTS / 2);
+    }
+
     /// Handles the answer to a ping of this round.
     pub(super) fn on_ack<A: Address>(
         &mut self,

@@ -18,7 +18,8 @@
 //! KiB/s. During an exclusive pass, except towards a leaving member, the node:
 //!
 //! - omits the want from its reply to a key sync, and sets `more` if that leaves the reply without records;
-//! - ignores key roots, digests and syncs in datagrams, unless they answer its own sweep.
+//! - ignores key roots, digests and syncs in datagrams, unless they answer its own sweep;
+//! - ignores offers of values that a page would include, unless they are rumours.
 //!
 //! Rumours and a leaving member's keys therefore never wait for a transfer, but the sweeps of peers do.
 //!

@@ -87,6 +87,11 @@ impl Downloads {
         self.position(key).is_some_and(|index| self.wanted[index].is_large())
     }
 
+    /// Returns the number of queued values that fit into one part.
+    pub(crate) fn small_count(&self) -> usize {
+        self.wanted.iter().filter(|wanted| !wanted.is_large()).count()
+    }
+
     /// Iterates over the keys that have a source.
     pub(crate) fn keys(&self) -> impl Iterator<Item = ShortId> {
         self.wanted.iter().filter(|wanted| !wanted.offers.is_empty()).map(|wanted| wanted.key)
@@ -235,7 +240,9 @@ impl Downloads {
                 || (outcome == Outcome::Obsolete && request.keys.contains(&wanted.key))
             {
                 wanted.offers.remove(0);
-            } else if is_stalled || (outcome == Outcome::Failed && !wanted.is_pinned()) {
+            } else if (is_stalled && wanted.on_stall())
+                || (outcome == Outcome::Failed && !wanted.is_pinned())
+            {
                 wanted.offers.rotate_left(1);
                 wanted.restarts = 0;
             } else if (outcome == Outcome::Refused || slice_bytes.is_some()) && !wanted.is_pinned()

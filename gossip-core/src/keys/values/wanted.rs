@@ -37,6 +37,8 @@ pub(super) struct Wanted {
     pub(super) partial: Partial,
     /// How often the value has changed during the download. Each time doubles the parts, until one holds all of it.
     pub(super) restarts: u8,
+    /// Number of time slices with almost no progress.
+    stalls: u32,
 }
 
 impl Wanted {
@@ -48,6 +50,7 @@ impl Wanted {
             identity: None,
             partial: Partial::default(),
             restarts: 0,
+            stalls: 0,
         }
     }
 
@@ -75,6 +78,13 @@ impl Wanted {
     /// Returns whether another source would discard the bytes so far, because older releases do not identify them.
     pub(super) fn is_pinned(&self) -> bool {
         self.is_started() && self.offers.iter().any(|offer| !offer.supports_parts)
+    }
+
+    /// Counts a time slice with almost no progress. Returns whether to try any other source. That may discard the bytes
+    /// so far, and the link may be what is slow, so each source gets twice as long as the one before.
+    pub(super) fn on_stall(&mut self) -> bool {
+        self.stalls = self.stalls.saturating_add(1);
+        self.stalls.is_power_of_two()
     }
 
     /// Discards the bytes so far.

@@ -35,6 +35,9 @@ const MAX_SILENT: usize = 64;
 /// seconds, and more of them would fill it.
 const MAX_RETRIED: usize = 8;
 
+/// Number of its own addresses that a node recognises among its seeds.
+const MAX_ALIASES: usize = 8;
+
 /// The joins in progress, and the seeds that a node keeps contacting.
 #[derive(Clone, Debug)]
 pub(crate) struct Seeds<A> {
@@ -47,6 +50,8 @@ pub(crate) struct Seeds<A> {
     silent: VecDeque<A>,
     /// Nonce of the joins sent to both. Joins to other members have its complement.
     nonce: u32,
+    /// The latest seeds that turned out to be this node.
+    aliases: VecDeque<A>,
     /// The dead members that the node keeps contacting.
     dead: ReconnectQueue,
     /// Where the search for the next address begins.
@@ -102,6 +107,7 @@ impl<A: Address> Seeds<A> {
             silent: VecDeque::new(),
             nonce,
             dead: ReconnectQueue::default(),
+            aliases: VecDeque::new(),
             cursor: 0,
             prefers_seed: false,
             are_expected: false,
@@ -152,11 +158,13 @@ impl<A: Address> Seeds<A> {
         is_waiting
     }
 
-    /// Iterates over all seeds but this node's advertised address, some of them repeatedly.
+    /// Iterates over all seeds but this node, some of them repeatedly.
     fn addresses(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
         let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
         let all = asked.chain(&self.configured).chain(&self.silent);
-        all.filter(|seed| **seed != table.local().member.claim.address)
+        all.filter(|seed| {
+            **seed != table.local().member.claim.address && !self.aliases.contains(seed)
+        })
     }
 
     /// Returns the seeds of all joins in progress that have not admitted this node.
@@ -187,8 +195,15 @@ impl<A: Address> Seeds<A> {
     pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, welcome: Welcome) {
         let seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
         let asked = seeds.into_iter().find(|seed| seed.nonce == welcome.nonce);
+        let is_own = welcome.id == cx.table.local().member.id;
         match asked {
-            Some(seed) if welcome.admitted => seed.admitted_by = Some(welcome.id),
+            Some(seed) if welcome.admitted => {
+                seed.admitted_by = Some(welcome.id);
+                if is_own && !self.aliases.contains(&seed.address) {
+                    self.aliases.push_front(seed.address.clone());
+                    self.aliases.truncate(MAX_ALIASES);
+                }
+            }
             Some(seed) => seed.error = JoinError::Refused,
             None if welcome.nonce == self.nonce || welcome.nonce == !self.nonce => {}
             None => return,
@@ -199,10 +214,10 @@ impl<A: Address> Seeds<A> {
                 stamp: welcome.stamp,
                 status: welcome.status,
             });
-            let ends_wait = if welcome.id == cx.table.local().member.id {
-                // A seed is an alias of this node, which founds the cluster only if it has no other.
-                let first = self.addresses(cx.table).next();
-                self.addresses(cx.table).all(|seed| Some(seed) == first)
+            let ends_wait = if is_own {
+                // The node founds the cluster if it has no other seed. Only a join reveals which one is the alias.
+                let alias = self.addresses(cx.table).next().filter(|_| self.aliases.is_empty());
+                self.addresses(cx.table).all(|seed| Some(seed) == alias)
             } else {
                 welcome.nonce != !self.nonce || welcome.status.is_joined()
             };

@@ -302,12 +302,14 @@ fn stopping_ends_all_joins() {
 
 #[test]
 fn own_welcome_ends_the_wait_only_without_other_seeds() {
-    for (addresses, is_waiting) in [(&[7][..], false), (&[7, 8], true)] {
+    for (aliases, is_waiting) in [(1, true), (2, false)] {
         let mut world = World::new(Config::lan(), 1);
         let mut seeds = seeds(&world);
-        seeds.join(&mut world.cx(), addresses.into());
-        let (_, nonce) = asked(&mut world)[0];
-        seeds.on_welcome(&mut world.cx(), answer(nonce, 0, true));
+        seeds.are_expected = true;
+        seeds.join(&mut world.cx(), [7, 8].into());
+        for &(_, nonce) in &asked(&mut world)[..aliases] {
+            seeds.on_welcome(&mut world.cx(), answer(nonce, 0, true));
+        }
         assert_eq!(seeds.is_waiting(&world.cx()), is_waiting);
     }
 }
