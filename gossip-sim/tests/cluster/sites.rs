@@ -273,12 +273,11 @@ fn newcomers_catch_up_while_another_zone_writes_continuously() {
     let mut len = 10;
     for node in 9..12 {
         sites.sim.set_seeds(node, [0]);
-        let ready = (0..100).position(|_| {
+        let is_ready = (0..100).any(|_| {
             len += 1;
             sites.write(200, len);
             sites.sim.node(node).live_peer_count() > 0 && sites.sim.node(node).keys().is_caught_up()
         });
-        println!("{ready:?}");
-        assert!(ready.is_some(), "node {node} is not ready after 20 s");
+        assert!(is_ready, "node {node} is not ready after 20 s");
     }
 }
