@@ -51,7 +51,11 @@ impl Measured {
 
 pub(super) fn measure(plan: &Plan, seed: u64) -> Measured {
     let mut run = Run::form(plan, seed);
-    run.run_for(WINDOW);
+    let before_incident = run.measure_window();
+    if plan.keys.is_some() {
+        // A short queue drops part of every write's burst, incident or not. `Bottleneck::check` bounds that cost.
+        run.steady_bytes = run.steady_bytes.max(before_incident);
+    }
     run.play_incident();
     let end = run.elapsed;
     let deadline = run.begin_recovery();
@@ -132,7 +136,7 @@ struct Run<'a> {
     sim: Sim,
     writer: Option<Writer>,
     links: Vec<Bottleneck>,
-    /// What all members send in one window on unlimited links.
+    /// What all members send in one window before the incident.
     steady_bytes: u64,
     elapsed: Duration,
     lists_right_since: Duration,
