@@ -21,6 +21,9 @@ const INITIAL_ALLOWANCE: u8 = 3;
 /// Number of copies of messages that it also gets during a backoff: their receiver acknowledges each.
 const EXTRA_COPIES: u8 = 5;
 
+/// Number of pings that it also gets during a backoff to verify a reported death: before and after a restart.
+const EXTRA_PINGS: u8 = 2;
+
 /// The backoff after them. Each further backoff is four times as long.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(4);
 const MAX_BACKOFFS: u8 = 6;
@@ -46,6 +49,9 @@ struct Entry {
     sent: u8,
     /// The copies during this backoff.
     copies: u8,
+    /// The extra pings granted during this backoff, and whether one has yet to be sent.
+    pings: u8,
+    may_ping: bool,
     /// The datagrams that count against the quota.
     total: u8,
     next: Instant,
@@ -53,17 +59,30 @@ struct Entry {
 }
 
 impl Entry {
-    const NEW: Self =
-        Self { key: 0, sent: 0, copies: 0, total: 0, next: Instant::ORIGIN, is_validated: false };
+    const NEW: Self = Self {
+        key: 0,
+        sent: 0,
+        copies: 0,
+        pings: 0,
+        may_ping: false,
+        total: 0,
+        next: Instant::ORIGIN,
+        is_validated: false,
+    };
 
     /// Takes the next datagram that the backoff allows.
     fn back_off(&mut self, now: Instant, is_copy: bool) -> Allowance {
+        let may_ping = core::mem::take(&mut self.may_ping);
         if self.sent >= INITIAL_ALLOWANCE && now < self.next {
+            if may_ping {
+                return Allowance::Ping;
+            }
             let is_allowed = is_copy && self.copies < EXTRA_COPIES;
             self.copies += u8::from(is_allowed);
             return if is_allowed { Allowance::AckEliciting } else { Allowance::Nothing };
         }
         self.copies = 0;
+        self.pings = 0;
         // The initial allowance ends by eliciting an ack, so an address that answers never reaches the backoff.
         let is_free = self.sent < INITIAL_ALLOWANCE - 1;
         self.sent = self.sent.saturating_add(1);
@@ -120,6 +139,15 @@ impl Unverified {
         allowance
     }
 
+    /// Lets one ping pass the backoff of the address with this hash. A member may have restarted there, and a withheld
+    /// ping would count as evidence of its death.
+    pub(crate) fn grant_ping(&mut self, hash: u64) {
+        if let Some(known) = self.get_mut(hash).filter(|known| known.pings < EXTRA_PINGS) {
+            known.pings += 1;
+            known.may_ping = true;
+        }
+    }
+
     /// Returns whether a ping goes along with the datagram that the address with this hash was just allowed.
     pub(crate) fn is_ping_due(&self, hash: u64) -> bool {
         self.0[self.bucket(hash).0].total.is_multiple_of(DATAGRAMS_PER_PING)
@@ -164,6 +192,17 @@ impl Unverified {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn two_granted_pings_pass_each_backoff() {
+        let mut unverified = Unverified::new(16);
+        while unverified.take(Instant::ORIGIN, 7, Class::Other) != Allowance::Nothing {}
+        for expected in [Allowance::Ping, Allowance::Ping, Allowance::Nothing] {
+            unverified.grant_ping(7);
+            assert_eq!(unverified.take(Instant::ORIGIN, 7, Class::Other), expected);
+            assert_eq!(unverified.take(Instant::ORIGIN, 7, Class::Other), Allowance::Nothing);
+        }
+    }
 
     #[test]
     fn address_silent_for_months_gets_pings() {
