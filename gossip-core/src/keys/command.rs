@@ -93,12 +93,13 @@ impl ReplicatedKeys {
         if entries.clone().any(|entry| entry.is_none()) {
             return Err(CommandError::Malformed);
         }
+        self.store.restore_limit = None;
         let (mut restored, mut refused) = (0, Vec::new());
         for entry in entries.clone().flatten() {
             let Saved::Key(record) = entry else { continue };
             if self.max_value(base, record.key.len()).is_none_or(|limit| record.value.len() > limit)
             {
-                self.on_key_refused(base, Refusal::Exceeds(Limit::Record), None, None);
+                self.on_saved_key_refused(base, Refusal::Exceeds(Limit::Record));
                 refused.push(record);
                 continue;
             }
@@ -109,7 +110,7 @@ impl ReplicatedKeys {
                     self.on_key_change(base, change, None, None);
                 }
                 KeyMerge::Refused(refusal) => {
-                    self.on_key_refused(base, refusal, None, None);
+                    self.on_saved_key_refused(base, refusal);
                     refused.push(record);
                 }
                 KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}
@@ -123,7 +124,19 @@ impl ReplicatedKeys {
         }
         // Nobody removed these. If one has expired only because the wall clock is wrong, the others still have it.
         refused.iter().for_each(|record| self.store.forget_version(base.state.now, record));
+        if !self.is_refusing() {
+            // Anti-entropy must find out whether peers have the refused keys, which is then reported separately.
+            self.end_overflow();
+            self.store_full_reported = false;
+        }
         Ok(restored)
+    }
+
+    fn on_saved_key_refused<A: Address>(&mut self, base: &mut Membership<A>, refusal: Refusal) {
+        if let Refusal::Exceeds(limit) = refusal {
+            self.store.restore_limit.get_or_insert(limit);
+        }
+        self.on_key_refused(base, refusal, None, None);
     }
 
     pub(crate) fn clock_differences<A: Address>(

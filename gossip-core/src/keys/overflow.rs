@@ -195,7 +195,7 @@ impl ReplicatedKeys {
         }
     }
 
-    fn end_overflow(&mut self) {
+    pub(super) fn end_overflow(&mut self) {
         self.overflow = None;
         self.reported_causes.clear();
         self.store.is_paused = false;

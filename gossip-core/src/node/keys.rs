@@ -118,6 +118,19 @@ impl<'a, A: Address> Keys<'a, A> {
         self.store()?.exceeded_limit(scope, key, value.len())
     }
 
+    /// Returns the name of a setting, such as `keys.max`, that made the last [`Node::restore_shared_keys`] skip keys,
+    /// or `None` if all keys fitted.
+    #[must_use]
+    pub fn restore_limit(self) -> Option<&'static str> {
+        Some(self.store()?.restore_limit?.setting(self.0.config()))
+    }
+
+    /// Returns whether this node [refuses keys](crate::KeyEvent::Refused) from its peers.
+    #[must_use]
+    pub fn is_refusing(self) -> bool {
+        self.0.attached.keys.get().is_some_and(ReplicatedKeys::is_refusing)
+    }
+
     /// Returns a keyed hash of all keys and values.
     ///
     /// Within a cluster, equal stores have equal fingerprints. Different stores collide with a probability of 2^-64.
@@ -325,6 +338,9 @@ impl<A: Address> Node<A> {
     /// Call this after [`set_wall_clock`](Self::set_wall_clock) and before the node joins. `away` is the time since the
     /// export. It is subtracted from TTLs, so some keys may have expired, but it does not age tombstones. After the
     /// join, anti-entropy corrects any key that was changed or removed in the meantime, however long ago.
+    ///
+    /// Keys beyond this node's limits are skipped, and do not count as removed. If [`Keys::restore_limit`] reports
+    /// that, keep the export. Once the limit is raised, restore it again after any newer export.
     ///
     /// # Errors
     ///

@@ -142,6 +142,8 @@ pub(crate) struct Store {
     pub(crate) reserved_changes: Vec<NodeId>,
     /// Whether anti-entropy is paused, because it would only bring keys that this node refuses.
     pub(crate) is_paused: bool,
+    /// The first limit that the last restored export exceeded.
+    pub(crate) restore_limit: Option<Limit>,
 }
 
 impl Store {
@@ -170,6 +172,7 @@ impl Store {
             quarantine: None,
             reserved_changes: Vec::new(),
             is_paused: false,
+            restore_limit: None,
         }
     }
 
