@@ -181,10 +181,21 @@ pub enum SnapshotError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeysFileError {
-    /// The file is damaged, is too large for the configured limits, belongs to another cluster, or has an unknown
-    /// version.
+    /// The file is damaged, belongs to another cluster, or has an unknown version.
     #[error("the keys file {} was ignored: it is damaged or belongs to another cluster", .0.display())]
     Damaged(PathBuf),
+    /// The file exceeds a limit, so the node loaded only the keys that fit. It retries the rest at each start.
+    #[error(
+        "some saved keys exceed `{setting}` and are kept in {}: raise the limit and restart to restore them",
+        path.display()
+    )]
+    #[non_exhaustive]
+    Overflow {
+        /// The path at which the file is kept.
+        path: PathBuf,
+        /// The name of the setting, such as `keys.max`.
+        setting: &'static str,
+    },
     /// Never returned, because a file is used regardless of its age.
     #[deprecated(since = "0.1.0", note = "a file of any age is used")]
     #[error(
@@ -269,8 +280,8 @@ pub enum NotReady {
         "not ready in time: the member list has not converged, or a join is still waiting for a seed"
     )]
     MembersNotConverged,
-    /// The member list has converged, but the keys have not.
-    #[error("not ready in time: the keys have not converged")]
+    /// The member list has converged, but the keys have not, or some are [refused](gossip_core::Keys::is_refusing).
+    #[error("not ready in time: the keys have not converged, or exceed this node's limits")]
     KeysNotConverged,
     /// The node is leaving or has stopped.
     #[error("not ready: this node is leaving or has stopped")]

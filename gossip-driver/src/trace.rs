@@ -158,6 +158,10 @@ pub(crate) fn keys_file(node: NodeId, error: &KeysFileError) {
     warn!(%node, error = %Report(error), "cannot load the keys file");
 }
 
+pub(crate) fn keys_overflow(node: NodeId, error: &KeysFileError) {
+    warn!(%node, "{error}");
+}
+
 pub(crate) fn keys_moved_aside(node: NodeId, file: &Path) {
     warn!(
         %node,

@@ -1,6 +1,7 @@
 //! The file that carries shared keys over a restart.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -29,6 +30,10 @@ const PER_KEY: u64 = 1_024;
 /// Number of files that were moved aside among which a node looks for its own.
 const MAX_MOVED: usize = 16;
 
+/// Suffixes of a file that the node cannot use, and of one that exceeds its limits.
+const UNUSED: &str = ".unused";
+const OVERFLOW: &str = ".overflow";
+
 /// Reads and writes the [keys file](crate::Builder::keys_file), for tools and tests.
 ///
 /// # Format
@@ -43,7 +48,7 @@ const MAX_MOVED: usize = 16;
 pub struct KeysFile {
     path: PathBuf,
     cluster: String,
-    /// Maximum size of a file, in bytes.
+    /// Maximum size of a file within the limits, in bytes.
     max_size: u64,
 }
 
@@ -86,21 +91,42 @@ impl KeysFile {
     ///
     /// # Errors
     ///
-    /// Returns an error if the file cannot be read, is damaged, is too large for the configured limits, or belongs to
-    /// another cluster.
+    /// Returns an error if the file cannot be read, is damaged, or belongs to another cluster.
     pub fn load(&self) -> Result<Option<SavedKeys>, KeysFileError> {
-        let bytes = match read(&self.path, self.max_size.saturating_add(1)) {
+        let bytes = match self.read() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes.map_err(|source| self.failed("read", source))?,
         };
-        self.decode(bytes).map(Some).ok_or_else(|| KeysFileError::Damaged(self.path.clone()))
+        let saved = bytes.and_then(|bytes| self.decode(bytes));
+        saved.map(Some).ok_or_else(|| KeysFileError::Damaged(self.path.clone()))
+    }
+
+    /// Reads the file, unless it is both oversized and damaged: garbage must not exhaust the memory.
+    fn read(&self) -> io::Result<Option<Vec<u8>>> {
+        let mut file = File::open(&self.path)?;
+        let len = file.metadata()?.len();
+        if len > self.max_size {
+            let mut digest = self.digest();
+            let mut chunk = Vec::new();
+            let mut checksum = [0; 4];
+            let mut content = (&file).take(len - checksum.len() as u64);
+            while (&mut content).take(1 << 16).read_to_end(&mut chunk)? > 0 {
+                digest.update(&chunk);
+                chunk.clear();
+            }
+            file.read_exact(&mut checksum)?;
+            if digest.finalize() != u32::from_le_bytes(checksum) {
+                return Ok(None);
+            }
+        }
+        read(&self.path, len.max(self.max_size)).map(Some)
     }
 
     fn decode(&self, mut bytes: Vec<u8>) -> Option<SavedKeys> {
         let (content, &checksum) = bytes.split_last_chunk()?;
         let (&[version, written_at @ ..], _) = content.split_first_chunk::<HEADER>()?;
         let is_whole = u32::from_le_bytes(checksum) == self.checksum([content]);
-        if version != VERSION || !is_whole || bytes.len() as u64 > self.max_size {
+        if version != VERSION || !is_whole {
             return None;
         }
         bytes.truncate(content.len());
@@ -122,9 +148,13 @@ impl KeysFile {
 
     /// Moves the file aside without overwriting earlier ones. Returns its new path.
     pub(crate) fn move_aside(&self) -> Result<PathBuf, KeysFileError> {
-        let free = self.moved_paths().find(|path| !path.exists()).expect("there are names enough");
-        let moved = std::fs::rename(&self.path, &free);
-        moved.map(|()| free).map_err(|source| self.failed("move aside", source))
+        let free =
+            self.moved_paths(UNUSED).find(|path| !path.exists()).expect("there are names enough");
+        self.move_to(&free).map(|()| free)
+    }
+
+    pub(crate) fn move_to(&self, path: &Path) -> Result<(), KeysFileError> {
+        std::fs::rename(&self.path, path).map_err(|source| self.failed("move aside", source))
     }
 
     /// Restores the last file of this cluster that was moved aside, in case the node ran with another cluster name for
@@ -134,11 +164,21 @@ impl KeysFile {
             let file = Self { path: path.clone(), ..self.clone() };
             matches!(file.load(), Ok(Some(_)))
         };
-        let Some(own) = self.moved_paths().take(MAX_MOVED).filter(is_own).last() else {
+        let Some(own) = self.moved_paths(UNUSED).take(MAX_MOVED).filter(is_own).last() else {
             return Ok(false);
         };
         let moved = std::fs::rename(own, &self.path);
         moved.map(|()| true).map_err(|source| self.failed("take back", source))
+    }
+
+    /// Returns the files that exceeded the limits at earlier starts, oldest first, and the path for the next one.
+    pub(crate) fn overflow_files(&self) -> (Vec<Self>, PathBuf) {
+        let paths = self.moved_paths(OVERFLOW).enumerate();
+        let paths = paths.take_while(|(index, path)| *index < MAX_MOVED || path.exists());
+        let paths: Vec<_> = paths.filter(|(_, path)| path.exists()).collect();
+        let next = paths.last().map_or(0, |(index, _)| index + 1);
+        let next = self.moved_paths(OVERFLOW).nth(next).expect("there are names enough");
+        (paths.into_iter().map(|(_, path)| Self { path, ..self.clone() }).collect(), next)
     }
 
     /// Returns the copy of an old file whose keys are in quarantine.
@@ -155,10 +195,10 @@ impl KeysFile {
         }
     }
 
-    /// Iterates over the paths of files that are not used.
-    fn moved_paths(&self) -> impl Iterator<Item = PathBuf> {
-        let names = (2..).map(|number| format!(".unused.{number}"));
-        let names = std::iter::once(".unused".to_owned()).chain(names);
+    /// Iterates over the paths for files that are moved aside.
+    fn moved_paths(&self, suffix: &'static str) -> impl Iterator<Item = PathBuf> {
+        let names = (2..).map(move |number| format!("{suffix}.{number}"));
+        let names = std::iter::once(suffix.to_owned()).chain(names);
         names.map(|name| with_suffix(&self.path, &name))
     }
 
@@ -166,9 +206,14 @@ impl KeysFile {
         &self.path
     }
 
-    fn checksum<const N: usize>(&self, parts: [&[u8]; N]) -> u32 {
-        let mut digest: Digest<'_, u32> = CHECKSUM.digest();
+    fn digest(&self) -> Digest<'static, u32> {
+        let mut digest = CHECKSUM.digest();
         digest.update(self.cluster.as_bytes());
+        digest
+    }
+
+    fn checksum<const N: usize>(&self, parts: [&[u8]; N]) -> u32 {
+        let mut digest = self.digest();
         parts.iter().for_each(|part| digest.update(part));
         digest.finalize()
     }
@@ -222,6 +267,8 @@ mod tests {
         (small.keys.max, small.keys.max_bytes) = (0, 0);
         of("orders").save(&SavedKeys::new(1, vec![7; 100])).unwrap();
         let small = KeysFile::new(of("orders").path(), "orders", &small);
-        assert!(matches!(small.load(), Err(KeysFileError::Damaged(_))), "it is too large");
+        assert!(matches!(small.load(), Ok(Some(_))), "its size is no damage");
+        fs::write(small.path(), [7; 100]).unwrap();
+        assert_eq!(small.read().unwrap(), None);
     }
 }

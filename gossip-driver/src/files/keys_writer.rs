@@ -1,5 +1,6 @@
 //! The schedule on which a running node writes its shared keys, and their return at the start.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,7 +84,7 @@ impl KeysWriter {
     ) -> Result<Self, KeysFileError> {
         let now = clock.now();
         let mut writer = Self {
-            file,
+            file: file.clone(),
             written: None,
             has_quarantined_file: false,
             unwritten_copy: None,
@@ -91,7 +92,7 @@ impl KeysWriter {
             was_damaged: false,
             error: None,
         };
-        match writer.restore(clock, node) {
+        match writer.restore(clock, node, &file) {
             Ok(restored) => trace::keys_restored(node.local().id(), restored),
             Err(error @ KeysFileError::File { .. }) => return Err(error),
             Err(error) => {
@@ -99,13 +100,14 @@ impl KeysWriter {
                 trace::keys_moved_aside(node.local().id(), &writer.file.move_aside()?);
                 (writer.was_damaged, writer.error) = (true, Some(Arc::new(error)));
                 if writer.file.restore_moved()? {
-                    match writer.restore(clock, node) {
+                    match writer.restore(clock, node, &file) {
                         Ok(restored) => trace::keys_restored(node.local().id(), restored),
                         Err(_) => drop(writer.file.move_aside()?),
                     }
                 }
             }
         }
+        let merged = writer.restore_overflow(clock, node)?;
         // Their changes need no events: no subscriber is there yet.
         while node.poll_event().is_some() {}
         let mut export = writer.export(node, now, clock.wall());
@@ -114,15 +116,54 @@ impl KeysWriter {
             Err(error) if !is_disk_full(&error) => return Err(error),
             result => writer.finish_write(clock.now(), Duration::ZERO, result),
         }
+        if writer.written.is_some() {
+            // A file that remains is merged again at the next start.
+            merged.iter().for_each(|file| drop(std::fs::remove_file(file.path())));
+        }
         Ok(writer)
     }
 
+    /// Keeps the restored file if it exceeds a limit, and merges the files that earlier starts kept. Returns those that
+    /// now fit.
+    fn restore_overflow(
+        &mut self,
+        clock: &Clock,
+        node: &mut Node,
+    ) -> Result<Vec<KeysFile>, KeysFileError> {
+        let (earlier, next) = self.file.overflow_files();
+        if let Some(setting) = node.keys().restore_limit() {
+            self.file.move_to(&next)?;
+            self.report_overflow(node, next, setting);
+        }
+        let mut merged = Vec::new();
+        // The history of a newer file keeps the removed keys of an older one from reappearing.
+        for file in earlier.into_iter().rev() {
+            match self.restore(clock, node, &file).map(|_| node.keys().restore_limit()) {
+                Ok(None) => merged.push(file),
+                Ok(Some(setting)) => self.report_overflow(node, file.path().to_owned(), setting),
+                Err(error) => trace::keys_file(node.local().id(), &error),
+            }
+        }
+        Ok(merged)
+    }
+
+    fn report_overflow(&mut self, node: &Node, path: PathBuf, setting: &'static str) {
+        let error = KeysFileError::Overflow { path, setting };
+        trace::keys_overflow(node.local().id(), &error);
+        self.error = Some(Arc::new(error));
+    }
+
     /// Restores the keys, however old the file is: the others know which of them were removed.
-    fn restore(&mut self, clock: &Clock, node: &mut Node) -> Result<usize, KeysFileError> {
-        let Some(saved) = self.file.load()? else { return Ok(0) };
+    fn restore(
+        &mut self,
+        clock: &Clock,
+        node: &mut Node,
+        file: &KeysFile,
+    ) -> Result<usize, KeysFileError> {
+        let Some(saved) = file.load()? else { return Ok(0) };
         let away = saved.age(clock.wall()).unwrap_or_default();
         let restored = node.restore_shared_keys(clock.now(), &saved.bytes, away);
-        let restored = restored.map_err(|_| KeysFileError::Damaged(self.file.path().to_owned()))?;
+        let restored = restored.map_err(|_| KeysFileError::Damaged(file.path().to_owned()))?;
         self.quarantine(clock, node, saved)?;
         Ok(restored)
     }
@@ -232,9 +273,13 @@ mod tests {
     use super::*;
 
     fn node() -> Node {
+        node_with(Config::lan(), 0)
+    }
+
+    fn node_with(config: Config, seed: u8) -> Node {
         let address = "10.0.0.1:1".parse().unwrap();
         let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
-        Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap()
+        Node::new(Instant::ORIGIN, local, config, [seed; 32]).unwrap()
     }
 
     fn file(folder: &Path) -> KeysFile {
@@ -329,6 +374,40 @@ mod tests {
         assert_eq!((copy("keys.quarantined"), copy("keys.old")), (None, Some(old.into())));
         assert!(!writer.is_stale(writer.deadline().unwrap(), &decided));
         assert!(!start().0.keys().has_quarantine());
+    }
+
+    #[test]
+    fn changes_under_lowered_limits_survive_the_return_of_the_keys() {
+        let folder = tempfile::tempdir().unwrap();
+        let clock = Clock::new(std::time::Instant::now);
+        let run = |max: u8, removed: &[u8], set: &[u8]| {
+            let mut node = node_with(Config::lan().with(|it| it.keys.max = max.into()), max);
+            let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
+            let now = clock.now();
+            for &key in removed {
+                assert!(node.remove_key(now, Scope::Shared, &[key]).unwrap());
+            }
+            for &key in set {
+                node.set_key(now, Scope::Shared, &[key], &[max], None).unwrap();
+            }
+            let mut export = writer.export(&node, now, clock.wall());
+            while export.read(&node, now) {}
+            export.save(&writer.file).unwrap();
+            let keys: Vec<_> = node.keys().iter().map(|it| (it.key[0], it.value[0])).collect();
+            (keys, writer.error)
+        };
+        run(9, b"", b"abcde");
+        let (_, error) = run(3, b"a", b"bf");
+        assert!(matches!(
+            error.as_deref(),
+            Some(KeysFileError::Overflow { setting: "keys.max", .. })
+        ));
+        run(1, b"", b"");
+        run(0, b"", b"");
+        let (keys, error) = run(8, b"", b"");
+        assert_eq!(keys, [(b'b', 3), (b'c', 9), (b'd', 9), (b'e', 9), (b'f', 3)]);
+        assert!(error.is_none());
+        assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1, "merged files are deleted");
     }
 
     #[test]

@@ -306,6 +306,10 @@ impl<S> Builder<S> {
     /// logs the move and reports it in [`Keys::file_error`](crate::Keys::file_error). See the [`files`](crate::files)
     /// module for what happens on a full disk.
     ///
+    /// If the file exceeds the node's limits, the node loads the keys that fit and keeps the file with the suffix
+    /// `.overflow`, numbered in the same way. Each start merges such a file, and deletes it once all its keys fit.
+    /// Until then the node logs and reports [`KeysFileError::Overflow`](crate::KeysFileError::Overflow).
+    ///
     /// # Old-format files
     ///
     /// An old-format file has no version history, so it may contain keys that the cluster has since removed. Unless the
