@@ -64,8 +64,10 @@ impl IntoResponse for ApiError {
 impl From<KeyLimit> for ApiError {
     fn from(limit: KeyLimit) -> Self {
         let advice = match limit.scope {
-            Some(Scope::Shared) => "remove some keys, or write this one through another agent",
-            _ => "remove some keys",
+            Some(Scope::Shared) => {
+                "remove some keys, raise the limit on all agents, or write this one through another agent"
+            }
+            _ => "remove some keys, or raise the limit on all agents",
         };
         Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
     }

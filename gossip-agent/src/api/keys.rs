@@ -161,6 +161,12 @@ pub(super) async fn set(
     {
         return Err(limit.into());
     }
+    if let Err(error @ CommandError::TooLarge { limit }) = written
+        && limit == agent.gossip.read(|node| node.config().keys.max_value)
+    {
+        let text = format!("the value is {error} (`keys.max_value`)");
+        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+    }
     written?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -216,8 +216,8 @@ fn refused_write_names_its_limit() {
     let agent = Agent::start("first", &[]);
     let mut answers = (0..).map(|key| agent.request("PUT", &format!("/v1/kv/{key}?own=true"), ""));
     let refusal = answers.find(|answer| answer.status != 204).unwrap();
-    let text =
-        "key limit reached: this member owns 1,024 keys (`keys.max_per_member`): remove some keys";
+    let text = "key limit reached: this member owns 1,024 keys (`keys.max_per_member`): remove some keys, or raise the \
+         limit on all agents";
     assert_eq!((refusal.status, refusal.json()), (507, json!({"error": text})));
 }
 
