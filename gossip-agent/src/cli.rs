@@ -107,6 +107,9 @@ pub(crate) enum Command {
     /// machines, the first agent is not ready until a second one runs, because it cannot tell a new cluster from a
     /// partition.
     ///
+    /// An agent whose only seed is down is not ready. A seed that is itself still joining delays readiness by at most
+    /// the join timeout, after which the agent can be ready without the cluster's keys.
+    ///
     /// On timeout, the exit status is 1 if the agent is not ready, and 3 if it is unreachable.
     #[command(after_long_help = after_help::WAIT)]
     Wait(Wait),

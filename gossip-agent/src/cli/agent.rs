@@ -133,22 +133,27 @@ pub(crate) struct AgentOptions {
     /// small value lowers their limits. Tags keep their full 512 bytes if this is at least 711.
     #[arg(long, env = "GOSSIP_DATAGRAM_BUDGET", value_name = "BYTES")]
     pub(crate) datagram_budget: Option<usize>,
-    /// Maximum number of keys in the cluster [default: 131072]
+    /// Maximum number of keys in the cluster, 0 to 16777216 [default: 131072]
     ///
     /// Give the --keys-* limits the same values on all agents, and raise them everywhere before you use the extra room.
-    /// An agent with lower limits refuses the excess keys and logs a warning.
+    /// An agent with lower limits refuses the excess keys and logs a warning. Sizes are in bytes without a unit, and 0
+    /// does not mean unlimited. From peers, an agent accepts 12.5% more in total, and twice the per-member limits.
+    ///
+    /// Saved keys that exceed the limits stay in the data directory. Raise the limits and restart to restore them.
     #[arg(long, env = "GOSSIP_KEYS_MAX", value_name = "KEYS")]
     pub(crate) keys_max: Option<usize>,
-    /// Maximum total size of all keys and values in the cluster [default: 268435456]
+    /// Maximum total size of all keys and values in the cluster, 0 to 2^40 [default: 268435456]
     #[arg(long, env = "GOSSIP_KEYS_MAX_BYTES", value_name = "BYTES")]
     pub(crate) keys_max_bytes: Option<usize>,
-    /// Maximum number of keys that one member owns, and of shared keys that it creates [default: 1024]
+    /// Maximum number of keys that one member owns, and of shared keys that it creates, 1 to 1048576 [default: 1024]
+    ///
+    /// The count of shared keys starts again at a restart.
     #[arg(long, env = "GOSSIP_KEYS_MAX_PER_MEMBER", value_name = "KEYS")]
     pub(crate) keys_max_per_member: Option<usize>,
-    /// Maximum total size of the keys and values that --keys-max-per-member counts [default: 4194304]
+    /// Maximum total size of the keys and values that --keys-max-per-member counts, 1024 to 2^40 [default: 4194304]
     #[arg(long, env = "GOSSIP_KEYS_MAX_BYTES_PER_MEMBER", value_name = "BYTES")]
     pub(crate) keys_max_bytes_per_member: Option<usize>,
-    /// Maximum size of a value that this agent writes, up to 1 MiB [default: 1048576]
+    /// Maximum size of a value that this agent writes, 1 to 1048576 [default: 1048576]
     #[arg(long, env = "GOSSIP_KEYS_MAX_VALUE", value_name = "BYTES")]
     pub(crate) keys_max_value: Option<usize>,
     /// File with the cluster's encryption keys, one per line
