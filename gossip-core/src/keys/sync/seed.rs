@@ -32,7 +32,9 @@ const MAX_DOUBLINGS: u8 = 3;
 pub(super) struct SeedSearch {
     /// When to ask again.
     pub(super) retry_at: Option<Instant>,
+    /// The backoff while a member waits, and while no welcome arrives.
     doublings: u8,
+    unanswered: u8,
     /// The members that did not have the cluster's keys.
     asked: Vec<NodeId>,
     /// A member that waits for its own seed, and until when this node waits with it.
@@ -48,6 +50,7 @@ impl SeedSearch {
         Self {
             retry_at: None,
             doublings: 0,
+            unanswered: 0,
             asked: Vec::new(),
             waiting: None,
             deadline,
@@ -82,6 +85,7 @@ impl ReplicatedKeys {
             Some(search) if !is_conclusive => search,
             _ => return self.accept_seed(base, seed, stamp),
         };
+        search.unanswered = 0;
         if stamp.0.is_some() {
             search.fallback = Some((seed, stamp));
         }
@@ -150,7 +154,12 @@ impl ReplicatedKeys {
             }
             return;
         }
-        search.retry_at = (!peers.is_empty()).then(|| now + base.state.timing.probe_timeout());
+        search.retry_at = None;
+        if !peers.is_empty() {
+            search.retry_at =
+                Some(now + base.state.timing.probe_timeout() * (1 << search.unanswered));
+            search.unanswered = (search.unanswered + 1).min(MAX_DOUBLINGS);
+        }
         for peer in peers {
             base.rejoin(peer);
         }
