@@ -10,7 +10,7 @@
 //! | is importing, or still idle after such a fetch | waits, but occasionally bypasses it for one `requests.timeout`. |
 //!
 //! A bypass helps if the gateway is slow, and costs little if the link is. The second candidate waits three timeouts
-//! before each bypass, the third six, and other members 30.
+//! before each bypass, and the third six. Other members wait at least 30, and are staggered.
 
 use smallvec::SmallVec;
 
@@ -97,7 +97,10 @@ impl Gateway {
             wait.restart_at(0);
         }
         let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
-        let timeouts = rank.map_or(MEMBER_TIMEOUTS, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
+        let jitter =
+            cx.table.local().short.0 % cx.table.zones.size(cx.table.own_zone()).max(1) as u32;
+        let timeouts =
+            rank.map_or(MEMBER_TIMEOUTS + jitter, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
         let waited = cx.now.saturating_duration_since(wait.began).as_micros() as u64;
         let elapsed_timeouts = waited / (timeout.as_micros() as u64).max(1);
         if elapsed_timeouts % u64::from(timeouts + 1) == u64::from(timeouts) {

@@ -94,10 +94,11 @@ impl ReplicatedKeys {
         if status.key.is_some() {
             self.downloads.gateway.on_status(from, status.is_importing);
         } else if self.sync.gateway.on_status(from, status.is_importing)
-            && self.sync.round.as_ref().is_some_and(|round| round.awaits_gateway)
+            && let Some(round) = self.sync.round.as_mut().filter(|round| round.awaits_gateway)
         {
             if status.is_importing {
-                // The peers that have confirmed lack these keys too.
+                round.predates_import = true;
+            } else if round.predates_import {
                 self.sync.restart_round(&StoreContext::new(base, &self.store));
             } else {
                 self.advance_round(base);

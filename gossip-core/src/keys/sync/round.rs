@@ -42,6 +42,8 @@ pub(super) struct Round {
     /// Whether sweeps in other zones are left to the gateway, and whether the round waits for its status.
     pub(super) uses_gateway: bool,
     pub(super) awaits_gateway: bool,
+    /// Whether the gateway has reported an import, whose keys the confirmed peers lacked. The round restarts after it.
+    pub(super) predates_import: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
     /// Whether one of them has the keys of this node.
@@ -81,6 +83,7 @@ impl Round {
             is_awaited: is_handover,
             uses_gateway: false,
             awaits_gateway: false,
+            predates_import: false,
             confirmed: Peers::new(),
             is_delivered: false,
             differing: Peers::new(),
