@@ -15,6 +15,10 @@ impl ReplicatedKeys {
         if !base.state.table.zones.is_used() {
             return;
         }
+        if base.state.timing.is_congested() && !base.has_all_members() {
+            // It would measure the queue, and have to publish a correction.
+            return self.survey.stop();
+        }
         let (own, zone) = (base.local_id(), base.state.table.own_zone());
         let surveyor = surveyor(&base.state.table, zone.region()).map(|slot| slot.member.id);
         let is_on = zone != Zone::NONE && base.state.table.zones.is_complete();
