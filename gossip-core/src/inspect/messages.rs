@@ -253,7 +253,7 @@ fn of_repair(fields: &mut Fields<'_>, message: RepairMessage<'_>) {
 
 fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
     match message {
-        KeysMessage::Key(record) => key(fields, record),
+        KeysMessage::Key(record) => key(fields, record, None),
         KeysMessage::Want(want) => wanted(fields, "key", want),
         KeysMessage::History(it) => {
             let store::HistoryPage { keys, digest, is_answer, place, extracts } = it;
@@ -284,10 +284,10 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
                 fields.varint("bytes", len);
             }
         }
-        KeysMessage::Piece(store::Piece { at, bytes, record, signature: _, version: _ }) => {
+        KeysMessage::Piece(store::Piece { at, bytes, record, signature: _, version }) => {
             place_in_value(fields, at);
             fields.bytes("piece", bytes);
-            key(fields, record);
+            key(fields, record, version);
         }
         KeysMessage::Import(Import { source, key }) => {
             fields.id("source", &source);
@@ -318,7 +318,7 @@ fn place_in_value(fields: &mut Fields<'_>, ValuePosition { of, first }: ValuePos
     fields.varint("bytes before it", first);
 }
 
-fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>) {
+fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>, version: Option<[u8; 4]>) {
     let store::KeyRecord {
         round,
         age,
@@ -362,6 +362,9 @@ fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>) {
     }
     if fields.rest().len() >= SIGNATURE {
         fields.fixed("signature", SIGNATURE, "of the owner");
+    }
+    if let Some(version) = version {
+        fields.hash("sync version", u32::from_le_bytes(version));
     }
     if more.0 > 0 {
         fields.fixed("ms beyond the time to live", 8, more.0);
