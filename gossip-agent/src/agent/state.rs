@@ -102,10 +102,10 @@ impl Agent {
             None
         } else if gossip.read(|node| node.live_peer_count()) == 0 {
             Some("no other member is live: the log explains why each seed failed")
-        } else if !gossip.is_settled() {
-            Some("the member list has not converged, or the join is still waiting for a seed")
         } else if gossip.read(|node| node.keys().is_refusing()) {
             Some("the agent refuses keys: raise the limit that its log names, or remove keys")
+        } else if !gossip.is_settled() {
+            Some("the member list has not converged, or the join is still waiting for a seed")
         } else {
             Some("the agent has not received all keys yet")
         }
