@@ -153,7 +153,7 @@ pub fn store(plan: &Plan) -> [Stats; HOSTS] {
     let mut run = Run::new(plan.setup);
     // A field in the setup would change the meaning of the stored inputs.
     if plan.steps.len() % 3 == 1 {
-        run.set_zones();
+        run.set_zones(["east", "west", "west"]);
     }
     let end = run.net.now + MAX_TIME;
     for step in plan.steps.iter().take(MAX_STEPS) {
@@ -202,8 +202,8 @@ impl Run {
     }
 
     /// Tags the hosts with zones, until each restarts.
-    fn set_zones(&mut self) {
-        for (host, zone) in ["east", "west", "west"].into_iter().enumerate() {
+    fn set_zones(&mut self, zones: [&str; HOSTS]) {
+        for (host, zone) in zones.into_iter().enumerate() {
             let meta = Tags::from_iter([("zone", zone)]).to_meta();
             self.net.apply(host, &Input::SetMeta { meta });
         }
@@ -360,6 +360,8 @@ impl Run {
         } else {
             self.net.run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1) && agree(net));
             self.check();
+            // This removes the internal keys with the zones' RTTs.
+            self.set_zones([""; HOSTS]);
             self.net.run_for(LAST_GRACE, true);
             assert!(agree(&self.net), "equal, but not for long");
             self.net.nodes().for_each(check_nothing_lingers);
