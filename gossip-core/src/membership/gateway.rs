@@ -12,6 +12,8 @@
 //! A bypass helps if the gateway is slow, and costs little if the link is. The second candidate waits three timeouts
 //! before each bypass, and the third six. Other members wait at least 30, and are staggered.
 
+use alloc::boxed::Box;
+
 use smallvec::SmallVec;
 
 use super::context::Context;
@@ -42,7 +44,7 @@ pub(crate) enum Route {
 
 /// One node's wait for its gateway.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Gateway(Option<Wait>);
+pub(crate) struct Gateway(Option<Box<Wait>>);
 
 #[derive(Clone, Debug)]
 struct Wait {
@@ -76,17 +78,19 @@ impl Gateway {
         }
         let timeout = cx.config.requests.timeout;
         self.0.take_if(|wait| wait.next_poll + timeout * CANDIDATE_TIMEOUTS < cx.now);
-        let wait = self.0.get_or_insert(Wait {
-            zone: cx.table.zone(&source),
-            began: cx.now,
-            next_poll: cx.now,
-            candidates: SmallVec::new(),
-            responsive: None,
-            candidate: 0,
-            polls: 0,
-            polled: None,
-            is_importing: None,
-            has_bypassed: false,
+        let wait = self.0.get_or_insert_with(|| {
+            Box::new(Wait {
+                zone: cx.table.zone(&source),
+                began: cx.now,
+                next_poll: cx.now,
+                candidates: SmallVec::new(),
+                responsive: None,
+                candidate: 0,
+                polls: 0,
+                polled: None,
+                is_importing: None,
+                has_bypassed: false,
+            })
         });
         let gateways = cx.table.gateways(cx.table.own_zone(), group);
         let capable = gateways.filter(|member| member.claim.supports_parts());

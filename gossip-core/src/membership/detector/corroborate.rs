@@ -76,8 +76,7 @@ impl FailureDetector {
                 self.ping_again(cx, ProbeTarget::unwatched(id), ProbeTiming::verification(cx))
             && let Some(suspicion) = self.suspicions.get_mut(&id)
         {
-            if let Some(slot) = cx.table.get(&id) {
-                let address = cx.table.address_hash(&slot.member.claim.address);
+            if let Some(address) = cx.table.claimed_hash(&id) {
                 cx.transport.outbox.unverified.grant_ping(address);
             }
             cx.stats.detector.deaths_checked += 1;

@@ -46,7 +46,7 @@ use super::context::Context;
 use crate::id::ShortId;
 use crate::member::Group;
 use crate::member::zone::label::Zone;
-use crate::replica::{Set, View};
+use crate::replica::{Set, View, grow};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
@@ -222,6 +222,7 @@ impl Rumors {
             let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
+        grow(&mut self.hot);
         self.hot.push(update);
         self.next_round.get_or_insert(cx.now + cx.timing.rumor_interval());
     }

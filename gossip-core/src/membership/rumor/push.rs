@@ -161,7 +161,8 @@ impl Rumors {
         }
         let mut peers = Topology::new(cx.table, self.set).small(tier).unwrap_or_default();
         while let Some(to) = self.take_random(&mut peers) {
-            cx.send(to, RumorDraft::Push { set: self.set, hops: None, first: 0 });
+            // So many effects would enlarge their queue for good.
+            cx.enqueue_to(to, RumorDraft::Push { set: self.set, hops: None, first: 0 }.into());
             verify(cx, to);
         }
     }
