@@ -198,7 +198,6 @@ impl ReplicatedKeys {
             KeyMerge::Changed(change) => {
                 base.state.stats.keys.learned += 1;
                 if round.is_none()
-                    && !self.store.records.is_overflowing()
                     && source.member.is_some_and(|from| base.state.table.is_remote(&from))
                 {
                     self.transfer.on_imported(base.state.now, &base.state.config);

@@ -4,7 +4,8 @@
 //! keys indefinitely, so a circuit breaker pauses it. A paused node still takes part in rumours, and serves peers that
 //! pull its keys over a stream. It answers no sweep.
 //!
-//! The node follows one *source* of refused keys, preferably their owner. It takes a step every 25 × `repair.interval`:
+//! The node follows one *source* of refused keys, preferably in its zone, or else their owner. It takes a step every
+//! 25 × `repair.interval`:
 //!
 //! | Anti-entropy | Condition | Step |
 //! | --- | --- | --- |
@@ -66,6 +67,11 @@ impl ReplicatedKeys {
         self.overflow.is_some()
     }
 
+    /// Returns whether anti-entropy has resumed, to find out whether the keys fit now.
+    pub(super) fn is_retrying_refused(&self) -> bool {
+        !self.store.is_paused && self.overflow.as_ref().is_some_and(|it| it.attempted.is_some())
+    }
+
     /// Counts a refused record, and reports the limit that it exceeds.
     pub(super) fn on_key_refused<A: Address>(
         &mut self,
@@ -113,13 +119,8 @@ impl ReplicatedKeys {
         let current = self.overflow.as_ref().map(|overflow| overflow.source);
         let is_live_peer =
             |id: &NodeId| *id != base.local_id() && base.state.table.is_live_in(id, Group::Keys);
-        let Some(source) = current
-            .filter(is_live_peer)
-            .or(owner.filter(is_live_peer))
-            .or(from.filter(is_live_peer))
-        else {
-            return;
-        };
+        let sources = [current, owner, from].into_iter().flatten().filter(is_live_peer);
+        let Some(source) = sources.min_by_key(|id| base.state.table.is_remote(id)) else { return };
         let overflow = self.overflow.get_or_insert(Overflow {
             next_step: next_step(base),
             source,

@@ -141,13 +141,13 @@ impl ReplicatedKeys {
         if cx.table.is_remote(&request.to) {
             let has_bypass_ended =
                 gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to);
-            // Once this node is full, the next gateway takes over. Its later passes are no imports.
-            let is_full = self.store.records.is_overflowing();
-            if has_bypass_ended || (is_full && self.transfer.is_importing(cx.now)) {
+            // The next gateway takes over from a full one.
+            if has_bypass_ended
+                || (self.store.records.is_overflowing() && !self.is_retrying_refused())
+            {
                 self.transfer.begin_cooldown(cx.now, cx.config);
-            } else if !is_full {
-                self.transfer.on_imported(cx.now, cx.config);
             }
+            self.transfer.on_imported(cx.now, cx.config);
         }
         self.transfer.request_page(cx, retries_left.unwrap_or(MAX_RETRIES));
     }
