@@ -36,7 +36,10 @@ fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
         Effect::Send { to, draft: Draft::Rumor(draft) } => (to, draft),
         other => panic!("{other:?}"),
     };
-    world.effects().into_iter().map(sent).collect()
+    let direct = core::mem::take(&mut world.transport.outbox.control);
+    let direct =
+        direct.into_iter().map(|out| Effect::Send { to: out.member.unwrap(), draft: out.draft });
+    world.effects().into_iter().chain(direct).map(sent).collect()
 }
 
 /// Advances to the next timeout and returns the messages.
@@ -219,9 +222,7 @@ fn push_key(world: &mut World, len: usize, age: u8, from: Option<u32>) -> (usize
     rumors.spread(&mut world.cx(), &store, written.unwrap().unwrap().slot, age, from.map(id));
     world.wait(5);
     rumors.on_timeout(&mut world.cx(), &store);
-    let direct = core::mem::take(&mut world.transport.outbox.control);
     let receivers = sent(world).into_iter().map(|(to, _)| to);
-    let receivers = receivers.chain(direct.iter().filter_map(|out| out.member));
     let (local, remote): (Vec<_>, _) =
         receivers.partition(|to| world.table.zone(to) == world.table.own_zone());
     (local.len(), remote)
