@@ -1,5 +1,6 @@
 //! Messages of broadcasts that arrive.
 
+use super::recheck::Recheck;
 use super::{Outcome, name_of};
 use crate::id::ShortId;
 use crate::journal::draft::JournalDraft;
@@ -117,7 +118,12 @@ impl Topics {
         {
             cx.ping_back(&from, source, reply);
         }
-        match journal.on_message(cx, message, may_compare, || reply.take_answer() > 0) {
+        let response = journal.on_message(cx, message, may_compare, || reply.take_answer() > 0);
+        if may_compare && let HeadsMessage::Sum { sum, .. } = message {
+            let is_needed = journal.differs_from(sum) && cx.timing.is_congested();
+            self.broadcast.recheck = is_needed.then(|| Recheck::new(cx, from));
+        }
+        match response {
             Some(heads) if heads.is_answer() => send_answer(base, heads, source, reply),
             request => send_request(base, request, source, reply),
         }

@@ -21,6 +21,7 @@ pub(crate) mod handle;
 pub(crate) mod legacy;
 mod payload;
 mod publish;
+mod recheck;
 mod repair;
 mod ring;
 pub(crate) mod signatures;
@@ -33,6 +34,7 @@ use core::time::Duration;
 use delegate::Route;
 use legacy::has_old_member;
 use publish::Publisher;
+use recheck::Recheck;
 use stability::Checks;
 
 use crate::congestion::{Load, Sender};
@@ -75,6 +77,7 @@ pub(crate) struct Broadcast {
     pub(crate) sender: Sender<NodeId, Route>,
     publisher: Publisher,
     checks: Checks,
+    recheck: Option<Recheck>,
     copy_acks: copy_acks::DelayedAcks,
 }
 
@@ -92,6 +95,7 @@ impl Broadcast {
             sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, secret),
             publisher: Publisher::default(),
             checks: Checks::new(secret),
+            recheck: None,
             copy_acks: copy_acks::DelayedAcks::new(),
         }
     }
@@ -220,6 +224,9 @@ impl Broadcast {
         self.send_fragments(cx);
         self.advance_due_checks(cx);
         self.send_requests(cx);
+        if let Some(recheck) = self.recheck.filter(|recheck| recheck.due <= cx.now) {
+            self.recheck = recheck.ping(cx);
+        }
         self.drop_own(cx);
         self.journal.expire(cx);
         self.report_ready(cx);
@@ -239,6 +246,7 @@ impl Timer for Broadcast {
             self.publisher.next_timeout(),
             self.own_timeout(),
             self.checks.next(),
+            self.recheck.map(|recheck| recheck.due),
             self.copy_acks.next_timeout(),
             self.journal.wants.next(),
             self.journal.window.next_timeout(),
